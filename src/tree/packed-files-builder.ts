@@ -1,16 +1,11 @@
-import { type Path, type PathPlace, pathAt } from '../paths/index.ts';
+import { type PathPlace, pathAt } from '../paths/index.ts';
 import { ByteWriter } from './bytes.ts';
 import type { FileRecord } from './file-record.ts';
+import { hashAt } from './hash.ts';
 import { KeptFile } from './kept.ts';
-import {
-  type Block,
-  blockFiles,
-  hashAt,
-  PackedFiles,
-  PackedRun,
-  probesMax,
-} from './packed-files.ts';
+import { type Block, blockFiles, PackedFiles, PackedRun, probesMax } from './packed-files.ts';
 import { PathMap } from './path-map.ts';
+import { ShardedMap } from './sharded-map.ts';
 import { SortedPaths } from './sorted-paths.ts';
 import type { Author, File } from './types.ts';
 
@@ -22,7 +17,7 @@ export class PackedFilesBuilder {
   readonly #blocks: Block[] = [];
   readonly #hashes: number[] = [];
   /** Files that are not packed. */
-  readonly #large = new Map<Path, File>();
+  readonly #large = new ShardedMap<File>();
   /** Their numbers. */
   readonly #gone: number[] = [];
   readonly #writer = new ByteWriter();

@@ -3,6 +3,7 @@ import { comparePathAt, type Path } from '../paths/index.ts';
 import { AuthorReader } from './authors.ts';
 import { ByteReader } from './bytes.ts';
 import { readFile } from './file-record.ts';
+import { hashOf } from './hash.ts';
 import { KeptFile } from './kept.ts';
 import type { Packed } from './path-map.ts';
 import { Slabs } from './slabs.ts';
@@ -29,20 +30,6 @@ export type Block = {
 const reader = new ByteReader((what) => {
   throw new AssertionError(`a record that was read can be read again: ${what}`);
 });
-
-/** FNV-1a of 32 bits. */
-export function hashOf(path: Path): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < path.length; i++) hash = Math.imul(hash ^ path.charCodeAt(i), 0x01000193);
-  return hash ^ (hash >>> 15);
-}
-
-/** The same for a path in bytes. */
-export function hashAt(bytes: Uint8Array, at: number, length: number): number {
-  let hash = 0x811c9dc5;
-  for (let i = at; i < at + length; i++) hash = Math.imul(hash ^ (bytes[i] ?? 0), 0x01000193);
-  return hash ^ (hash >>> 15);
-}
 
 /**
  * The files that a snapshot brought: numbered bytes, of which a file is made for whoever asks. Most files of a large tree

@@ -1,11 +1,12 @@
 import { assert } from '../base/index.ts';
 import { comparePaths, type Path } from '../paths/index.ts';
 import { PathMap } from './path-map.ts';
+import { ShardedMap } from './sharded-map.ts';
 import { pieceMax, SortedPaths } from './sorted-paths.ts';
 
 /** Builds a map from paths that come in walk order, without searching for their places. */
 export class PathMapBuilder<V> {
-  readonly #values = new Map<Path, V>();
+  readonly #values = new ShardedMap<V>();
   readonly #pieces: Path[][] = [];
   #piece: Path[] = [];
   #last: Path | null = null;

@@ -1,5 +1,6 @@
 import { must } from '../base/index.ts';
 import { comparePaths, type Path } from '../paths/index.ts';
+import { ShardedMap } from './sharded-map.ts';
 import { SortedPaths } from './sorted-paths.ts';
 import { Undo, undoMax } from './undo.ts';
 
@@ -25,7 +26,7 @@ export type Packed<V> = {
 /** What all maps of one line share: the paths and values of the newest, and how to come back to older ones. */
 class Newest<V> {
   /** All that are not in `packed`. */
-  readonly values: Map<Path, V>;
+  readonly values: ShardedMap<V>;
   readonly order: SortedPaths<V>;
   readonly packed: Packed<V> | null;
   /** The last piece of the log. */
@@ -33,7 +34,7 @@ class Newest<V> {
   /** How many there were. */
   writes = 0;
 
-  constructor(values: Map<Path, V>, order: SortedPaths<V>, packed: Packed<V> | null) {
+  constructor(values: ShardedMap<V>, order: SortedPaths<V>, packed: Packed<V> | null) {
     this.values = values;
     this.order = order;
     this.packed = packed;
@@ -81,7 +82,7 @@ class Newest<V> {
 /** How an old map differs from the newest. */
 class Differences<V> {
   /** What the old one has; `undefined`: nothing. */
-  readonly values = new Map<Path, V | undefined>();
+  readonly values = new ShardedMap<V | undefined>();
   /** Paths that the old one has and the newest lacked; some may have come back. */
   readonly lost = new SortedPaths<never>();
 
@@ -121,12 +122,12 @@ export class PathMap<V> {
   }
 
   static empty<V>(): PathMap<V> {
-    return PathMap.of(new Map<Path, V>(), new SortedPaths<V>());
+    return PathMap.of(new ShardedMap<V>(), new SortedPaths<V>());
   }
 
   /** The map of `values` and `packed`, whose paths are those of `order`; all are this map's from now on. */
   static of<V>(
-    values: Map<Path, V>,
+    values: ShardedMap<V>,
     order: SortedPaths<V>,
     packed: Packed<V> | null = null,
   ): PathMap<V> {

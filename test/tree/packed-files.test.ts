@@ -5,8 +5,8 @@ import { noLease, textOf, utf8 } from '../../src/base/index.ts';
 import { comparePaths, path } from '../../src/paths/index.ts';
 import { authorOf } from '../../src/tree/authors.ts';
 import { ByteWriter } from '../../src/tree/bytes.ts';
+import { hashOf } from '../../src/tree/hash.ts';
 import { KeptFile } from '../../src/tree/kept.ts';
-import { hashOf } from '../../src/tree/packed-files.ts';
 import { PackedFilesBuilder } from '../../src/tree/packed-files-builder.ts';
 import { PathMap } from '../../src/tree/path-map.ts';
 
