@@ -1,6 +1,6 @@
 // Puts while nodes write snapshots of many files, and while none does: both in one run, told apart by what the nodes' logs
 // say of each snapshot. `longestComputedMs` is how long a node's main thread computed between two looks at a timer, of
-// whatever cause, the garbage collector included.
+// whatever cause, the garbage collector included; `longestBetweenMs` is the same while no snapshot was written.
 import { fileURLToPath } from 'node:url';
 import { memoryOf } from '../kernel.mjs';
 import { startLoad, summaryOf } from '../load.mjs';
@@ -23,6 +23,7 @@ export const snapshotCase = {
     { key: 'p99Ratio', unit: '', target: { most: 2 } },
     { key: 'rateRatio', unit: '' },
     { key: 'longestComputedMs', unit: 'ms' },
+    { key: 'longestBetweenMs', unit: 'ms' },
     { key: 'snapshots', unit: '' },
   ],
   open: async (stage) => {
@@ -59,11 +60,13 @@ async function putsAndSnapshots({ options, tools }, cluster) {
   const during = summaryOf(known, seen.isDuring);
   const without = summaryOf(known, (binEndMs) => !seen.isDuring(binEndMs));
   const delays = await Promise.all(cluster.members.map((node) => node.ask()));
-  const computed = delays.flat().filter(([binEndMs]) => seen.isDuring(binEndMs));
+  const looks = delays.flat();
+  const longestMs = (isIn) => Math.max(0, ...looks.map(([endMs, , ms]) => (isIn(endMs) ? ms : 0)));
   return {
     p99Ratio: during.p99Ms / without.p99Ms,
     rateRatio: during.opsPerS / without.opsPerS,
-    longestComputedMs: Math.max(0, ...computed.map(([, , ms]) => ms)),
+    longestComputedMs: longestMs(seen.isDuring),
+    longestBetweenMs: longestMs((endMs) => endMs <= seen.untilMs && !seen.isDuring(endMs)),
     snapshots: seen.windows.length,
     ...{ during, without, windows: seen.windows, loadCores: taken.loadCores },
     memory: cluster.pids().map(memoryOf),
