@@ -51,8 +51,9 @@ export function copyBytes(
   place: number,
 ): void {
   // For a few bytes a view of them would cost more than the copying does.
-  if (end - at > 32) into.set(new Uint8Array(from.buffer, from.byteOffset + at, end - at), place);
-  else for (let i = at; i < end; i++) into[place + i - at] = from[i] ?? 0;
+  if (end - at <= 32) for (let i = at; i < end; i++) into[place + i - at] = from[i] ?? 0;
+  else if (at === 0 && end === from.length) into.set(from, place);
+  else into.set(new Uint8Array(from.buffer, from.byteOffset + at, end - at), place);
 }
 
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {

@@ -239,9 +239,10 @@ export class PathMap<V> {
     while (batch.length < count) {
       const path = lesser(theirs.path, lost?.path ?? null);
       if (path === null) break;
-      const value = differences?.values.has(path)
-        ? differences.values.get(path)
-        : (theirs.value ?? this.#newest.get(path));
+      // What is still packed was never written.
+      const value =
+        (theirs.path === path ? theirs.value : undefined) ??
+        (differences?.values.has(path) ? differences.values.get(path) : this.#newest.get(path));
       if (value !== undefined) batch.push([path, value]);
       if (theirs.path === path) theirs.next();
       if (lost?.path === path) lost.next();

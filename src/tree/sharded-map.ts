@@ -1,8 +1,8 @@
 import type { Path } from '../paths/index.ts';
 import { hashOf } from './hash.ts';
 
-/** So many entries are kept in the first `Map`, for which no path has to be hashed. */
-export const unshardedMax = 65_536;
+/** So many entries are kept in one `Map`, and no path is hashed. */
+export const unshardedMax = 60_000;
 const shardCount = 256;
 
 /**
@@ -11,12 +11,9 @@ const shardCount = 256;
  */
 export class ShardedMap<V> {
   readonly #first = new Map<Path, V>();
-  /** Where new paths go once the first was full. */
-  #shards: Map<Path, V>[] | null = null;
+  /** Once the first was full: each write moves one of its entries into a shard. */
+  #divided: { readonly shards: Map<Path, V>[]; readonly rest: Iterator<[Path, V]> } | null = null;
   #size = 0;
-  /** A write asks for the same path several times. */
-  #lastPath: Path | null = null;
-  #lastMap = this.#first;
 
   get size(): number {
     return this.#size;
@@ -34,9 +31,7 @@ export class ShardedMap<V> {
     const map = this.#mapOf(path);
     const before = map.size;
     this.#size += map.set(path, value).size - before;
-    if (this.#size === unshardedMax) {
-      this.#shards ??= Array.from({ length: shardCount }, () => new Map<Path, V>());
-    }
+    if (this.#size > unshardedMax && this.#first.size > 0) this.#moveOne();
   }
 
   delete(path: Path): void {
@@ -46,17 +41,22 @@ export class ShardedMap<V> {
   /** In no particular order. */
   *[Symbol.iterator](): Generator<[Path, V], void> {
     yield* this.#first;
-    for (const shard of this.#shards ?? []) yield* shard;
+    for (const shard of this.#divided?.shards ?? []) yield* shard;
   }
 
   #mapOf(path: Path): Map<Path, V> {
-    if (this.#shards === null) return this.#first;
-    if (path !== this.#lastPath) {
-      this.#lastPath = path;
-      this.#lastMap = this.#first.has(path)
-        ? this.#first
-        : (this.#shards[hashOf(path) & (shardCount - 1)] as Map<Path, V>);
-    }
-    return this.#lastMap;
+    const first = this.#first;
+    if (this.#divided === null || (first.size > 0 && first.has(path))) return first;
+    return this.#divided.shards[hashOf(path) & (shardCount - 1)] as Map<Path, V>;
+  }
+
+  #moveOne(): void {
+    this.#divided ??= {
+      shards: Array.from({ length: shardCount }, () => new Map<Path, V>()),
+      rest: this.#first.entries(),
+    };
+    const [path, value] = this.#divided.rest.next().value as [Path, V];
+    this.#first.delete(path);
+    this.#mapOf(path).set(path, value);
   }
 }

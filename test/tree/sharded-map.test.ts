@@ -23,7 +23,8 @@ describe('a sharded map', () => {
     let each = numbered(0);
     for (let step = 0; step < 20_000; step++) {
       // The same path often comes again at once.
-      if (below(2) === 0) each = numbered(unshardedMax - 150 + below(400));
+      if (below(2) === 0)
+        each = numbered(below(4) === 0 ? below(3000) : unshardedMax + below(4000));
       if (below(3) === 0) {
         map.delete(each);
         model.delete(each);
@@ -40,14 +41,26 @@ describe('a sharded map', () => {
     expect(all.filter(([at, value]) => model.get(at) !== value)).toEqual([]);
   });
 
-  test('lets no Map grow beyond the first', () => {
-    const map = filled(unshardedMax);
+  test('loses nothing while the entries of its first Map are moved, or after that', () => {
+    for (const count of [unshardedMax + 1000, 2 * unshardedMax + 1000]) {
+      const map = filled(count);
+      for (let i = 0; i < count; i += 2) map.delete(numbered(i));
+      for (let i = 0; i < count; i += 4) map.set(numbered(i), -i - 1);
+      const wanted = (i: number) => [-i - 1, i, undefined, i][i % 4];
+      const all = Array.from({ length: count }, (_, i) => i);
+      expect(all.filter((i) => map.get(numbered(i)) !== wanted(i))).toEqual([]);
+      expect([map.size, [...map].length]).toEqual([0.75 * count, 0.75 * count]);
+    }
+  });
+
+  test('writes to small Maps once it is large', () => {
+    const map = filled(unshardedMax + 1);
     const set = vi.spyOn(Map.prototype, 'set');
-    for (let i = 0; i < 10_000; i++) map.set(numbered(unshardedMax + i), i);
+    for (let i = 1; i <= 10_000; i++) map.set(numbered(unshardedMax + i + 1), i);
     const sizes = set.mock.contexts.slice().map((each) => (each as Map<Path, number>).size);
     set.mockRestore();
     expect(sizes.length).toBeGreaterThanOrEqual(10_000);
-    expect(Math.max(...sizes)).toBeLessThan(100);
+    expect(Math.max(...sizes)).toBeLessThan(200);
   });
 
   test('keeps an old state of a large tree as it was, and brings it back', () => {
