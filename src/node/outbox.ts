@@ -9,7 +9,7 @@ type Frame = { messages: Message[]; nodeMessages: NodeMessage[] };
 export class Outbox {
   readonly #links: PeerLinks;
   readonly #besides: (to: NodeId) => NodeMessage | null;
-  readonly #byPeer = new Map<NodeId, Frame>();
+  #byPeer = new Map<NodeId, Frame>();
 
   /** @param besides  what goes along when a frame leaves anyway. */
   constructor(links: PeerLinks, besides: (to: NodeId) => NodeMessage | null = () => null) {
@@ -32,7 +32,9 @@ export class Outbox {
       if (besides !== null) frame.nodeMessages.push(besides);
       this.#links.send(to, frame);
     }
-    this.#byPeer.clear();
+    // Not `clear()`: V8 gives an old map an old table each time, and every entry that was sent would count as alive
+    // until the next full collection, with the network buffer that it came in.
+    this.#byPeer = new Map();
   }
 
   #for(to: NodeId): Frame {
