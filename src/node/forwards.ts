@@ -39,9 +39,9 @@ export class Forwards {
       this.#seen.set(from, seen);
     }
     if (boot < seen.boot || term < seen.term) return 'repeat';
+    if (batch <= seen.highest - recentMax) return 'repeat';
     const refused = seen.recent.get(batch);
     if (refused !== undefined) return refused === null ? 'repeat' : { refused };
-    if (batch <= seen.highest - recentMax) return 'repeat';
     remember(seen, batch);
     return 'new';
   }
@@ -70,8 +70,9 @@ export class Forwards {
 function remember(seen: Seen, batch: number): void {
   seen.recent.set(batch, null);
   seen.highest = Math.max(seen.highest, batch);
-  for (const oldest of seen.recent.keys()) {
-    if (oldest > seen.highest - recentMax) break;
-    seen.recent.delete(oldest);
+  // Many at once: the first key of a `Map` is found by a walk past all that were deleted before it.
+  if (seen.recent.size < 2 * recentMax) return;
+  for (const old of seen.recent.keys()) {
+    if (old <= seen.highest - recentMax) seen.recent.delete(old);
   }
 }

@@ -197,6 +197,19 @@ test('a forward is taken once, in whatever order, by sender, boot, term and batc
   expect(look(a, 2, 19_000, 4)).toBe('new');
 });
 
+test('of many forwards the last are remembered, with their refusals, and no old one is taken again', () => {
+  const forwards = new Forwards();
+  const look = (batch: number) =>
+    forwards.look(a, bootNumber(1), { kind: 'forward', term: term(3), batch, commands: [] });
+  const seen = new Set();
+  for (let batch = 1; batch <= 50_000; batch++) {
+    look(batch);
+    forwards.refused({ from: a, term: term(3), batch }, 'overloaded');
+    if (batch > 8192) seen.add(JSON.stringify([look(batch - 8191), look(batch - 8192)]));
+  }
+  expect([...seen]).toEqual([JSON.stringify([{ refused: 'overloaded' }, 'repeat'])]);
+});
+
 const joint = {
   ...soleMembership(a, 'a:1'),
   voters: [a, b],
