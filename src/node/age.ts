@@ -38,9 +38,10 @@ export class CaughtUp {
     if (message.kind !== 'appendRequest' && message.kind !== 'heartbeat') return;
     if (this.#term !== null && message.term < this.#term) return;
     this.#report(message.kind === 'heartbeat' ? message.newest : message.commit, nowMs, cameMs);
-    if (message.kind === 'heartbeat' || message.term === this.#term) return;
+    // A new leader may not know yet all that the last one committed: its word makes no state of that one's term fresh.
+    if (message.term !== this.#term) this.#owed = null;
     this.#term = message.term;
-    this.#owed = message.commit;
+    if (message.kind === 'appendRequest') this.#owed ??= message.commit;
   }
 
   /** This node leads, and comes to know now that these are committed: until now there was no more. */

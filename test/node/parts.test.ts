@@ -59,6 +59,21 @@ test('a state grows old while its node stands still, and what waited meanwhile d
   expect(age.ofFollower(applied.term, applied, 6110)).toBe(5110);
 });
 
+test('a heartbeat of the next leader makes no state fresh until the node has caught up with that leader', () => {
+  const age = new StateAge();
+  const at = (index: number, of: number) => ({ index: logIndex(index), term: term(of) });
+  const append = (of: number, commit: number) =>
+    ({ kind: 'appendRequest', term: term(of), commit }) as never;
+  age.heard(a, append(2, 5), 100, 100);
+  expect(age.ofFollower(term(2), at(5, 2), 200)).toBe(100);
+  // The node waits for its disk and is still in term 2, whose leader may have committed index 6.
+  age.heard(b, { kind: 'heartbeat', term: term(3), newest: 5 } as never, 300, 300);
+  expect(age.ofFollower(term(2), at(5, 2), 310)).toBe(null);
+  expect(age.ofFollower(term(3), at(7, 3), 310)).toBe(null);
+  age.heard(b, append(3, 7), 400, 400);
+  expect(age.ofFollower(term(3), at(7, 3), 410)).toBe(10);
+});
+
 test('a leader’s state is as old as its last word from a majority, of both sets of voters while there are two', () => {
   const [c, d, e] = ['C', 'D', 'E'].map(idOf) as [typeof a, typeof a, typeof a];
   const unheardOf = new Map([
