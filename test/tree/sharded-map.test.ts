@@ -1,4 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
+import { prng } from '../../src/base/index.ts';
 import { type Path, path } from '../../src/paths/index.ts';
 import { PathMap } from '../../src/tree/path-map.ts';
 import { ShardedMap, unshardedMax } from '../../src/tree/sharded-map.ts';
@@ -15,11 +16,7 @@ describe('a sharded map', () => {
   test('holds what a Map holds, before and after its first one is full', () => {
     const map = filled(unshardedMax - 50);
     const model = new Map(map);
-    let drawn = 1;
-    const below = (bound: number) => {
-      drawn = (drawn * 48_271) % 2_147_483_647;
-      return drawn % bound;
-    };
+    const { below } = prng(1);
     let each = numbered(0);
     for (let step = 0; step < 20_000; step++) {
       // The same path often comes again at once.
