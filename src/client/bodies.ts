@@ -1,5 +1,6 @@
 import type { LeaseId, Revision } from '../base/index.ts';
 import type { NativeEvent, NativeFile, WrittenBy } from '../protocol/client/index.ts';
+import type { Added } from './added.ts';
 
 /** A `Buffer`, as far as the program has the types of Node. */
 // oxlint-disable-next-line no-restricted-globals -- Only a type is asked for.
@@ -9,8 +10,8 @@ export type NodeBuffer = typeof globalThis extends {
   ? Found
   : Uint8Array;
 
-/** What was read, with its body in the forms that programs want. */
-export abstract class WithBody {
+/** Decodes the body of a file, an event or a leader. */
+export abstract class BodyReader {
   abstract readonly body: Uint8Array;
 
   /** The body as text: UTF-8, without a byte order mark. */
@@ -34,6 +35,9 @@ export abstract class WithBody {
     return Buffer.from(buffer, byteOffset, byteLength);
   }
 }
+
+/** The base class of results that have a body. Programs may build such results without the methods. */
+export const WithBody: abstract new () => Added<Omit<BodyReader, 'body'>> = BodyReader;
 
 /*
  * What is read from a message is a view of it: a small body that is kept would keep the whole message. So each gets

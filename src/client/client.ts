@@ -19,7 +19,7 @@ import { type FollowedFile, follow } from './follow.ts';
 import type { KeepAlives } from './keep-alives.ts';
 import { KeySpaces } from './key-spaces.ts';
 import type { KeyOf, Keys, KeysOptions } from './keys.ts';
-import { heldLease, idOf, type Lease, type LeaseOptions } from './lease.ts';
+import { heldLease, idOf, type Lease, type LeaseOptions, type Releasable } from './lease.ts';
 import { Leases } from './leases.ts';
 import type { Listing } from './listing.ts';
 import { type LockOptions, lock, tryLock } from './lock.ts';
@@ -184,7 +184,13 @@ export class Client {
    * @throws ERR_REV_MISMATCH, ERR_BAD_PATH, ERR_IS_DIRECTORY, ERR_NOT_DIRECTORY, ERR_TOO_LARGE,
    *   ERR_NO_LEASE; ERR_OUTCOME_UNKNOWN, ERR_SESSION_LOST: look before writing again.
    */
-  set(path: string, body: Uint8Array | string, options?: SetOptions): Promise<number>;
+  set(
+    path: string,
+    body: Uint8Array | string,
+    terms?: SetOptions | number,
+    options?: LeaseOptions,
+  ): Promise<number>;
+  // Both overloads accept a guard, so that a method with only this signature implements `set`.
   set(
     path: string,
     body: Uint8Array | string,
@@ -214,7 +220,7 @@ export class Client {
    *
    * @throws as `set`.
    */
-  delete(path: string, options?: DeleteOptions): Promise<number>;
+  delete(path: string, terms?: DeleteOptions | number, options?: CallOptions): Promise<number>;
   delete(path: string, guard: number, options?: CallOptions): Promise<number>;
   async delete(path: string, ...terms: [(DeleteOptions | number)?, CallOptions?]): Promise<number> {
     const action = `Cannot delete ${aText(path, 'path')}`;
@@ -308,7 +314,7 @@ export class Client {
    *
    * @throws ERR_OVERLOADED when the cluster has as many as it keeps; ERR_UNKNOWN_VERB when it knows none.
    */
-  async grant(lengthMs: number, options: GrantOptions = {}): Promise<Lease> {
+  async grant(lengthMs: number, options: GrantOptions = {}): Promise<Lease & Releasable> {
     return this.#leases.grant(lengthMs, options);
   }
 

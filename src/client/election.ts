@@ -1,6 +1,7 @@
 import { ClusterError } from '../base/index.ts';
+import type { Added } from './added.ts';
 import { mayPass } from './answer-errors.ts';
-import { WithBody } from './bodies.ts';
+import { BodyReader } from './bodies.ts';
 import { type LockOptions, lock } from './lock.ts';
 import {
   changed,
@@ -16,8 +17,8 @@ import type { CallOptions, EventOptions } from './types.ts';
 /** How a candidate stands. What its file holds is its value. */
 export type CampaignOptions = Omit<LockOptions, 'body'>;
 
-/** Who leads. */
-export class Leader extends WithBody {
+/** The current leader of an election. `body` is the same as `value`. */
+export type Leader = Added<BodyReader> & {
   /** Its file. */
   readonly path: string;
   /** What it stood with, or proclaimed since. */
@@ -25,6 +26,13 @@ export class Leader extends WithBody {
   /** Its fencing token: above that of everybody who led before. */
   readonly token: number;
   /** The revision of its last proclamation. */
+  readonly revision: number;
+};
+
+class ElectedLeader extends BodyReader implements Leader {
+  readonly path: string;
+  readonly value: Uint8Array;
+  readonly token: number;
   readonly revision: number;
 
   constructor({ path, body, created, revision }: QueueFile) {
@@ -81,7 +89,7 @@ export async function leader(
   folder: string,
   options: CallOptions = {},
 ): Promise<Leader | null> {
-  for await (const file of entriesOf(client, folder, options)) return new Leader(file);
+  for await (const file of entriesOf(client, folder, options)) return new ElectedLeader(file);
   return null;
 }
 

@@ -1,5 +1,6 @@
 import { ClusterError, type LeaseId, leaseId, noLease } from '../base/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
+import type { Added } from './added.ts';
 import type { KeptLease } from './keep-alives.ts';
 import type { CallOptions } from './types.ts';
 
@@ -35,9 +36,10 @@ export type Lease = {
    * @throws ERR_UNREACHABLE and the like: it ends by itself within its length.
    */
   readonly release: (options?: CallOptions) => Promise<void>;
-  /** `await using`: as `release`. */
-  readonly [Symbol.asyncDispose]: () => Promise<void>;
-};
+} & Added<Releasable>;
+
+/** Supports `await using`, which calls `release`. */
+export type Releasable = { readonly [Symbol.asyncDispose]: () => Promise<void> };
 
 /**
  * L3: for its holder it ends one length after the holder *sent* the last keep-alive that was answered;

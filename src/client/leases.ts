@@ -16,7 +16,7 @@ export class Leases {
     this.#keepAlives = keepAlives;
   }
 
-  async grant(lengthMs: number, options: GrantOptions): Promise<Lease> {
+  async grant(lengthMs: number, options: GrantOptions): Promise<HeldLease> {
     aLeaseLength(lengthMs, 'lengthMs');
     const request = { kind: 'grant', lengthMs, window: 0 } as const;
     const action = `Cannot grant a lease of ${lengthMs} ms`;

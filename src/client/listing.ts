@@ -1,3 +1,5 @@
+import type { Added } from './added.ts';
+
 /** A part of a listing, from some offset on, as of revision `at`. */
 export type Page<T> = {
   readonly at: number;
@@ -16,9 +18,10 @@ export type Listing<T> = AsyncIterableIterator<T, undefined> & {
   readonly at: number | null;
   /** As for a single read. */
   readonly ageMs: number | null;
-  /** All items that are left. */
-  readonly toArray: () => Promise<T[]>;
-};
+} & Added<{
+    /** All items that are left. */
+    readonly toArray: () => Promise<T[]>;
+  }>;
 
 /**
  * Every item of a listing, read page by page as they are wanted. All are of one revision, that of the first

@@ -40,6 +40,7 @@ export function writeTerms(given: readonly [(SetOptions | number)?, LeaseOptions
   if (typeof first !== 'object' || first === null) {
     return { guard: aWhole(first, 'guard'), ifRevision: null, options };
   }
+  if (given[1] !== undefined) return writeTerms([{ ...options, ...first }]);
   const unknown = Object.keys(first).find((name) => !optionNames.includes(name));
   if (unknown !== undefined) {
     throw new TypeError(`A write has no option "${unknown}", only ${optionNames.join(', ')}`);
