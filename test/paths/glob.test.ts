@@ -119,6 +119,58 @@ describe('matches()', () => {
     );
   });
 
+  /** Row `i` of the result says whether the first `i` tokens of `pattern` match all of `text`. */
+  function byTable(pattern, text) {
+    let row = Array.from({ length: text.length + 1 }, (_, i) => i === 0);
+    const ends = [row[text.length]];
+    for (const token of pattern.match(/\*\*|./g)) {
+      const next = [token.startsWith('*') && row[0]];
+      for (let i = 0; i < text.length; i++) {
+        const fits = token === '**' || (/[*?]/.test(token) ? text[i] !== '/' : token === text[i]);
+        next.push(token.startsWith('*') ? row[i + 1] || (next[i] && fits) : row[i] && fits);
+      }
+      row = next;
+      ends.push(row[text.length]);
+    }
+    return ends;
+  }
+
+  test('long patterns agree with a table of all prefixes, as does mayBegin()', () => {
+    const pairs = [
+      ['a', 'a'],
+      ['aaaaaaaa', 'aaaaaaaa'],
+      ['b', 'b'],
+      ['/a', '/a'],
+      ['?', 'a'],
+      ['*', ''],
+      ['*', 'aab'],
+      ['**', 'a/a'],
+    ];
+    const flaw = fc.constantFrom(['', ''], ['b', ''], ['', 'b'], ['', '/b'], ['*', 'a/a']);
+    const half = fc.array(fc.constantFrom(...pairs), { maxLength: 40, size: 'max' });
+    const outcomes = [0, 0];
+    fc.assert(
+      fc.property(half, flaw, half, fc.nat(), (first, middle, second, cut) => {
+        const all = [['/a', '/a'], ...first, middle, ...second];
+        const [pattern, text] = [0, 1].map((side) => all.map((pair) => pair[side]).join(''));
+        const isMatch = glob(pattern).matches(path(text));
+        outcomes[Number(isMatch)]++;
+        expect(isMatch).toBe(byTable(pattern, text).at(-1));
+        const start = text.slice(0, 1 + (cut % text.length));
+        expect(glob(pattern).mayBegin(start)).toBe(byTable(pattern, start).includes(true));
+      }),
+      { numRuns: 500 },
+    );
+    expect(Math.min(...outcomes)).toBeGreaterThan(50);
+  });
+
+  test('the work of one match at the limits is far below pattern length times path length', () => {
+    const longest = path(`/${'a'.repeat(4095)}`);
+    for (const text of ['*'.repeat(4095), '*a'.repeat(2047), `**${'a?'.repeat(1000)}b*`]) {
+      expect(glob(`/${text}`).cost(longest)).toBeLessThan(400_000);
+    }
+  });
+
   test('takes no exponential time', () => {
     const hostile = glob(`/${'*a'.repeat(500)}*b`);
     expect(hostile.matches(path(`/${'a'.repeat(2000)}`))).toBe(false);

@@ -1,0 +1,176 @@
+// Matches the wildcard part of a glob. The matcher reads the pattern once and tracks, as a bit set,
+// every position in the text that the pattern so far can reach. Backtracking would take exponential
+// time on patterns like `*a*a*a*b`, and patterns come from clients.
+
+const slash = 0x2f;
+const star = 0x2a;
+const questionMark = 0x3f;
+
+/**
+ * Bit sets over the positions of one text, 32 per word. All patterns share one instance, so a glob
+ * needs no tables of its own and a path is indexed once however many globs test it.
+ */
+class Positions {
+  #text = '';
+  #words = 0;
+  /** One row per ASCII code: where the text has that character. The row of `?`: any but a slash. */
+  #rows = new Int32Array(0);
+  /** The reachable positions. Only the words from `#low` to `#high` count. */
+  #reached = new Int32Array(0);
+  #low = 0;
+  #high = 0;
+
+  /** Makes `from` the only reachable position in `text`. */
+  start(text: string, from: number): void {
+    if (text !== this.#text) this.#index(text);
+    this.#low = from >>> 5;
+    this.#high = this.#low;
+    this.#reached[this.#low] = 1 << (from & 31);
+  }
+
+  has(position: number): boolean {
+    const word = position >>> 5;
+    if (word < this.#low || word > this.#high) return false;
+    return ((this.#reached[word] as number) & (1 << (position & 31))) !== 0;
+  }
+
+  /** The lowest reachable position. */
+  get first(): number {
+    const bits = this.#reached[this.#low] as number;
+    return 32 * this.#low + 31 - Math.clz32(bits & -bits);
+  }
+
+  /** Takes one character or `?`, and may drop positions after `last`. Returns false if none is left. */
+  takeCharacter(code: number, last: number): boolean {
+    const rows = this.#rows;
+    const reached = this.#reached;
+    const row = code * this.#words;
+    const lastWord = last >>> 5;
+    let low = this.#low;
+    let high = Math.min(this.#high, lastWord);
+    let carry = 0;
+    for (let word = low; word <= high; word++) {
+      const taken = (reached[word] as number) & (rows[row + word] as number);
+      reached[word] = (taken << 1) | carry;
+      carry = taken >>> 31;
+    }
+    if (carry !== 0 && high < lastWord) reached[++high] = carry;
+    while (low <= high && reached[low] === 0) low++;
+    while (low < high && reached[high] === 0) high--;
+    this.#low = low;
+    this.#high = high;
+    return low <= high;
+  }
+
+  /** Takes `*`. Adding a position to a run of ones carries it to the end of that name. */
+  takeStar(last: number): void {
+    const rows = this.#rows;
+    const reached = this.#reached;
+    const row = questionMark * this.#words;
+    const lastWord = last >>> 5;
+    const high = this.#high;
+    let carry = 0;
+    let word = this.#low;
+    for (; word <= lastWord && (word <= high || carry !== 0); word++) {
+      const before = word <= high ? (reached[word] as number) : 0;
+      const inName = rows[row + word] as number;
+      const starts = before & inName;
+      const sum = (starts + inName + carry) | 0;
+      reached[word] = (sum ^ inName) | before;
+      carry = (starts | (inName & ~sum)) >>> 31;
+    }
+    this.#high = word - 1;
+  }
+
+  /** Takes `**`: every position from the first on becomes reachable. */
+  takeDoubleStar(last: number): void {
+    const reached = this.#reached;
+    const high = last >>> 5;
+    reached[this.#low] = -1 << (this.first & 31);
+    for (let word = this.#low + 1; word <= high; word++) reached[word] = -1;
+    this.#high = high;
+  }
+
+  #index(text: string): void {
+    const words = (text.length >>> 5) + 1;
+    if (words > this.#reached.length) {
+      this.#rows = new Int32Array(128 * words);
+      this.#reached = new Int32Array(words);
+    } else this.#rows.fill(0, 0, 128 * words);
+    const rows = this.#rows;
+    for (let i = 0; i < text.length; i++) {
+      const at = (text.charCodeAt(i) & 127) * words + (i >>> 5);
+      rows[at] = (rows[at] as number) | (1 << (i & 31));
+    }
+    for (let word = 0; word < words; word++) {
+      const inText = word < words - 1 ? -1 : ~(-1 << (text.length & 31));
+      rows[questionMark * words + word] = inText & ~(rows[slash * words + word] as number);
+    }
+    this.#text = text;
+    this.#words = words;
+  }
+}
+
+const positions = new Positions();
+
+/** A pattern of ASCII characters, `?`, `*` and `**`, to be matched against ASCII text. */
+export class Wildcards {
+  readonly #pattern: string;
+  /** The length of the shortest match. */
+  readonly #lengthMin: number;
+
+  constructor(pattern: string) {
+    // Longer runs of stars mean the same as two.
+    this.#pattern = pattern.includes('***') ? pattern.replace(/\*{3,}/g, '**') : pattern;
+    let length = 0;
+    for (let i = 0; i < pattern.length; i++) if (pattern.charCodeAt(i) !== star) length++;
+    this.#lengthMin = length;
+  }
+
+  /** Returns true if the pattern matches exactly `text[from, upto)`. */
+  matches(text: string, from: number, upto: number): boolean {
+    const pattern = this.#pattern;
+    if (pattern === '**') return true;
+    if (pattern === '*') {
+      const at = text.indexOf('/', from);
+      return at === -1 || at >= upto;
+    }
+    // A later position would leave too few characters for the rest of the pattern.
+    let last = upto - this.#lengthMin;
+    if (last < from) return false;
+    positions.start(text, from);
+    for (let i = 0; i < pattern.length; i++) {
+      const code = pattern.charCodeAt(i);
+      if (code !== star) {
+        if (!positions.takeCharacter(code, ++last)) return false;
+      } else if (pattern.startsWith('*', i + 1)) {
+        positions.takeDoubleStar(last);
+        i++;
+      } else positions.takeStar(last);
+    }
+    return positions.has(upto);
+  }
+
+  /** Returns true if a match could start with all of `text` from position `from` on. */
+  mayBegin(text: string, from: number): boolean {
+    const pattern = this.#pattern;
+    const end = text.length;
+    if (pattern.startsWith('**')) return true;
+    positions.start(text, from);
+    for (let i = 0; i < pattern.length && !positions.has(end); i++) {
+      const code = pattern.charCodeAt(i);
+      if (code !== star) {
+        if (!positions.takeCharacter(code, end)) return false;
+      } else if (pattern.startsWith('*', i + 1)) return true;
+      else positions.takeStar(end);
+    }
+    return positions.has(end);
+  }
+
+  /** An upper bound on the steps of `matches` for a text of this length. */
+  cost(length: number): number {
+    const slack = length - this.#lengthMin;
+    if (slack < 0 || this.#pattern === '**') return 0;
+    return length + this.#pattern.length * ((slack >>> 5) + 4);
+  }
+}
