@@ -42,6 +42,7 @@ export const errorCodes = {
   ERR_CONDEMNED: { effect: 'none', retry: 'same' },
   ERR_CANCELLED: { effect: 'unknown', retry: 'never' },
   ERR_BAD_FRAME: { effect: 'none', retry: 'never' },
+  ERR_INTERNAL: { effect: 'none', retry: 'never' },
   ERR_DISK_FAILED: { effect: 'unknown', retry: 'never' },
   ERR_DISK_FULL: { effect: 'none', retry: 'never' },
   ERR_DISK_CORRUPT: { effect: 'none', retry: 'never' },

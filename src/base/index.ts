@@ -61,6 +61,8 @@ export {
   sessionId,
   term,
 } from './ids.ts';
+export type { ErrorBoundary, ErrorSource } from './internal-errors.ts';
+export { InternalErrors, internalError, passTo } from './internal-errors.ts';
 export type { ClusterView, Judged, JudgedMember, Judgement } from './judgement.ts';
 export { bringBack, judge, judgedNames } from './judgement.ts';
 export type { KeyForm, KeySet } from './keys.ts';

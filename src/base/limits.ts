@@ -91,6 +91,12 @@ export const limits = {
   connectionsOperators: 16,
   /** Letters of what a program calls itself. Beyond: cut off where its connections are listed. */
   programNameMax: 64,
+  /** Minimum time between log lines about internal errors of one source. Sooner ones are only counted. */
+  internalErrorLogMs: 10_000,
+  /** Characters of a stack trace in the log. Beyond: truncated. */
+  stackCharsMax: 4000,
+  /** Nesting depth of JSON in a request or a stored file; no format needs more than 3. Beyond: rejected. */
+  jsonDepthMax: 32,
   /** An address that was turned away counts as full until nobody from there has been for so long. */
   addressFullMs: 60_000,
   /** Files kept back from connections: for log, snapshots, and links to other nodes. */

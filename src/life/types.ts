@@ -121,6 +121,8 @@ export type LifeWorld = {
   readonly hostname: string;
   /** Of a text, in hexadecimal digits. Absent: clients have no secrets of their own. */
   readonly sha256?: (text: string) => string;
+  /** An exception while serving a request is not contained, so that it fails a simulator run. */
+  readonly rethrows?: boolean;
   /** Opens the data folder named in the options; called once a life. @throws ERR_DISK_FAILED */
   readonly disk: (folder: string) => Promise<Disk>;
   readonly links: (of: LinksOf) => PeerLinks;

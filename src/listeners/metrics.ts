@@ -191,6 +191,8 @@ const counters: readonly Metric[] = [
   { name: 'doozer_snapshots_written_total', help: 'Snapshots it wrote', read: ({ counts }) => counts.snapshotsWritten },
   { name: 'doozer_snapshots_installed_total', help: 'Snapshots it took from others', read: ({ counts }) => counts.snapshotsInstalled },
   { name: 'doozer_requests_total', help: 'Requests of clients', labels: ['protocol', 'verb'], read: ({ parts }) => requests(parts.server) },
+  { name: 'doozer_internal_errors_total', help: 'Unexpected exceptions that failed one request, connection or stored file', labels: ['source'],
+    read: ({ parts }) => parts.server.errors.counts.map(([source, count]) => [{ source }, count]) },
   { name: 'doozer_connections_refused_total', help: 'Connections turned away, since all places were taken of the node, or of the one address', labels: ['full'],
     read: ({ parts }) => Object.entries(parts.connections().refused).map(([full, count]) => [{ full }, count]) },
   { name: 'doozer_received_bytes_total', help: 'From clients', read: ({ parts }) => parts.connections().receivedBytes },

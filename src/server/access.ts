@@ -1,4 +1,12 @@
-import { ClusterError, Guesses, limits, must, noBytes, utf8 } from '../base/index.ts';
+import {
+  ClusterError,
+  Guesses,
+  type InternalErrors,
+  limits,
+  must,
+  noBytes,
+  utf8,
+} from '../base/index.ts';
 import type { Cancel, NodeHandle } from '../node/index.ts';
 import { compileGlob } from '../paths/index.ts';
 import type { Clock, Logger, Timer } from '../ports/index.ts';
@@ -55,6 +63,7 @@ export class Access {
   readonly #rw: Uint8Array;
   readonly #ro: Uint8Array;
   readonly #clock: Clock;
+  readonly #errors: InternalErrors;
   readonly #guesses = new Guesses();
   readonly #names: Names;
   readonly #operator: Rights;
@@ -70,6 +79,7 @@ export class Access {
     this.#rw = utf8(secrets.rw);
     this.#ro = utf8(secrets.ro);
     this.#clock = clock;
+    this.#errors = parts.errors;
     this.#names = new Names(parts);
     const all = new Scope([must(compileGlob('/**'), 'the glob of all paths is one')], [], null);
     this.#operator = rightsWith(node, operatorName, null, never);
@@ -176,7 +186,14 @@ export class Access {
       }
       group.isRefused = isRefused;
       group.scope = scope;
-      for (const told of [...group.followers]) told(why);
+      for (const told of [...group.followers]) {
+        this.#errors.guard(
+          'connection',
+          'permissions changed',
+          () => told(why),
+          () => {},
+        );
+      }
     }
   };
 

@@ -1,3 +1,4 @@
+import type { ErrorBoundary } from '../base/index.ts';
 import type { ProposalWaiter } from '../node/index.ts';
 import {
   accessFolder,
@@ -74,20 +75,29 @@ export const audited = (
   logger: Logger,
   author: Author,
   command: Command,
-  waiter: ProposalWaiter,
+  waiter: ProposalWaiter & Required<ErrorBoundary>,
   globs: readonly Glob[],
-): ProposalWaiter => ({
+): ProposalWaiter & ErrorBoundary => ({
   applied: (reply) => {
-    const outcome = reply.kind === 'refused' ? reply.code : `revision ${reply.revision}`;
-    const what = textOf(doneOf(command, reply), globs);
-    // The branch that was taken may change nothing there.
-    if (what !== '') audit(logger, author, what, outcome);
+    try {
+      const outcome = reply.kind === 'refused' ? reply.code : `revision ${reply.revision}`;
+      const what = textOf(doneOf(command, reply), globs);
+      // The branch that was taken may change nothing there.
+      if (what !== '') audit(logger, author, what, outcome);
+    } catch (error) {
+      return waiter.threw(error);
+    }
     waiter.applied(reply);
   },
   failed: (error) => {
-    audit(logger, author, textOf(doneOf(command, null), globs), error.code);
+    try {
+      audit(logger, author, textOf(doneOf(command, null), globs), error.code);
+    } catch (thrown) {
+      return waiter.threw(thrown);
+    }
     waiter.failed(error);
   },
+  threw: (error) => waiter.threw(error),
 });
 
 function doneOf(command: Command, reply: Reply | null): readonly Change[] {

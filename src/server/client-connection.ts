@@ -1,4 +1,10 @@
-import { assert, type ClusterError, limits } from '../base/index.ts';
+import {
+  assert,
+  type ClusterError,
+  type Effect,
+  type InternalErrors,
+  limits,
+} from '../base/index.ts';
 import type { Cancel, ClientNode, NodeHandle } from '../node/index.ts';
 import type { Glob } from '../paths/index.ts';
 import type { Logger } from '../ports/index.ts';
@@ -35,6 +41,11 @@ export type Answerer<R> = {
   readonly viewed: (request: R, view: View) => void;
   readonly happened: (request: R, event: Event) => void;
   readonly refuse: (request: R, error: ClusterError) => void;
+  /**
+   * Fails the request after an unexpected exception. Every callback that runs on behalf of a request
+   * must catch and call this, since its caller may be the apply loop or a timer.
+   */
+  readonly threw: (request: R, error: unknown, effect: Effect) => void;
 };
 
 /** Waits and watches of all clients of a server together. */
@@ -49,6 +60,7 @@ export type ClientConnectionParts = {
   readonly room: () => void;
   readonly waiting: Waiting;
   readonly logger: Logger;
+  readonly errors: InternalErrors;
   /** Files whose changes the log tells of, besides those below `/ctl`. */
   readonly audited: readonly Glob[];
   /** See `Access`. */
@@ -100,6 +112,10 @@ export class ClientConnection {
 
   get logger(): Logger {
     return this.#parts.logger;
+  }
+
+  get errors(): InternalErrors {
+    return this.#parts.errors;
   }
 
   get audited(): readonly Glob[] {

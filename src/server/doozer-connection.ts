@@ -1,4 +1,4 @@
-import { limits } from '../base/index.ts';
+import { type InternalErrors, limits } from '../base/index.ts';
 import type { Logger } from '../ports/index.ts';
 import {
   DoozerFramer,
@@ -15,7 +15,7 @@ import type { Server } from './server.ts';
 import { HalfFrame, type Unfinished } from './unfinished.ts';
 
 export type DoozerConnectionParts = {
-  readonly server: Pick<Server, 'openDoozer'>;
+  readonly server: Pick<Server, 'openDoozer' | 'errors'>;
   readonly logger: Logger;
   /** Other than the usual, for tests. */
   readonly unsentBytesMax?: number | undefined;
@@ -28,6 +28,7 @@ export type DoozerConnectionParts = {
 export class DoozerConnection implements Connection {
   readonly #wire: Wire;
   readonly #logger: Logger;
+  readonly #errors: InternalErrors;
   readonly #framer = new DoozerFramer();
   readonly #session: DoozerSession;
   readonly #responses: ResponseQueue<DoozerResponse>;
@@ -38,6 +39,7 @@ export class DoozerConnection implements Connection {
   constructor(parts: DoozerConnectionParts, wire: Wire) {
     this.#wire = wire;
     this.#logger = parts.logger;
+    this.#errors = parts.server.errors;
     this.#session = parts.server.openDoozer(
       {
         answer: (response, pinBytes) => {
@@ -56,6 +58,7 @@ export class DoozerConnection implements Connection {
       all: parts.unsent,
       drained: () => this.#requests.goOn(),
       overrun: () => this.#drop('it does not read its answers'),
+      threw: (error) => this.#threw(error),
     });
     this.#requests = new RequestQueue<Uint8Array>({
       handle: (frame) => this.#handle(frame),
@@ -80,10 +83,14 @@ export class DoozerConnection implements Connection {
 
   received(chunk: Uint8Array): void {
     if (this.#requests.closed) return;
-    const frames = this.#framer.push(chunk);
-    this.#half.holds(this.#framer.held, frames.length > 0);
-    this.#requests.offer(frames);
-    if (this.#framer.broken !== null) this.#drop(this.#framer.broken);
+    try {
+      const frames = this.#framer.push(chunk);
+      this.#half.holds(this.#framer.held, frames.length > 0);
+      this.#requests.offer(frames);
+      if (this.#framer.broken !== null) this.#drop(this.#framer.broken);
+    } catch (error) {
+      this.#threw(error);
+    }
   }
 
   /** The client has closed its side, as some do once they have asked. It gets its answers, and no WAIT keeps it. */
@@ -131,11 +138,21 @@ export class DoozerConnection implements Connection {
   }
 
   #handle(frame: Uint8Array): void {
-    const request = decodeDoozerRequest(frame);
-    if (request === null) this.#drop('a request does not decode');
-    else this.#session.handle(request);
+    try {
+      const request = decodeDoozerRequest(frame);
+      if (request === null) this.#drop('a request does not decode');
+      else this.#session.handle(request);
+    } catch (error) {
+      this.#threw(error);
+    }
     // What came last may be a WAIT, which has no answer yet.
     if (this.#isFinished) this.#endSoon();
+  }
+
+  /** No tag is known to respond to, so the connection is closed. */
+  #threw(error: unknown): void {
+    this.#errors.report('doozer', error, 'connection');
+    this.#drop('internal error');
   }
 
   /** Closes without a reply, as doozerd does; answers on their way are lost. */

@@ -33,6 +33,7 @@ const table = {
   ERR_CONDEMNED: { name: 'OTHER', detail: 'condemned' },
   ERR_CANCELLED: { name: 'OTHER', detail: 'outcome unknown' },
   ERR_BAD_FRAME: { name: 'OTHER', detail: 'bad message' },
+  ERR_INTERNAL: { name: 'OTHER', detail: 'internal error' },
   ERR_DISK_FAILED: { name: 'OTHER', detail: 'outcome unknown' },
   ERR_DISK_FULL: { name: 'OTHER', detail: 'disk full' },
   ERR_DISK_CORRUPT: { name: 'OTHER', detail: 'disk' },

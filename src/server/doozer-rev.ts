@@ -1,4 +1,4 @@
-import type { ClusterError, ErrorCode } from '../base/index.ts';
+import { type ClusterError, type ErrorCode, internalError } from '../base/index.ts';
 import type { ViewWaiter } from '../node/index.ts';
 import type { DoozerRequest, DoozerResponse } from '../protocol/doozer/index.ts';
 import type { View } from '../tree/index.ts';
@@ -27,14 +27,27 @@ export class PendingRev implements ViewWaiter {
   }
 
   ready(view: View): void {
-    this.#ordered.fill(this.#place, revIs(this.#tag, view.revision));
+    this.#fill(() => revIs(this.#tag, view.revision));
   }
 
   failed(error: ClusterError): void {
     const local = noQuorum.includes(error.code) && !this.#client.closed;
-    this.#ordered.fill(
-      this.#place,
+    this.#fill(() =>
       local ? revIs(this.#tag, this.#client.node.view().revision) : failed(this.#tag, error),
     );
+  }
+
+  threw(error: unknown): void {
+    this.#client.errors.report('doozer', error, 'REV');
+    if (this.#place.answer !== null) return;
+    this.#ordered.fill(this.#place, failed(this.#tag, internalError('none')));
+  }
+
+  #fill(response: () => DoozerResponse): void {
+    try {
+      this.#ordered.fill(this.#place, response());
+    } catch (error) {
+      this.threw(error);
+    }
   }
 }

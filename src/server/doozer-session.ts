@@ -1,4 +1,4 @@
-import { ClusterError, must, noBytes, utf8 } from '../base/index.ts';
+import { ClusterError, type Effect, internalError, must, noBytes, utf8 } from '../base/index.ts';
 import type { Cancel } from '../node/index.ts';
 import { compileGlob, parsePath } from '../paths/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
@@ -90,6 +90,15 @@ export class DoozerSession implements Answerer<DoozerRequest> {
   }
 
   handle(request: DoozerRequest): void {
+    try {
+      this.#dispatch(request);
+    } catch (error) {
+      // From its proposal on, a write reports its own exceptions.
+      this.threw(request, error, 'none');
+    }
+  }
+
+  #dispatch(request: DoozerRequest): void {
     this.#requests.countDoozer(request.verb);
     this.client.asked += 1;
     if (!this.client.node.serves()) return this.#drop();
@@ -208,7 +217,12 @@ export class DoozerSession implements Answerer<DoozerRequest> {
 
   #rev(request: DoozerRequest): void {
     this.client.begin();
-    this.client.node.read(new PendingRev(this.client, this.#ordered, request));
+    const pending = new PendingRev(this.client, this.#ordered, request);
+    try {
+      this.client.node.read(pending);
+    } catch (error) {
+      pending.threw(error);
+    }
   }
 
   #accessVerb(request: DoozerRequest): void {
@@ -274,6 +288,15 @@ export class DoozerSession implements Answerer<DoozerRequest> {
 
   refuse(request: DoozerRequest, error: ClusterError): void {
     this.#sink.answer(failed(request.tag, error), 0);
+  }
+
+  threw(request: DoozerRequest, error: unknown, effect: Effect): void {
+    const { errors, closed } = this.client;
+    const what = `verb ${request.verb}`;
+    errors.report('doozer', error, what);
+    if (closed) return;
+    const respond = () => this.refuse(request, internalError(effect));
+    errors.guard('doozer', what, respond, () => this.#sink.drop('internal error'));
   }
 
   /** At once, or behind the REVs that came before and still wait for their barrier. */

@@ -21,6 +21,7 @@ export type FeedReadersParts = {
   readonly over: (request: NativeRequest) => void;
   readonly answer: (reply: NativeReply, pinBytes: number) => void;
   readonly refuse: (request: NativeRequest, error: ClusterError) => void;
+  readonly threw: (request: NativeRequest, error: unknown) => void;
 };
 
 /** Replicas that read here, each by its connection: nothing is known of one that is gone. */
@@ -42,6 +43,7 @@ export class FeedReaders {
     const of = {
       ...this.#parts,
       node,
+      threw: (error: unknown) => this.#parts.threw(request, error),
       ended: () => {
         this.#readers.delete(tag);
         client.release(reader);
@@ -61,7 +63,8 @@ export class FeedReaders {
       replicas.set(client, { address: request.replica, index: request.after.index });
     }
     keep(request, reader);
-    void reader.start();
+    if (reader instanceof LogReader) reader.start();
+    else reader.start().catch(of.threw);
   }
 
   /** The reader takes `more` pieces. */

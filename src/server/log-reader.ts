@@ -13,6 +13,8 @@ export type LogReaderParts = {
   /** The answer, and how many bytes it alone keeps in memory. */
   readonly answer: (reply: NativeReply, pinBytes: number) => void;
   readonly refuse: (error: ClusterError) => void;
+  /** Fails the request after an unexpected exception. */
+  readonly threw: (error: unknown) => void;
   /** False while the connection has enough unsent bytes. */
   readonly room: () => boolean;
   /** Called once, however it ends, and before the answer. */
@@ -40,7 +42,7 @@ export class LogReader implements Abandonable, PastReader {
     const { clock, request, catchUp } = this.#parts;
     this.#timer = clock.after(Math.min(request.waitMs, limits.feedWaitMsMax), () => {
       this.#isLate = true;
-      if (this.#waitsFor === 'news') this.#answer(nothing);
+      if (this.#waitsFor === 'news') this.#guard(() => this.#answer(nothing));
     });
     catchUp.begin(this);
   }
@@ -63,6 +65,18 @@ export class LogReader implements Abandonable, PastReader {
 
   /** Only for the catch-up. */
   slice(): void {
+    this.#guard(() => this.#read());
+  }
+
+  #guard(task: () => void): void {
+    try {
+      task();
+    } catch (error) {
+      this.#parts.threw(error);
+    }
+  }
+
+  #read(): void {
     const { node, request, room, catchUp } = this.#parts;
     if (!room()) {
       this.#waitsFor = 'room';
@@ -70,7 +84,7 @@ export class LogReader implements Abandonable, PastReader {
     }
     const { after, epochId, bytesMax } = request;
     const piece = node.feed.after({ ...after, epochId }, bytesMax, () => !this.#isOver);
-    if (piece instanceof Promise) return void this.#answerLater(piece);
+    if (piece instanceof Promise) return void this.#answerLater(piece).catch(this.#parts.threw);
     if (piece !== null || this.#isLate) return this.#answer(piece ?? nothing);
     this.#waitsFor = 'news';
     this.#cancelNews = node.feed.whenAfter(after.index, () => {

@@ -1,6 +1,6 @@
-import { ClusterError, decodeText, limits } from '../base/index.ts';
+import { ClusterError, decodeText, type InternalErrors, limits } from '../base/index.ts';
 import type { ClientNode, NodeHandle } from '../node/index.ts';
-import { accessFolder, childOf, compileGlob, type Path } from '../paths/index.ts';
+import { accessFolder, childOf, compileGlob, type Path, seenFolder } from '../paths/index.ts';
 import type { Clock } from '../ports/index.ts';
 import { type AccessEntry, nameInSecret, parseAccess, type SecretHash } from '../protocol/index.ts';
 import { type Author, authorsVersion, type File, type View } from '../tree/index.ts';
@@ -12,6 +12,7 @@ import { SeenNode } from './seen-node.ts';
 export type NamesParts = {
   readonly node: NodeHandle;
   readonly clock: Pick<Clock, 'now'>;
+  readonly errors: InternalErrors;
   /** Of a text, in hexadecimal digits. Absent: no secret has a name. */
   readonly sha256?: ((text: string) => string) | undefined;
   /** Since 1970. Absent: nobody notes when a client was seen. */
@@ -63,7 +64,7 @@ export class Names {
     if (text === null || name === null || sha256 === undefined) return null;
     if (this.isStale) return stale();
     const file = this.any ? node.view().files.get(fileOf(name)) : undefined;
-    const hashes = file === undefined ? [] : (parseAccess(file.body)?.secrets ?? []);
+    const hashes = file === undefined ? [] : (entryIn(name, file, this.#parts)?.secrets ?? []);
     const hash = hashes.find(({ salt, sha256: known }) => sha256(`${salt}${text}`) === known);
     return hash === undefined ? null : this.#rights(name, hash);
   }
@@ -71,7 +72,7 @@ export class Names {
   /** Where who goes by `name` may read and write, as far as this node knows. */
   scopeOf(name: string): Scope {
     const file = this.#parts.node.view().files.get(fileOf(name));
-    const entry = file === undefined ? null : parseAccess(file.body);
+    const entry = file === undefined ? null : entryIn(name, file, this.#parts);
     return entry === null ? nothing : scopeIn(name, entry);
   }
 
@@ -142,11 +143,12 @@ class NamedRights implements Rights {
     const nowMs = clock.now();
     if (wallMs === undefined || nowMs < this.#seenAgainMs) return;
     this.#seenAgainMs = nowMs + limits.accessOldSeenMs;
-    noteSeen(node, { name: this.name, address, isOld: this.#isOld }, wallMs());
+    const note = () => noteSeen(node, { name: this.name, address, isOld: this.#isOld }, wallMs());
+    this.#parts.errors.guard('file', childOf(seenFolder, this.name), note, () => {});
   };
 
-  #read({ body }: File): Scope {
-    const entry = parseAccess(body);
+  #read(file: File): Scope {
+    const entry = entryIn(this.name, file, this.#parts);
     const { salt, sha256 } = this.#hash;
     const secrets = entry?.secrets ?? [];
     const at = secrets.findIndex((hash) => hash.salt === salt && hash.sha256 === sha256);
@@ -157,6 +159,15 @@ class NamedRights implements Rights {
     return scopeIn(this.name, entry);
   }
 }
+
+/** Returns `null` for a file that cannot be read: its name has no permissions. */
+const entryIn = (name: string, { body }: File, { errors }: NamesParts): AccessEntry | null =>
+  errors.guard(
+    'file',
+    fileOf(name),
+    () => parseAccess(body),
+    () => null,
+  );
 
 function scopeIn(name: string, { read, write }: AccessEntry): Scope {
   const globs = (texts: readonly string[]) => texts.flatMap((text) => compileGlob(text) ?? []);

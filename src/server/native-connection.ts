@@ -1,4 +1,4 @@
-import { ClusterError, limits, programName } from '../base/index.ts';
+import { ClusterError, internalError, limits, programName } from '../base/index.ts';
 import type { Clock, Logger, Timer } from '../ports/index.ts';
 import {
   decodeClientHello,
@@ -18,7 +18,7 @@ import { ResponseQueue, type Unsent } from './response-queue.ts';
 import type { Server } from './server.ts';
 
 export type NativeConnectionParts = {
-  readonly server: Pick<Server, 'openNative'>;
+  readonly server: Pick<Server, 'openNative' | 'errors'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Other than the usual, for tests. */
@@ -33,6 +33,7 @@ export const closeCodes = {
   protocolError: 1002,
   unsupported: 1003,
   refused: 1008,
+  internalError: 1011,
 } as const;
 
 /** A client of the native protocol. Each message of the wire is one of the protocol. */
@@ -55,7 +56,7 @@ export class NativeConnection implements Connection {
     this.#patience = parts.clock.after(limits.requestTimeoutMs, () => wire.cut());
     this.#responses = new ResponseQueue<NativeReply>({
       wire,
-      write: (replies, first, room) => writeMessage(wire, this.#version, replies, first, room),
+      write: (replies, first, room) => writeMessage(wire, this.#encode, replies, first, room),
       unsentBytesMax: parts.unsentBytesMax ?? limits.unsentBytesMax,
       all: parts.unsent,
       drained: () => {
@@ -63,6 +64,7 @@ export class NativeConnection implements Connection {
         this.#session?.roomAgain();
       },
       overrun: () => this.drop(closeCodes.refused, 'it does not read its answers'),
+      threw: (error) => this.#threw(error),
     });
     this.#requests = new RequestQueue<NativeRequest>({
       handle: (request) => this.#session?.handle(request),
@@ -116,10 +118,39 @@ export class NativeConnection implements Connection {
       if (this.#session === null) this.#greet(bytes);
       else this.#requests.offer(decodeRequests(bytes));
     } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
-      this.drop(closeCodes.protocolError, error.message);
+      if (error instanceof ClusterError) this.drop(closeCodes.protocolError, error.message);
+      else this.#threw(error);
     }
   }
+
+  /** No tag is known to respond to, so the connection is closed. */
+  #threw(error: unknown): void {
+    this.#parts.server.errors.report('native', error, 'connection');
+    this.drop(closeCodes.internalError, 'internal error');
+  }
+
+  /** A reply that cannot be encoded fails its own request, not the others of its batch. */
+  readonly #encode = (replies: readonly NativeReply[]): Uint8Array => {
+    try {
+      return encodeReplies(replies, this.#version);
+    } catch {
+      return encodeReplies(replies.map(this.#encodable), this.#version);
+    }
+  };
+
+  readonly #encodable = (reply: NativeReply): NativeReply => {
+    try {
+      encodeReplies([reply], this.#version);
+      return reply;
+    } catch (error) {
+      this.#parts.server.errors.report('native', error, `${reply.kind} reply`);
+      this.#session?.abandon(reply.tag);
+      const { code, effect, message } = internalError(
+        readOnly.has(reply.kind) ? 'none' : 'unknown',
+      );
+      return { ...farewell, tag: reply.tag, code, effect, detail: message };
+    }
+  };
 
   #greet(bytes: Uint8Array): void {
     const hello = decodeClientHello(bytes);
@@ -164,8 +195,14 @@ export class NativeConnection implements Connection {
   }
 }
 
+/** Replies that no write receives. */
+const readOnly: ReadonlySet<NativeReply['kind']> = new Set([
+  ...(['value', 'stat', 'names', 'files', 'leaseFiles', 'event', 'events'] as const),
+  ...(['status', 'health', 'entries', 'piece'] as const),
+]);
+
 /** Under a tag that no request has: what is unanswered was not taken. */
-const farewell: NativeReply = {
+const farewell: Extract<NativeReply, { kind: 'error' }> = {
   kind: 'error',
   tag: 0,
   code: 'ERR_STOPPED',
@@ -179,7 +216,7 @@ const farewell: NativeReply = {
 /** One message of as many replies as belong together in it. */
 function writeMessage(
   wire: Wire,
-  version: number,
+  encode: (replies: readonly NativeReply[]) => Uint8Array,
   replies: readonly NativeReply[],
   first: number,
   room: number,
@@ -191,6 +228,6 @@ function writeMessage(
     bytes += sizeHint(replies[upto] as NativeReply);
   }
   const whole = first === 0 && upto === replies.length;
-  wire.send(encodeReplies(whole ? replies : replies.slice(first, upto), version));
+  wire.send(encode(whole ? replies : replies.slice(first, upto)));
   return upto - first;
 }

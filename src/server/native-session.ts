@@ -1,5 +1,13 @@
-import { assert, ClusterError, limits, type Revision } from '../base/index.ts';
-import type { Cancel, NodeHandle } from '../node/index.ts';
+import {
+  assert,
+  ClusterError,
+  type Effect,
+  type ErrorBoundary,
+  internalError,
+  limits,
+  type Revision,
+} from '../base/index.ts';
+import type { Cancel, LeaseWaiter, NodeHandle } from '../node/index.ts';
 import type { Glob } from '../paths/index.ts';
 import type { Clock, Random } from '../ports/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
@@ -23,7 +31,15 @@ import {
 import { readReply, toSee } from './native-reads.ts';
 import { commandOf, type WriteRequest } from './native-writes.ts';
 import { answerOfNode, type NodeParts, type OwnRequest, rightTo } from './own-answers.ts';
-import { awaitEvent, look, lookAtLeast, propose, revisionAsked, tooManyWaits } from './pending.ts';
+import {
+  awaitEvent,
+  look,
+  lookAtLeast,
+  Pending,
+  propose,
+  revisionAsked,
+  tooManyWaits,
+} from './pending.ts';
 import { ProgressNotifier } from './progress-notifier.ts';
 import { type RelayParts, relay } from './relay.ts';
 import { WatchStream } from './watch-stream.ts';
@@ -83,13 +99,28 @@ export class NativeSession implements Answerer<NativeRequest> {
       keep: (request, wait) => this.#keep(request, wait),
       over: (request) => this.#over(request),
       refuse: (request, error) => this.refuse(request, error),
+      threw: (request, error) => this.threw(request, error, 'none'),
     });
     this.#cancelDiverged = this.client.node.onDiverged(() => this.#endWaits(diverged()));
-    this.#cancelMembers = this.client.node.onMembers(() => this.#tellMembers());
+    this.#cancelMembers = this.client.node.onMembers(() =>
+      this.#guard('members', () => this.#tellMembers()),
+    );
     this.client.refused = (why) => this.#endWaits(why);
   }
 
   handle(request: NativeRequest): void {
+    try {
+      this.#dispatch(request);
+    } catch (error) {
+      // A decoder found a payload malformed: that is the client's error.
+      if (error instanceof ClusterError) return this.refuse(request, error);
+      // From its proposal on, a write reports its own exceptions. These two act at once.
+      const acts = request.kind === 'disconnect' || request.kind === 'logLevel';
+      this.threw(request, error, acts ? 'unknown' : 'none');
+    }
+  }
+
+  #dispatch(request: NativeRequest): void {
     this.#parts.requests.countNative(request.kind);
     // Clients without work send one every few seconds.
     if (request.kind !== 'ping') this.client.asked += 1;
@@ -173,7 +204,9 @@ export class NativeSession implements Answerer<NativeRequest> {
       default: {
         const operated = this.#operated(request);
         if (operated === null) return;
-        void this.#afterChange(request, perform(operated, request, this.#version));
+        this.#afterChange(request, perform(operated, request, this.#version)).catch(
+          (error: unknown) => this.threw(request, error, 'unknown'),
+        );
       }
     }
   }
@@ -243,20 +276,22 @@ export class NativeSession implements Answerer<NativeRequest> {
       return this.refuse(request, new ClusterError('ERR_TOO_LARGE', words));
     }
     if (leases.length === 0) return this.#answer({ kind: 'leases', tag, leftMs: [] });
-    const { client } = this;
-    client.begin();
-    client.node.keepAlive(leases, renew, {
-      left: (leftMs) => {
-        client.end();
-        // Whole milliseconds, and never one too many.
-        const whole = leftMs.map((left) => Math.max(0, Math.floor(left)));
-        if (!client.closed) this.#answer({ kind: 'leases', tag, leftMs: whole });
-      },
-      failed: (error) => {
-        client.end();
-        if (!client.closed) this.refuse(request, error);
-      },
-    });
+    const pending = new Pending<NativeRequest>(this, request, 'none');
+    const waiter: LeaseWaiter & ErrorBoundary = {
+      left: (leftMs) =>
+        pending.finish(() => {
+          // Whole milliseconds, and never one too many.
+          const whole = leftMs.map((left) => Math.max(0, Math.floor(left)));
+          this.#answer({ kind: 'leases', tag, leftMs: whole });
+        }),
+      failed: (error) => pending.failed(error),
+      threw: (error) => pending.threw(error),
+    };
+    try {
+      this.client.node.keepAlive(leases, renew, waiter);
+    } catch (error) {
+      pending.threw(error);
+    }
   }
 
   #wait(request: OfKind<'wait'>): void {
@@ -283,6 +318,7 @@ export class NativeSession implements Answerer<NativeRequest> {
           this.#answer(compactedReply(tag, next, oldest));
         },
         room: this.#parts.sink.room,
+        threw: (error) => this.threw(request, error, 'none'),
       },
     });
     if (!client.hold(stream)) {
@@ -311,11 +347,8 @@ export class NativeSession implements Answerer<NativeRequest> {
   }
 
   #cancel({ tag }: OfKind<'cancel'>): void {
-    const kept = this.#waits.get(tag);
-    if (kept === undefined) return;
-    kept.wait.abandon();
-    this.client.release(kept.wait);
-    this.#over(kept.request);
+    if (!this.#waits.has(tag)) return;
+    this.abandon(tag);
     const error = new ClusterError('ERR_CANCELLED', 'The wait was cancelled, as asked');
     // What only waits has no effect to be unsure of.
     this.#answer({ ...errorReply(this.client.node, tag, error), effect: 'none' });
@@ -324,9 +357,13 @@ export class NativeSession implements Answerer<NativeRequest> {
   /** The state that the waits hang on is wrong, or the client may not see it any more. */
   #endWaits(why: ClusterError): void {
     for (const { request, wait } of [...this.#waits.values()]) {
-      wait.abandon();
-      this.client.release(wait);
-      this.refuse(request, why);
+      try {
+        wait.abandon();
+        this.client.release(wait);
+        this.refuse(request, why);
+      } catch (error) {
+        this.threw(request, error, 'none');
+      }
     }
   }
 
@@ -338,8 +375,9 @@ export class NativeSession implements Answerer<NativeRequest> {
     } catch (cause) {
       if (!(cause instanceof ClusterError)) throw cause;
       error = cause;
+    } finally {
+      this.client.end();
     }
-    this.client.end();
     this.client.audit(wordsFor(request), error?.code);
     if (this.client.closed) return;
     if (error !== null) this.refuse(request, error);
@@ -410,6 +448,30 @@ export class NativeSession implements Answerer<NativeRequest> {
   refuse(request: NativeRequest, error: ClusterError): void {
     this.#over(request);
     this.#answer(errorReply(this.client.node, request.tag, error));
+  }
+
+  threw(request: NativeRequest, error: unknown, effect: Effect): void {
+    this.client.errors.report('native', error, request.kind);
+    this.#guard(request.kind, () => {
+      // A credit carries the tag of the watch that it resumes.
+      const isOwn = this.#waits.get(request.tag)?.request === request;
+      if (isOwn || request.kind === 'credit') this.abandon(request.tag);
+      if (!this.client.closed) this.refuse(request, internalError(effect));
+    });
+  }
+
+  /** Ends the wait or watch with this tag, if there is one, without a response. */
+  abandon(tag: number): void {
+    const kept = this.#waits.get(tag);
+    if (kept === undefined) return;
+    this.#over(kept.request);
+    this.client.release(kept.wait);
+    kept.wait.abandon();
+  }
+
+  /** For work that has no request left to fail. */
+  #guard(what: string, task: () => void): void {
+    this.client.errors.guard('native', what, task, () => {});
   }
 
   #sendEvents(tag: number, events: readonly Event[], progress: Revision, previous: boolean): void {

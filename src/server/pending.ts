@@ -1,10 +1,23 @@
-import { ClusterError, limits, type Revision, revision } from '../base/index.ts';
-import type { Cancel, ClientNode, ProposalWaiter, ViewWaiter } from '../node/index.ts';
+import {
+  ClusterError,
+  type Effect,
+  type ErrorBoundary,
+  limits,
+  type Revision,
+  revision,
+} from '../base/index.ts';
+import type {
+  Cancel,
+  ClientNode,
+  EventWatcher,
+  ProposalWaiter,
+  ViewWaiter,
+} from '../node/index.ts';
 import type { Glob } from '../paths/index.ts';
 import type { Clock } from '../ports/index.ts';
 import type { Command, Event, InSession, Reply, View } from '../tree/index.ts';
 import { audited, changesAny, changesControl, changesNames } from './audit.ts';
-import type { Abandonable, Answerer } from './client-connection.ts';
+import type { Abandonable, Answerer, ClientConnection } from './client-connection.ts';
 import { lackingForNames } from './names.ts';
 import { denied } from './scope.ts';
 
@@ -28,11 +41,21 @@ export function propose<R>(
   command: Command,
   inSession?: InSession,
 ): void {
-  const { client } = answerer;
-  const { author } = client;
-  client.begin();
-  const pending = new Pending(answerer, request);
-  const { operated } = client;
+  const pending = new Pending(answerer, request, 'unknown');
+  try {
+    submit(answerer.client, command, pending, inSession);
+  } catch (error) {
+    pending.threw(error);
+  }
+}
+
+function submit(
+  client: ClientConnection,
+  command: Command,
+  pending: Required<ErrorBoundary> & ProposalWaiter,
+  inSession?: InSession,
+): void {
+  const { author, operated } = client;
   if (operated === null || !changesControl(command)) {
     const waiter = changesAny(command, client.audited)
       ? audited(client.logger, author, command, pending, client.audited)
@@ -54,8 +77,12 @@ export function propose<R>(
 export function look<R>(answerer: Answerer<R>, request: R, rev: number | null): Abandonable | null {
   const { client } = answerer;
   if (rev === null) {
-    client.begin();
-    client.node.read(new Pending(answerer, request));
+    const pending = new Pending(answerer, request, 'none');
+    try {
+      client.node.read(pending);
+    } catch (error) {
+      pending.threw(error);
+    }
     return null;
   }
   const asked = revisionAsked(rev);
@@ -90,13 +117,16 @@ export function lookAtLeast<R>(
     return null;
   }
   return new Wait(answerer, request).start((wait) => {
-    const answer = () => wait.ready(node.view());
-    const cancel = node.whenRevision(revisionAsked(least), {
+    const answer = () => wait.guard(() => wait.ready(node.view()));
+    const waiter: ViewWaiter & ErrorBoundary = {
       ready: answer,
       // A snapshot jumped over it: what is here now is newer.
       failed: (error) => (error.code === 'ERR_COMPACTED' ? answer() : wait.failed(error)),
-    });
-    const timer = clock.after(limits.requestTimeoutMs, () => wait.failed(tooLate(node, least)));
+      threw: (error) => wait.threw(error),
+    };
+    const cancel = node.whenRevision(revisionAsked(least), waiter);
+    const expire = () => wait.failed(tooLate(node, least));
+    const timer = clock.after(limits.requestTimeoutMs, () => wait.guard(expire));
     return () => {
       cancel();
       timer.cancel();
@@ -131,39 +161,73 @@ export function awaitEvent<R>(
   } else if (past.kind === 'found') {
     answerer.happened(request, past.event);
   } else {
-    return new Wait(answerer, request).start((wait) =>
-      node.watch(glob, past.next, {
+    return new Wait(answerer, request).start((wait) => {
+      const watcher: EventWatcher & ErrorBoundary = {
         event: (event) => wait.event(event),
         compacted: (now) => wait.failed(compacted(from, now)),
-      }),
-    );
+        threw: (error) => wait.threw(error),
+      };
+      return node.watch(glob, past.next, watcher);
+    });
   }
   return null;
 }
 
 /** A request that the node answers or fails within a bounded time: a proposal, or a read behind a barrier. */
-class Pending<R> implements ProposalWaiter, ViewWaiter {
+export class Pending<R> implements ProposalWaiter, ViewWaiter {
   readonly #answerer: Answerer<R>;
   readonly #request: R;
+  /** What an exception leaves of the outcome: a proposal may be in the log by then. */
+  readonly #effect: Effect;
+  #isOver = false;
 
-  constructor(answerer: Answerer<R>, request: R) {
+  constructor(answerer: Answerer<R>, request: R, effect: Effect) {
     this.#answerer = answerer;
     this.#request = request;
+    this.#effect = effect;
+    answerer.client.begin();
   }
 
   applied(reply: Reply): void {
-    this.#answerer.client.end();
-    if (!this.#answerer.client.closed) this.#answerer.wrote(this.#request, reply);
+    try {
+      if (this.#end()) this.#answerer.wrote(this.#request, reply);
+    } catch (error) {
+      this.threw(error);
+    }
   }
 
   ready(view: View): void {
-    this.#answerer.client.end();
-    if (!this.#answerer.client.closed) this.#answerer.viewed(this.#request, view);
+    try {
+      if (this.#end()) this.#answerer.viewed(this.#request, view);
+    } catch (error) {
+      this.threw(error);
+    }
   }
 
   failed(error: ClusterError): void {
+    this.finish(() => this.#answerer.refuse(this.#request, error));
+  }
+
+  /** Ends the request with a response that `respond` sends. */
+  finish(respond: () => void): void {
+    try {
+      if (this.#end()) respond();
+    } catch (error) {
+      this.threw(error);
+    }
+  }
+
+  threw(error: unknown): void {
+    this.#end();
+    this.#answerer.threw(this.#request, error, this.#effect);
+  }
+
+  /** Returns false if the request has already failed or the client is gone. */
+  #end(): boolean {
+    if (this.#isOver) return false;
+    this.#isOver = true;
     this.#answerer.client.end();
-    if (!this.#answerer.client.closed) this.#answerer.refuse(this.#request, error);
+    return !this.#answerer.client.closed;
   }
 }
 
@@ -186,25 +250,37 @@ class Wait<R> implements ViewWaiter, Abandonable {
       this.#answerer.refuse(this.#request, tooManyWaits(client.limits.watchersPerConnectionMax));
       return null;
     }
-    const cancel = begin(this);
-    if (!this.#isOver) {
-      this.#cancel = cancel;
-      return this;
-    }
-    cancel();
-    return null;
+    this.guard(() => {
+      const cancel = begin(this);
+      if (this.#isOver) cancel();
+      else this.#cancel = cancel;
+    });
+    return this.#isOver ? null : this;
   }
 
   ready(view: View): void {
-    if (this.#end()) this.#answerer.viewed(this.#request, view);
+    if (this.#end()) this.guard(() => this.#answerer.viewed(this.#request, view));
   }
 
   event(event: Event): void {
-    if (this.#end()) this.#answerer.happened(this.#request, event);
+    if (this.#end()) this.guard(() => this.#answerer.happened(this.#request, event));
   }
 
   failed(error: ClusterError): void {
-    if (this.#end()) this.#answerer.refuse(this.#request, error);
+    if (this.#end()) this.guard(() => this.#answerer.refuse(this.#request, error));
+  }
+
+  guard(task: () => void): void {
+    try {
+      task();
+    } catch (error) {
+      this.threw(error);
+    }
+  }
+
+  threw(error: unknown): void {
+    this.#end();
+    this.#answerer.threw(this.#request, error, 'none');
   }
 
   abandon(): void {

@@ -1,4 +1,4 @@
-import { limits } from '../base/index.ts';
+import { limits, type Revision } from '../base/index.ts';
 import type { ClientNode } from '../node/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 import type { WatchStream } from './watch-stream.ts';
@@ -37,8 +37,15 @@ export class ProgressNotifier {
     const { progressMarkLooks, progressMarkRevisions } = limits;
     this.#looks += 1;
     const revisionsMin = this.#looks % progressMarkLooks === 0 ? 1 : progressMarkRevisions;
-    const { revision } = this.#node.view();
-    for (const watch of this.#watches.values()) watch.notifyProgress(revision, revisionsMin);
+    let newest: Revision | null = null;
+    for (const watch of this.#watches.values()) {
+      try {
+        newest ??= this.#node.view().revision;
+        watch.notifyProgress(newest, revisionsMin);
+      } catch (error) {
+        watch.threw(error);
+      }
+    }
     this.begin();
   }
 }

@@ -4,6 +4,7 @@ import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
 import { decodeEnvelope } from '../protocol/index.ts';
 import { type Author, type Command, encodeReply } from '../tree/index.ts';
 import type { Answerer } from './client-connection.ts';
+import { Pending } from './pending.ts';
 import { denied } from './scope.ts';
 
 type RelayRequest = Extract<NativeRequest, { readonly kind: 'relay' }>;
@@ -16,7 +17,7 @@ export type RelayParts = {
 
 /** Does what a client asked of a replica. There it showed its secret; what its name may do is judged here. */
 export function relay(
-  answerer: Pick<Answerer<NativeRequest>, 'client' | 'refuse'>,
+  answerer: Answerer<NativeRequest>,
   request: RelayRequest,
   { refusalTo, sink }: RelayParts,
 ): void {
@@ -27,18 +28,18 @@ export function relay(
   const { ackedBelow, by, command, seq, session } = decodeEnvelope(request.command);
   const why = refusalTo(by, command);
   if (why !== null) return answerer.refuse(request, why);
-  const unlessGone = (then: () => void): void => {
-    client.end();
-    if (!client.closed) then();
-  };
+  const pending = new Pending<NativeRequest>(answerer, request, 'unknown');
   const waiter: ProposalWaiter = {
     applied: (answer) =>
-      unlessGone(() => {
+      pending.finish(() => {
         const reply = encodeReply(answer);
         sink.answer({ kind: 'relayed', tag: request.tag, reply }, reply.length);
       }),
-    failed: (error) => unlessGone(() => answerer.refuse(request, error)),
+    failed: (error) => pending.failed(error),
   };
-  client.begin();
-  node.propose(command, waiter, { session, seq, ackedBelow }, by ?? undefined);
+  try {
+    node.propose(command, waiter, { session, seq, ackedBelow }, by ?? undefined);
+  } catch (error) {
+    pending.threw(error);
+  }
 }

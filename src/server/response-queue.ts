@@ -29,6 +29,8 @@ export type ResponseQueueParts<A> = {
   readonly drained: () => void;
   /** The client does not read, and twice the bound is kept for it. */
   readonly overrun: () => void;
+  /** Writing threw, so responses may be missing. The queue is closed. */
+  readonly threw: (error: unknown) => void;
 };
 
 /**
@@ -119,6 +121,15 @@ export class ResponseQueue<A> {
   };
 
   #flush(): void {
+    try {
+      this.#write();
+    } catch (error) {
+      this.close();
+      this.#parts.threw(error);
+    }
+  }
+
+  #write(): void {
     const { wire, write } = this.#parts;
     if (this.#closed || wire.isClosed) return;
     while (this.#answers !== null && this.waiting > 0) {

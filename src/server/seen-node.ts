@@ -1,4 +1,11 @@
-import { type ClusterError, type LeaseId, type Revision, revision } from '../base/index.ts';
+import {
+  type ClusterError,
+  type ErrorBoundary,
+  type LeaseId,
+  passTo,
+  type Revision,
+  revision,
+} from '../base/index.ts';
 import type {
   Cancel,
   ClientNode,
@@ -30,7 +37,8 @@ export type ScopeNow = {
 
 /**
  * A node for clients that are no operators: what they may not read is not there, and what they may not write is refused.
- * All that they ask, in whichever protocol, goes through here.
+ * All that they ask, in whichever protocol, goes through here. Its callbacks run in the apply loop, so they pass their exceptions to the
+ * waiter's `ErrorBoundary`.
  */
 export class SeenNode implements ClientNode {
   readonly #node: NodeHandle;
@@ -75,34 +83,55 @@ export class SeenNode implements ClientNode {
     }
   }
 
-  watch(glob: Glob, from: Revision, watcher: EventWatcher): Cancel {
+  watch(glob: Glob, from: Revision, watcher: EventWatcher & ErrorBoundary): Cancel {
     return this.#node.watch(glob, from, {
       event: (event) => {
-        if (this.#now.scope().mayRead(event.path)) watcher.event(event);
+        try {
+          if (this.#now.scope().mayRead(event.path)) watcher.event(event);
+        } catch (error) {
+          passTo(watcher, error);
+        }
       },
       compacted: (oldest) => watcher.compacted(oldest),
     });
   }
 
-  propose(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
+  propose(
+    command: Command,
+    waiter: ProposalWaiter & ErrorBoundary,
+    inSession?: InSession,
+    author?: Author,
+  ): void {
     const why = this.#now.refusal() ?? this.#now.scope().toDo(command);
     if (why !== null) return waiter.failed(why);
     const told: ProposalWaiter = {
-      applied: (reply) => waiter.applied(this.#discreet(command, reply)),
+      applied: (reply) => {
+        try {
+          waiter.applied(this.#discreet(command, reply));
+        } catch (error) {
+          passTo(waiter, error);
+        }
+      },
       failed: (error) => waiter.failed(error),
     };
     this.#node.propose(command, told, inSession, author);
   }
 
   /** Leases of others are not there. */
-  keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
+  keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter & ErrorBoundary): void {
     const { leases: known } = this.#node.view();
     if (leases.every((id) => known.has(leaseKey(id)))) {
       return this.#keepOwn(leases, renew, waiter);
     }
     // This node may be behind the one that was asked for the lease.
     this.#node.read({
-      ready: () => this.#keepOwn(leases, renew, waiter),
+      ready: () => {
+        try {
+          this.#keepOwn(leases, renew, waiter);
+        } catch (error) {
+          passTo(waiter, error);
+        }
+      },
       failed: (error) => waiter.failed(error),
     });
   }
@@ -157,9 +186,15 @@ export class SeenNode implements ClientNode {
     return this.#views.views.of(view);
   }
 
-  #told(waiter: ViewWaiter): ViewWaiter {
+  #told(waiter: ViewWaiter & ErrorBoundary): ViewWaiter {
     return {
-      ready: (view) => waiter.ready(this.#seen(view)),
+      ready: (view) => {
+        try {
+          waiter.ready(this.#seen(view));
+        } catch (error) {
+          passTo(waiter, error);
+        }
+      },
       failed: (error) => waiter.failed(error),
     };
   }

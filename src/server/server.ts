@@ -1,6 +1,7 @@
 import {
   ClusterError,
   type ErrorCode,
+  InternalErrors,
   type Judgement,
   limits,
   plainAddress,
@@ -49,6 +50,8 @@ export type ServerParts = {
   readonly audit?: readonly string[] | undefined;
   /** Bounds other than the usual ones, from flags or tests. */
   readonly limits?: Partial<ServerLimits>;
+  /** See `InternalErrors`. */
+  readonly rethrows?: boolean | undefined;
 };
 
 /** What comes of a native client's hello: an answer, and a session if it is welcome. */
@@ -69,6 +72,8 @@ export class Server {
   readonly #catchUp: CatchUp;
   /** What clients asked for, and how many waits of theirs hang here. */
   readonly requests = new RequestCounts();
+  /** Shared with the listeners, so that one metric counts them all. */
+  readonly errors: InternalErrors;
   readonly waiting: Waiting = { waits: 0 };
   readonly #replicas: Replicas = new Map();
   readonly #audited: readonly Glob[];
@@ -81,7 +86,8 @@ export class Server {
     this.#parts = parts;
     this.#audited = (parts.audit ?? []).flatMap((text) => compileGlob(text) ?? []);
     this.#limits = { ...defaultServerLimits, ...parts.limits };
-    this.#access = new Access({ ...parts, wallMs: parts.about.host?.clockMs });
+    this.errors = new InternalErrors(parts);
+    this.#access = new Access({ ...parts, errors: this.errors, wallMs: parts.about.host?.clockMs });
     this.#catchUp = new CatchUp(parts.clock);
   }
 
@@ -253,6 +259,7 @@ export class Server {
       waiting,
       follow,
       logger,
+      errors: this.errors,
       audited: this.#audited,
       limits: this.#limits,
     });

@@ -13,6 +13,8 @@ export type StreamEvents = {
   readonly compacted: (next: Revision, oldest: Revision) => void;
   /** False while the connection has enough unsent bytes. */
   readonly room: () => boolean;
+  /** The last call: the stream ended with an unexpected exception. */
+  readonly threw: (error: unknown) => void;
 };
 
 export type StreamParts = {
@@ -72,6 +74,12 @@ export class WatchStream implements Abandonable, PastReader {
     this.#live = null;
   }
 
+  /** Ends the stream, since events may be missing from here on. */
+  threw(error: unknown): void {
+    this.abandon();
+    this.#parts.to.threw(error);
+  }
+
   /**
    * Tells the client how far it has come, if that is `revisionsMin` further than it knows. Never called
    * while events are being delivered: those of `newest` and before have been.
@@ -87,6 +95,14 @@ export class WatchStream implements Abandonable, PastReader {
 
   /** Only for the catch-up. One slice of history; then the next one later, or live, or standing still. */
   slice(): void {
+    try {
+      this.#readSlice();
+    } catch (error) {
+      this.threw(error);
+    }
+  }
+
+  #readSlice(): void {
     this.#reading = false;
     if (this.#over) return;
     const { node, glob, previous } = this.#parts;
@@ -186,12 +202,25 @@ class Live implements EventWatcher {
   }
 
   event(event: Event): void {
-    if (!this.#stopped && !this.#stream.take(event)) this.stop();
+    try {
+      if (!this.#stopped && !this.#stream.take(event)) this.stop();
+    } catch (error) {
+      this.threw(error);
+    }
   }
 
   compacted(oldest: Revision): void {
     if (this.#stopped) return;
     this.stop();
-    this.#stream.forgotten(oldest);
+    try {
+      this.#stream.forgotten(oldest);
+    } catch (error) {
+      this.threw(error);
+    }
+  }
+
+  threw(error: unknown): void {
+    this.stop();
+    this.#stream.threw(error);
   }
 }

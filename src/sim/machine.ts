@@ -342,6 +342,7 @@ export class Machine {
         seed: () => chance.below(2 ** 32),
       },
       hostname: this.name,
+      rethrows: true,
       disk: () => Promise.resolve(new MountedDisk(this.disk, process)),
       links: (of) => {
         name = { node: of.nodeId, boot: of.boot, on: this.name, openedMs };

@@ -87,9 +87,10 @@ export class SimListener implements Entrance {
 }
 
 /** The server, with somebody who hears what clients ask and what they are answered. */
-function tapped(server: Server, tap: NativeTap | null): Pick<Server, 'openNative'> {
+function tapped(server: Server, tap: NativeTap | null): Pick<Server, 'openNative' | 'errors'> {
   if (tap === null) return server;
   return {
+    errors: server.errors,
     openNative: (hello, sink, room, address) => {
       const answer: typeof sink.answer = (reply, pinBytes) => {
         tap.reply(sink, reply);

@@ -73,12 +73,7 @@ export const node = [
     bug: 'a read without a revision is answered by the node alone',
     source: 'Jepsen etcd 2014: stale reads',
     file: 'src/server/pending.js',
-    edits: [
-      [
-        'client.node.read(new Pending(answerer, request));',
-        'new Pending(answerer, request).ready(client.node.view());',
-      ],
-    ],
+    edits: [['client.node.read(pending);', 'pending.ready(client.node.view());']],
   },
   {
     id: 'apply-by-chance',

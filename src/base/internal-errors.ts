@@ -1,0 +1,99 @@
+import { AssertionError } from './assert.ts';
+import { ClusterError, type Effect } from './errors.ts';
+import { limits } from './limits.ts';
+
+/** What was being served or read when an exception was thrown. It is a label of a metric. */
+export type ErrorSource =
+  | 'native'
+  | 'doozer'
+  | 'http'
+  | 'web'
+  | 'connection'
+  | 'file'
+  | 'proxy'
+  | 'dns'
+  | 'admin';
+
+/** Receives an exception thrown on behalf of one request, and fails that request. */
+export type ErrorBoundary = { readonly threw?: (error: unknown) => void };
+
+export type InternalErrorsParts = {
+  readonly clock: { readonly now: () => number };
+  readonly logger: {
+    readonly error: (fields: Readonly<Record<string, string | number>>, message: string) => void;
+  };
+  /** Contain nothing, so that the simulator fails the run at the first exception. */
+  readonly rethrows?: boolean | undefined;
+};
+
+type Tally = { count: number; suppressed: number; nextLogMs: number };
+
+/** Ids of the invariants of Raft, the disk and the replicated state in docs/invariants.md. */
+const replicatedInvariant = /^[RDTSCK][0-9]+: /;
+
+/**
+ * Counts and logs unexpected exceptions that fail one request or one stored file instead of the
+ * process. A broken invariant of the replicated state is always rethrown (ADR 8).
+ */
+export class InternalErrors {
+  readonly #parts: InternalErrorsParts;
+  readonly #tallies = new Map<ErrorSource, Tally>();
+
+  constructor(parts: InternalErrorsParts) {
+    this.#parts = parts;
+  }
+
+  get counts(): readonly (readonly [ErrorSource, number])[] {
+    return [...this.#tallies].map(([source, { count }]) => [source, count]);
+  }
+
+  /** Counts `error` and logs it, at most once per source in `limits.internalErrorLogMs`. */
+  report(source: ErrorSource, error: unknown, what: string): void {
+    const { clock, logger, rethrows } = this.#parts;
+    if (rethrows === true) throw error;
+    if (error instanceof AssertionError && replicatedInvariant.test(error.message)) throw error;
+    const nowMs = clock.now();
+    const tally = this.#tallies.get(source) ?? { count: 0, suppressed: 0, nextLogMs: nowMs };
+    this.#tallies.set(source, tally);
+    tally.count += 1;
+    if (nowMs < tally.nextLogMs) {
+      tally.suppressed += 1;
+      return;
+    }
+    const { suppressed } = tally;
+    tally.suppressed = 0;
+    tally.nextLogMs = nowMs + limits.internalErrorLogMs;
+    logger.error({ source, what, error: describe(error), suppressed }, 'internal error');
+  }
+
+  /** Runs `task`. If it throws, reports the exception, calls `fail` and returns its result. */
+  guard<T>(source: ErrorSource, what: string, task: () => T, fail: () => T): T {
+    try {
+      return task();
+    } catch (error) {
+      this.report(source, error, what);
+      return fail();
+    }
+  }
+}
+
+/** The error that a client receives. It has no details, which could reveal other clients' data. */
+export const internalError = (effect: Effect): ClusterError =>
+  effect === 'unknown'
+    ? new ClusterError(
+        'ERR_OUTCOME_UNKNOWN',
+        "Outcome unknown: an internal error interrupted the request, which may have been applied; see the node's log",
+      )
+    : new ClusterError('ERR_INTERNAL', "Internal error: the request failed; see the node's log");
+
+/** Passes `error` to the boundary, or rethrows it if there is none. */
+export function passTo(boundary: ErrorBoundary, error: unknown): void {
+  if (boundary.threw === undefined) throw error;
+  boundary.threw(error);
+}
+
+/** Never converts the value: converting an arbitrary object to a string can throw too. */
+function describe(error: unknown): string {
+  if (error instanceof Error) return (error.stack ?? error.message).slice(0, limits.stackCharsMax);
+  return typeof error === 'string' ? error.slice(0, limits.stackCharsMax) : `a ${typeof error}`;
+}
