@@ -13,6 +13,7 @@ import { errorFile, nodeFolder, parsePath } from '../paths/index.ts';
 import { byNobody } from './authors.ts';
 import { Draft } from './draft.ts';
 import { badMutation, checkSizes, type Refusal } from './guards.ts';
+import { weighLeasedFile } from './lease.ts';
 import { applyMembership } from './members.ts';
 import { isRefusal, noSuchLease, write } from './operations.ts';
 import { PathMap } from './path-map.ts';
@@ -175,6 +176,8 @@ function finish(
     membershipInForce: settings.membershipInForce,
     leases: draft.leases,
     leasesDigest: draft.leasesDigest,
+    fileBytes: draft.fileBytes,
+    leaseBytes: draft.leaseBytes,
   };
   assert(
     state.revision === before.revision + events.length,
@@ -278,7 +281,7 @@ function grant(
   const id = leaseId(index);
   const session =
     window === 0 ? null : { window, ackedBelow: 1, replies: SavedReplies.of(), replyBytes: 0 };
-  draft.grant({ id, lengthMs, owner, files: PathMap.empty<true>(), session });
+  draft.grant({ id, lengthMs, owner, files: PathMap.empty(weighLeasedFile), session });
   return { kind: 'granted', revision: draft.revision, lease: id };
 }
 

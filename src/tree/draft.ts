@@ -15,12 +15,15 @@ import type { PathMap } from './path-map.ts';
 import type { SavedReply } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
 import type { Authorship, Digest, Event, File } from './types.ts';
+import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
 
 /**
  * The files and leases of a tree while one change is being applied. Everything it does takes the next revision
  * and leaves exactly one event there, so revisions and events cannot drift apart (T1).
  */
 export class Draft {
+  fileBytes: number;
+  leaseBytes: number;
   #events: Event[] | null = null;
   #files: PathMap<File>;
   #directories: PathMap<number>;
@@ -37,10 +40,10 @@ export class Draft {
   readonly #authorship: Authorship;
 
   /** @param authorship  of all that it does. */
-  constructor(
-    { files, directories, revision, filesDigest, leases, leasesDigest }: TreeState,
-    authorship: Authorship = byNobody,
-  ) {
+  constructor(state: TreeState, authorship: Authorship = byNobody) {
+    const { files, directories, revision, filesDigest, leases, leasesDigest } = state;
+    this.fileBytes = state.fileBytes;
+    this.leaseBytes = state.leaseBytes;
     this.#authorship = authorship;
     this.#files = files;
     this.#directories = directories;
@@ -108,6 +111,7 @@ export class Draft {
     const file = new WrittenFile(path, body, created, changed, lease, authorship, digest);
     this.#next('set', path, file, old ?? null);
     this.#files = this.#files.with(path, file);
+    this.fileBytes += fileUsage(path, file) - (old === undefined ? 0 : fileUsage(path, old));
     this.#sum ??= new DigestSum(this.#before);
     if (old !== undefined) this.#sum.subtract(path, old);
     else this.#addName(path);
@@ -124,6 +128,7 @@ export class Draft {
     this.#next('delete', path, null, old ?? null);
     if (old === undefined) return;
     this.#files = this.#files.without(path);
+    this.fileBytes -= fileUsage(path, old);
     this.#sum ??= new DigestSum(this.#before);
     this.#sum.subtract(path, old);
     this.#removeName(path);
@@ -133,6 +138,7 @@ export class Draft {
   /** A new lease, without files, and without answers. */
   grant(lease: Lease): void {
     this.#leases = this.#leases.with(leaseKey(lease.id), lease);
+    this.leaseBytes += leaseUsage(lease);
     this.#changedLeases().addDigest(leaseDigest(lease));
   }
 
@@ -145,6 +151,7 @@ export class Draft {
     sum.subtractDigest(leaseDigest(lease));
     for (const { digest } of lease.session?.replies ?? []) sum.subtractDigest(digest);
     this.#leases = this.#leases.without(leaseKey(id));
+    this.leaseBytes -= leaseUsage(lease);
   }
 
   /** Ends the leases for one file whose file is gone, or goes with another lease. */
@@ -164,6 +171,7 @@ export class Draft {
     }
     for (const { digest } of gone) sum.subtractDigest(digest);
     if (added !== null) sum.addDigest(added.digest);
+    this.leaseBytes += leaseUsage(lease) - leaseUsage(old);
     this.#leases = this.#leases.with(leaseKey(id), lease);
   }
 
@@ -183,6 +191,7 @@ export class Draft {
   /** The digest of a file holds its lease: that of the lease need not hold its files. */
   #tie(path: Path, id: LeaseId): void {
     const lease = this.#must(id);
+    this.leaseBytes += overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), {
       ...lease,
       files: lease.files.with(path, true),
@@ -192,6 +201,7 @@ export class Draft {
   #untie(path: Path, id: LeaseId): void {
     const lease = this.#must(id);
     const files = lease.files.without(path);
+    this.leaseBytes -= overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), { ...lease, files });
     if (files.size > 0 || !isForOneFile(lease)) return;
     this.#unused = appended(this.#unused, id);

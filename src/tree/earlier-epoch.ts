@@ -6,6 +6,7 @@ import { Draft } from './draft.ts';
 import { beginKeysOf, hold, type KeysKnown } from './keys.ts';
 import { leaseDigest } from './lease.ts';
 import type { TreeState, View } from './state.ts';
+import { leaseUsage } from './usage.ts';
 
 /**
  * The state without its sessions: what their clients sent since is lost, and a request that was answered must not be taken
@@ -14,12 +15,14 @@ import type { TreeState, View } from './state.ts';
 export function withoutSessions(state: TreeState): TreeState {
   let { leases } = state;
   let leasesDigest = noDigest;
+  let leaseBytes = 0;
   for (const [key, lease] of state.leases.entries()) {
     const plain = lease.session === null ? lease : { ...lease, session: null };
     if (plain !== lease) leases = leases.with(key, plain);
     leasesDigest = addDigests(leasesDigest, leaseDigest(plain));
+    leaseBytes += leaseUsage(plain);
   }
-  return { ...state, leases, leasesDigest };
+  return { ...state, leases, leasesDigest, leaseBytes };
 }
 
 /**
@@ -38,9 +41,9 @@ export function keysInNextEpoch(
   if (draft.files.has(keysFolder)) draft.delete(keysFolder);
   if (others === null) hold(draft);
   else beginKeysOf(epoch, draft, others);
-  const { directories, events, files, filesDigest, revision } = draft;
+  const { directories, events, fileBytes, files, filesDigest, revision } = draft;
   const lastEvent = events.at(-1) ?? state.lastEvent;
-  return { ...state, directories, files, filesDigest, revision, lastEvent };
+  return { ...state, directories, fileBytes, files, filesDigest, revision, lastEvent };
 }
 
 /** Where the epoch begins; 0 in a cluster's first. */

@@ -46,5 +46,6 @@ export type {
   Write,
 } from './types.ts';
 export { authorsVersion, laterLimits, newestVersion, sessionsVersion } from './types.ts';
+export { commandGrowth, overheadBytes, replyGrowth, treeUsage } from './usage.ts';
 export type { Found, Stat } from './views.ts';
 export { childAfter, children, fileAt, isDirectory, stat, walk } from './views.ts';

@@ -4,6 +4,7 @@ import { DigestSum, noDigest, sameDigest } from './digest.ts';
 import { leaseDigest, leaseKey, savedReply } from './lease.ts';
 import { slotsOf } from './slots.ts';
 import type { TreeState } from './state.ts';
+import { fileUsage, leaseUsage } from './usage.ts';
 
 /** Everything that must hold of a state. Reads all of it: for tests and the simulator. */
 export function checkTree(state: TreeState): void {
@@ -11,6 +12,7 @@ export function checkTree(state: TreeState): void {
   checkDirectories(state);
   checkSlots(state);
   checkLeases(state);
+  checkUsage(state);
   assert(
     (state.lastEvent?.revision ?? 0) === state.revision,
     'T1: the last event stands at the revision',
@@ -58,6 +60,15 @@ function checkLeases({ leases, leasesDigest, appliedIndex }: TreeState): void {
     assert(bytes === session.replyBytes, 'S1: what answers hold is counted');
   }
   assert(sameDigest(sum.sum, leasesDigest), 'T2: the digest is the sum over all leases');
+}
+
+function checkUsage({ files, leases, fileBytes, leaseBytes }: TreeState): void {
+  let sum = 0;
+  for (const [path, file] of files.entries()) sum += fileUsage(path, file);
+  assert(sum === fileBytes, 'fileBytes is the sum over all files');
+  sum = 0;
+  for (const [, lease] of leases.entries()) sum += leaseUsage(lease);
+  assert(sum === leaseBytes, 'leaseBytes is the sum over all leases');
 }
 
 function checkDirectories({ files, directories }: TreeState): void {

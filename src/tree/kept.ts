@@ -147,8 +147,9 @@ export const eventOf = (trace: Trace, before: File | null): Event =>
     ? new KeptEvent('set', trace.path, trace.changed, trace, before, trace)
     : trace;
 
-const lengthOf = (file: File | null): number => {
-  if (file === null) return 0;
+/** The length of a file's body, without allocating a view of it. */
+export const lengthOf = (file: File | null | undefined): number => {
+  if (file === null || file === undefined) return 0;
   return file instanceof KeptFile ? file.length : file.body.length;
 };
 

@@ -8,6 +8,7 @@ import type { PathMap } from './path-map.ts';
 import { writeReply } from './replies.ts';
 import type { SavedReplies, SavedReply } from './saved-replies.ts';
 import type { Author, Digest, Reply } from './types.ts';
+import { undoBytesMax, type Weigh } from './undo.ts';
 
 export type Lease = {
   readonly id: LeaseId;
@@ -32,6 +33,12 @@ export type Session = {
   /** What the answers hold of files, together. */
   readonly replyBytes: number;
 };
+
+/** An old version of a session retains the values that its responses have read. */
+export const weighLease: Weigh<Lease> = (lease) => lease?.session?.replyBytes ?? 0;
+
+/** Each of up to 100,000 leases has its own map of files, so each map retains only its last few changes. */
+export const weighLeasedFile: Weigh<true> = () => undoBytesMax / 8;
 
 /** For everybody else the lease is not there. */
 export const mayUse = ({ owner }: Pick<Lease, 'owner'>, by: Author | null): boolean =>

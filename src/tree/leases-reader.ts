@@ -2,12 +2,21 @@ import { type LeaseId, leaseId } from '../base/index.ts';
 import { comparePaths, type Path } from '../paths/index.ts';
 import type { ByteReader } from './bytes.ts';
 import { DigestSum, noDigest } from './digest.ts';
-import { type Lease, leaseDigest, leaseKey, type Session, savedReply } from './lease.ts';
+import {
+  type Lease,
+  leaseDigest,
+  leaseKey,
+  type Session,
+  savedReply,
+  weighLease,
+  weighLeasedFile,
+} from './lease.ts';
 import { PathMap } from './path-map.ts';
 import { PathMapBuilder } from './path-map-builder.ts';
 import { readReply } from './replies.ts';
 import { SavedReplies, type SavedReply } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
+import { leaseUsage, overheadBytes } from './usage.ts';
 
 type Read = { readonly lease: Lease; files: PathMapBuilder<true> | null };
 
@@ -16,6 +25,12 @@ export class LeasesReader {
   readonly #read = new Map<LeaseId, Read>();
   readonly #sum = new DigestSum(noDigest);
   #last: Path | null = null;
+  #bytes = 0;
+
+  /** The sum of `leaseUsage` so far. */
+  get bytes(): number {
+    return this.#bytes;
+  }
 
   get size(): number {
     return this.#read.size;
@@ -33,10 +48,11 @@ export class LeasesReader {
     const owner = hasOwners ? reader.text() : '';
     const window = reader.number();
     const session = window === 0 ? null : readSession(reader, id, window);
-    const lease: Lease = { id, lengthMs, owner, files: PathMap.empty<true>(), session };
+    const lease: Lease = { id, lengthMs, owner, files: PathMap.empty(weighLeasedFile), session };
     this.#sum.addDigest(leaseDigest(lease));
     for (const { digest } of session?.replies ?? []) this.#sum.addDigest(digest);
     this.#read.set(id, { lease, files: null });
+    this.#bytes += leaseUsage(lease);
   }
 
   /** Paths come in walk order. False: there is no such lease. */
@@ -45,15 +61,23 @@ export class LeasesReader {
     if (read === undefined) return false;
     read.files ??= new PathMapBuilder<true>();
     read.files.add(path, true);
+    this.#bytes += overheadBytes.leasedFile;
     return true;
   }
 
-  finish(): Pick<TreeState, 'leases' | 'leasesDigest'> {
+  finish(): Pick<TreeState, 'leases' | 'leasesDigest' | 'leaseBytes'> {
     const leases = new PathMapBuilder<Lease>();
     for (const { lease, files } of this.#read.values()) {
-      leases.add(leaseKey(lease.id), files === null ? lease : { ...lease, files: files.finish() });
+      leases.add(
+        leaseKey(lease.id),
+        files === null ? lease : { ...lease, files: files.finish(weighLeasedFile) },
+      );
     }
-    return { leases: leases.finish(), leasesDigest: this.#sum.sum };
+    return {
+      leases: leases.finish(weighLease),
+      leasesDigest: this.#sum.sum,
+      leaseBytes: this.#bytes,
+    };
   }
 }
 

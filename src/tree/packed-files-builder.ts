@@ -2,7 +2,7 @@ import { type PathPlace, pathAt } from '../paths/index.ts';
 import { ByteWriter } from './bytes.ts';
 import type { FileRecord } from './file-record.ts';
 import { hashAt } from './hash.ts';
-import { KeptFile } from './kept.ts';
+import { KeptFile, lengthOf } from './kept.ts';
 import { type Block, blockFiles, PackedFiles, PackedRun, probesMax } from './packed-files.ts';
 import { PathMap } from './path-map.ts';
 import { ShardedMap } from './sharded-map.ts';
@@ -52,7 +52,7 @@ export class PackedFilesBuilder {
   /** The map. Nothing may be added afterwards. */
   finish(hasAuthors: boolean): PathMap<File> {
     const { size } = this;
-    if (size === 0) return PathMap.empty();
+    if (size === 0) return PathMap.empty<File>(lengthOf);
     this.#endBlock();
     const gone = new Uint8Array(size);
     for (const nth of this.#gone) {
@@ -66,7 +66,7 @@ export class PackedFilesBuilder {
       if (!files.isGone(nth)) this.#large.set(files.path(nth), files.take(nth));
     }
     const order = new SortedPaths([new PackedRun(files, 0, size)]);
-    return PathMap.of(this.#large, order, files);
+    return PathMap.of(this.#large, order, files, lengthOf);
   }
 
   #endBlock(): void {

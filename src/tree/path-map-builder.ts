@@ -3,6 +3,7 @@ import { comparePaths, type Path } from '../paths/index.ts';
 import { PathMap } from './path-map.ts';
 import { ShardedMap } from './sharded-map.ts';
 import { pieceMax, SortedPaths } from './sorted-paths.ts';
+import type { Weigh } from './undo.ts';
 
 /** Builds a map from paths that come in walk order, without searching for their places. */
 export class PathMapBuilder<V> {
@@ -38,9 +39,9 @@ export class PathMapBuilder<V> {
   }
 
   /** The map. Nothing may be added afterwards. */
-  finish(): PathMap<V> {
+  finish(weigh?: Weigh<V>): PathMap<V> {
     if (this.#piece.length > 0) this.#endPiece();
-    return PathMap.of(this.#values, new SortedPaths(this.#pieces));
+    return PathMap.of(this.#values, new SortedPaths(this.#pieces), null, weigh);
   }
 
   #endPiece(): void {

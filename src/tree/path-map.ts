@@ -1,12 +1,13 @@
-import { must } from '../base/index.ts';
 import { comparePaths, type Path } from '../paths/index.ts';
 import { ShardedMap } from './sharded-map.ts';
 import { SortedPaths } from './sorted-paths.ts';
-import { Undo, undoMax } from './undo.ts';
+import { Undo, type Weigh } from './undo.ts';
 
 /** Who walks through a map gets its entries in batches: the first is small, since most look at a few only. */
 const firstBatch = 16;
 const batchMax = 256;
+
+const weightless = (): number => 0;
 
 /** Values that were there from the start, each with a number, in a form that takes less room and can only become less. */
 export type Packed<V> = {
@@ -29,12 +30,19 @@ class Newest<V> {
   readonly values: ShardedMap<V>;
   readonly order: SortedPaths<V>;
   readonly packed: Packed<V> | null;
+  readonly #weigh: Weigh<V>;
   /** The last piece of the log. */
   undo = new Undo<V>();
   /** How many there were. */
   writes = 0;
 
-  constructor(values: ShardedMap<V>, order: SortedPaths<V>, packed: Packed<V> | null) {
+  constructor(
+    values: ShardedMap<V>,
+    order: SortedPaths<V>,
+    packed: Packed<V> | null,
+    weigh: Weigh<V>,
+  ) {
+    this.#weigh = weigh;
     this.values = values;
     this.order = order;
     this.packed = packed;
@@ -62,7 +70,7 @@ class Newest<V> {
       values.delete(path);
       order.delete(path);
     }
-    this.undo = this.undo.note(path, old);
+    this.undo = this.undo.note(path, old, this.#weigh(old));
     this.writes++;
   }
 
@@ -121,8 +129,8 @@ export class PathMap<V> {
     this.#at = at;
   }
 
-  static empty<V>(): PathMap<V> {
-    return PathMap.of(new ShardedMap<V>(), new SortedPaths<V>());
+  static empty<V>(weigh?: Weigh<V>): PathMap<V> {
+    return PathMap.of(new ShardedMap<V>(), new SortedPaths<V>(), null, weigh);
   }
 
   /** The map of `values` and `packed`, whose paths are those of `order`; all are this map's from now on. */
@@ -130,8 +138,9 @@ export class PathMap<V> {
     values: ShardedMap<V>,
     order: SortedPaths<V>,
     packed: Packed<V> | null = null,
+    weigh: Weigh<V> = weightless,
   ): PathMap<V> {
-    return PathMap.#now(new Newest(values, order, packed));
+    return PathMap.#now(new Newest(values, order, packed, weigh));
   }
 
   static #now<V>(newest: Newest<V>): PathMap<V> {
@@ -180,7 +189,7 @@ export class PathMap<V> {
   later(writes: number): PathMap<V> | null {
     if (this.#differences !== null) return null;
     let [undo, at] = [this.#undo, this.#at + writes];
-    for (; at >= undoMax; at -= undoMax) undo = must(undo.next, 'a full piece has a next one');
+    for (; undo.next !== null && at >= undo.paths.length; undo = undo.next) at -= undo.paths.length;
     return new PathMap(this.#newest, this.size, this.#writes + writes, undo, at);
   }
 

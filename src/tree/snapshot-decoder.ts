@@ -37,6 +37,7 @@ import {
   sessionsVersion,
   type TreeLimits,
 } from './types.ts';
+import { overheadBytes } from './usage.ts';
 
 /** A length beyond this is taken for damage. */
 const recordBytesMax = 64 * 1024 * 1024;
@@ -46,7 +47,7 @@ const digestBytes = 16;
 type Header = {
   readonly state: Omit<
     TreeState,
-    'files' | 'directories' | 'filesDigest' | 'leases' | 'leasesDigest'
+    'files' | 'directories' | 'filesDigest' | 'leases' | 'leasesDigest' | 'fileBytes' | 'leaseBytes'
   >;
   readonly lastEvent: (Authorship & Pick<Event, 'kind' | 'path'>) | null;
   readonly leases: number;
@@ -68,11 +69,17 @@ export type SnapshotDecoder = {
    * @throws ERR_DISK_CORRUPT when something is missing, or the digest is not that of the state.
    */
   readonly finish: () => TreeState;
+  /** Estimated memory of the files and leases decoded so far. */
+  readonly usage: () => number;
 };
 
 export const snapshotDecoder = (): SnapshotDecoder => {
   const decoder = new Decoder();
-  return { push: (bytes) => decoder.push(bytes), finish: () => decoder.finish() };
+  return {
+    push: (bytes) => decoder.push(bytes),
+    finish: () => decoder.finish(),
+    usage: () => decoder.usage(),
+  };
 };
 
 class Decoder {
@@ -92,6 +99,11 @@ class Decoder {
   readonly #places = new PlacesBuilder();
   readonly #sum = new DigestSum(noDigest);
   #digest: Uint8Array | null = null;
+  #fileBytes = 0;
+
+  usage(): number {
+    return this.#fileBytes + this.#leases.bytes;
+  }
 
   push(bytes: Uint8Array): void {
     const window = this.#window;
@@ -167,6 +179,7 @@ class Decoder {
     const { left } = reader;
     const bodyAt = reader.skip(left);
     this.#places.add(path, record, bodyAt, bodyAt + left);
+    this.#fileBytes += overheadBytes.file + length + left;
     this.#sum.addDigest(mixInPlace(path, bodyAt, bodyAt + left, record));
   }
 
@@ -179,6 +192,7 @@ class Decoder {
       files,
       directories,
       filesDigest: this.#sum.sum,
+      fileBytes: this.#fileBytes,
       lastEvent: this.#lastEvent(header, files),
     };
   }

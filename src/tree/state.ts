@@ -14,7 +14,8 @@ import {
 } from '../base/index.ts';
 import { type Path, rootPath } from '../paths/index.ts';
 import { noDigest } from './digest.ts';
-import type { Lease } from './lease.ts';
+import { lengthOf } from './kept.ts';
+import { type Lease, weighLease } from './lease.ts';
 import { PathMap } from './path-map.ts';
 import type { Digest, Event, File, TreeLimits } from './types.ts';
 
@@ -56,6 +57,9 @@ export type TreeState = {
   readonly leases: PathMap<Lease>;
   /** The sum of the digests of all leases and of all answers in them. */
   readonly leasesDigest: Digest;
+  /** The sums of `fileUsage` and `leaseUsage`. */
+  readonly fileBytes: number;
+  readonly leaseBytes: number;
 };
 
 /** The tree at one revision. */
@@ -101,7 +105,7 @@ export function emptyTree(): TreeState {
     appliedIndex: noIndex,
     appliedTerm: noTerm,
     clusterTime: noTime,
-    files: PathMap.empty<File>(),
+    files: PathMap.empty<File>(lengthOf),
     directories: PathMap.empty<number>().with(rootPath, 0),
     filesDigest: noDigest,
     lastEvent: null,
@@ -111,7 +115,9 @@ export function emptyTree(): TreeState {
     behaviourVersion: 0,
     membership: emptyMembership,
     membershipInForce: emptyMembership,
-    leases: PathMap.empty<Lease>(),
+    leases: PathMap.empty(weighLease),
     leasesDigest: noDigest,
+    fileBytes: 0,
+    leaseBytes: 0,
   };
 }

@@ -2,6 +2,14 @@ import type { Path } from '../paths/index.ts';
 
 /** How many writes one piece of a log remembers. */
 export const undoMax = 1024;
+/**
+ * A piece also ends when its replaced values add up to this. The newest map always references the last piece, so
+ * without this bound it would retain `undoMax` values of any size.
+ */
+export const undoBytesMax = 256 * 1024;
+
+/** Returns the bytes that a replaced value keeps in memory. */
+export type Weigh<V> = (was: V | undefined) => number;
 
 /**
  * What stood at some paths before each of some writes, in order: a piece of a log that begins with the oldest
@@ -13,13 +21,15 @@ export class Undo<V> {
   readonly was: (V | undefined)[] = [];
   /** What came after; `null`: this is the last piece, and is written to. */
   next: Undo<V> | null = null;
+  #bytes = 0;
   #first: Map<Path, V | undefined> | null = null;
 
   /** The piece in which the next write is to be noted. */
-  note(path: Path, was: V | undefined): Undo<V> {
+  note(path: Path, was: V | undefined, bytes: number): Undo<V> {
     this.paths.push(path);
     this.was.push(was);
-    if (this.paths.length < undoMax) return this;
+    this.#bytes += bytes;
+    if (this.paths.length < undoMax && this.#bytes < undoBytesMax) return this;
     this.next = new Undo<V>();
     return this.next;
   }

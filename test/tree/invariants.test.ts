@@ -32,13 +32,15 @@ describe('checkTree() says no when broken on purpose', () => {
       () => ({ ...state, directories: state.directories.without(path('/a')) }),
     ],
     [/T4: the lease/, () => changed({ lease: leaseId(5) })],
+    [/fileBytes/, () => ({ ...state, fileBytes: 0 })],
+    [/leaseBytes/, () => ({ ...state, leaseBytes: 1 })],
     [/T7: a slot is empty/, () => withBody('/ctl/cal/1', 'nobody')],
     [/T7: a slot holds/, () => withBody('/ctl/cal/1', idOf('Z'))],
     [/T7: a member stands/, () => withBody('/ctl/cal/1', idOf('A'))],
   ];
   const changed = (change: object): TreeState => ({
     ...state,
-    files: state.files.with(path('/a/b'), { ...file, ...change }),
+    files: state.files.with(path('/a/b'), { ...file, body: file.body, ...change }),
   });
   const counted = (at: string, count: number): TreeState => ({
     ...state,
