@@ -61,12 +61,22 @@ export const limits = {
   /** A link is asked for a sign of life each time this passes in silence; closed after the third. */
   peerQuietMs: 1000,
   peerQuietTimesMax: 3,
+  /**
+   * A message that arrives slowly counts as progress once per `progressBytesMin`, at most once per `progressEveryMs`.
+   * A slower trickle counts as silence.
+   */
+  progressBytesMin: 4 * kib,
+  progressEveryMs: 25,
+  /** The slowest link that timeouts allow for: 128 kbit/s. Below: large messages time out. */
+  slowLinkBytesPerSecond: 16 * kib,
+  /** How long slow transfers may extend the timeout of a client's request. Beyond: it times out. */
+  transferMsMax: 120_000,
   /** The pause before a peer is dialled again: doubles from the least to the most, with jitter. */
   peerRedialMsMin: 50,
   peerRedialMsMax: 2000,
   /**
-   * A frame of doozer's that has begun must end within this; silence between frames has no end. And the
-   * bytes of all such frames, together. Beyond: the connection is closed.
+   * A client's frame, message or body must end within this, plus its time on the slowest link; silence between them
+   * has no end. And the bytes of all incomplete ones, together. Beyond: the connection is closed.
    */
   unfinishedMs: 60_000,
   unfinishedBytesMax: 256 * mib,

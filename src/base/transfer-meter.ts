@@ -1,0 +1,55 @@
+import { limits } from './limits.ts';
+
+/**
+ * Detects progress in a message that arrives slowly, from the chunks read off its connection.
+ *
+ * A message that arrives within `limits.progressEveryMs` needs no report. A slower one is reported
+ * at most that often, and only for each `limits.progressBytesMin`, so a trickle is not progress.
+ */
+export class TransferMeter {
+  readonly #now: () => number;
+  #pendingBytes = 0;
+  #unreportedBytes = 0;
+  #reportedAtMs = 0;
+  /** The previous message was slow. The next one probably is too, and is reported without delay. */
+  #wasSlow = false;
+
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  /** Bytes of the incomplete message, except those in the chunk that ended the previous message. */
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
+  /** Records a chunk. Returns true if progress should be reported now. */
+  received(bytes: number, endsMessage: boolean): boolean {
+    const isFirst = this.#pendingBytes === 0;
+    this.#pendingBytes = endsMessage ? 0 : this.#pendingBytes + bytes;
+    if (isFirst && this.#pendingBytes === 0) return false;
+    const nowMs = this.#now();
+    if (isFirst) {
+      if (!this.#wasSlow) this.#restart(nowMs);
+      this.#wasSlow = false;
+    }
+    this.#unreportedBytes += bytes;
+    if (this.#unreportedBytes < limits.progressBytesMin) return false;
+    if (nowMs - this.#reportedAtMs < limits.progressEveryMs) return false;
+    this.#restart(nowMs);
+    this.#wasSlow = true;
+    return true;
+  }
+
+  #restart(nowMs: number): void {
+    this.#reportedAtMs = nowMs;
+    this.#unreportedBytes = 0;
+  }
+}
+
+/** Which way a slow message travels, seen from this end of the connection. */
+export type Direction = 'inbound' | 'outbound';
+
+/** How long `bytes` take on the slowest supported link. */
+export const slowTransferMs = (bytes: number): number =>
+  (1000 * bytes) / limits.slowLinkBytesPerSecond;
