@@ -1,3 +1,4 @@
+import type { Direction } from '../base/index.ts';
 import type { PeerHello } from '../protocol/index.ts';
 
 /** Why a link was closed on purpose, as its close code. */
@@ -36,7 +37,7 @@ export type Link = {
 /** From this version of the protocol on a node says what it knows of starts. */
 export const reportsFrom = 3;
 
-/** What a link tells its owner. Each is called at most once but `frame`. */
+/** What a link tells its owner. Each is called at most once but `frame` and `progress`. */
 export type LinkEvents = {
   /** What is said of starts to this peer, once both know who the other is. */
   readonly report: (peer: PeerHello) => Uint8Array;
@@ -45,6 +46,7 @@ export type LinkEvents = {
   /** Hellos and reports were exchanged and fit, and the secret is proven. */
   readonly up: (link: Link) => void;
   readonly frame: (link: Link, bytes: Uint8Array) => void;
+  readonly progress: (link: Link, direction: Direction) => void;
   /** `expected`: nothing to be learnt from it, since one of us closed it for a harmless reason. */
   readonly down: (link: Link, reason: string, expected: boolean) => void;
 };

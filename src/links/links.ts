@@ -82,7 +82,10 @@ export class Links implements PeerLinks {
     this.news = new LinkNews(parts.logger);
   }
 
-  readonly #reports: Pick<LinkEvents, 'report' | 'reported'> = {
+  readonly #sharedEvents: Pick<LinkEvents, 'report' | 'reported' | 'progress'> = {
+    progress: ({ peer }, direction) => {
+      if (peer !== null && this.#stopped === null) this.#events?.progress(peer.nodeId, direction);
+    },
     report: (peer) => this.#events?.report(peer.nodeId, this.#isElsewhere(peer)) ?? noBytes,
     reported: (peer, report) => {
       if (this.#stopped !== null) return 'stopping';
@@ -128,7 +131,7 @@ export class Links implements PeerLinks {
       return;
     }
     const bytes = encodePeerFrame(frame);
-    // The peer hears and answers nothing of a frame before all of it has come.
+    // The peer handles no message of a frame until all of the frame has arrived.
     const isOne = frame.messages.length + frame.nodeMessages.length === 1;
     if (bytes.length <= (isOne ? limits.frameBytesMax : limits.batchBytesMax)) {
       this.#sendBytes(link, bytes);
@@ -160,7 +163,7 @@ export class Links implements PeerLinks {
   /** @param from  where it comes from, for people. */
   inboundEvents(from: string): LinkEvents {
     return {
-      ...this.#reports,
+      ...this.#sharedEvents,
       up: (link) => {
         const hello = link.peer;
         assert(hello !== null, 'a link that is up has heard a hello');
@@ -315,7 +318,7 @@ export class Links implements PeerLinks {
       dial: (to, events) => dial(to, (theirs) => this.#whyNot(theirs, to), events),
       isWanted: () => dialler.lastPeer === null || !this.#dialledOf.has(dialler.lastPeer),
       events: {
-        ...this.#reports,
+        ...this.#sharedEvents,
         up: (link) => {
           const peer = link.peer?.nodeId;
           assert(peer !== undefined, 'a link that is up has heard a hello');

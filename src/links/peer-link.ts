@@ -1,4 +1,4 @@
-import { assert, limits } from '../base/index.ts';
+import { assert, type Direction, limits } from '../base/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 import type { PeerHello } from '../protocol/index.ts';
 import {
@@ -160,6 +160,12 @@ export class PeerLink implements Link {
   /** A sign of life. */
   sign(): void {
     this.#heard = true;
+  }
+
+  /** A slow message made progress. Pings and pongs may be queued behind it. */
+  progressed(direction: Direction): void {
+    this.#heard = true;
+    if (this.isUp) this.#parts.events.progress(this, direction);
   }
 
   /** @param bytes  a whole message; `null`: it was text. */

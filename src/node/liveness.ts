@@ -12,6 +12,7 @@ const stallMsMin = 100;
 export class Liveness {
   readonly #heard = new Map<NodeId, Moment>();
   readonly #tickMs: number;
+  #progressAtMs = Number.NEGATIVE_INFINITY;
   #stalledMs = 0;
   #tickAtMs: number;
   #leadingSince: Moment | null = null;
@@ -50,6 +51,18 @@ export class Liveness {
   /** Strangers are not noted: who they are and how many is theirs to choose. */
   heard(peer: NodeId, nowMs: number): void {
     if (this.#heard.has(peer)) this.#note(peer, nowMs);
+  }
+
+  /** A slow message to or from `peer` made progress. */
+  progressed(peer: NodeId, nowMs: number): void {
+    if (!this.#heard.has(peer)) return;
+    this.#note(peer, nowMs);
+    this.#progressAtMs = nowMs;
+  }
+
+  /** When a slow message to or from any peer last made progress; `-Infinity`: never. */
+  get progressAtMs(): number {
+    return this.#progressAtMs;
   }
 
   forget(isPeer: (id: NodeId) => boolean): void {

@@ -1,4 +1,11 @@
-import { assert, type BootNumber, type LogIndex, limits, type NodeId } from '../base/index.ts';
+import {
+  assert,
+  type BootNumber,
+  type Direction,
+  type LogIndex,
+  limits,
+  type NodeId,
+} from '../base/index.ts';
 import type { PeerFrame } from '../protocol/index.ts';
 import type { Input, Output } from '../raft/index.ts';
 import type { Components } from './components.ts';
@@ -66,10 +73,22 @@ export class Loop {
     for (const message of nodeMessages) this.#nodeMessage(from, boot, message);
   }
 
+  /** A slow message to or from `peer` made progress, which restarts the timeouts that wait for that peer. */
+  linkProgress(peer: NodeId, direction: Direction): void {
+    const { clock, liveness, snapshotReceiver, starts } = this.#parts;
+    if (!starts.mayHear(peer)) return;
+    liveness.progressed(peer, clock.now());
+    if (direction === 'inbound') snapshotReceiver.progressed(peer);
+    else this.#parts.snapshotSender.progressed(peer);
+    if (this.#inbox.length >= limits.inboxMessagesMax) return;
+    this.offer({ kind: 'linkProgress', peer, direction });
+  }
+
   /** A link with `peer` ended, or could not be opened where there is no other. */
   linkClosed(peer: NodeId): void {
-    const { links, starts } = this.#parts;
+    const { links, starts, writes } = this.#parts;
     if (links.versionOf(peer) === null) starts.unlinked(peer);
+    writes.linkClosed(peer);
     this.offer({ kind: 'linkClosed', peer });
   }
 

@@ -112,6 +112,7 @@ export class Node {
       frame: (from, boot, frame) => {
         if (this.#end !== 'stopped') this.#loop.frame(from, boot, frame);
       },
+      progress: (peer, direction) => this.#loop.linkProgress(peer, direction),
       closed: (peer) => this.#loop.linkClosed(peer),
       report: (peer, isElsewhere) => starts.report(peer, isElsewhere),
       reported: (peer, ...what) => starts.heard(peer, ...what),
@@ -383,7 +384,7 @@ export class Node {
     const parts = this.#parts;
     const { core, writes, reads, changes } = parts;
     parts.lag.look(core, parts.liveness.awakeMs(nowMs));
-    writes.expire(nowMs, core.term);
+    writes.expire(nowMs, core.term, parts.liveness.progressAtMs);
     reads.expire(nowMs, () => unserved('quorum'));
     if (core.role === 'leader' && !core.transferring) changes.transfersEnded('on');
     changes.expire(nowMs);

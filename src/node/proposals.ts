@@ -1,4 +1,11 @@
-import { assert, type BootNumber, type ClusterError, Ring, type Term } from '../base/index.ts';
+import {
+  assert,
+  type BootNumber,
+  type ClusterError,
+  Ring,
+  slowTransferMs,
+  type Term,
+} from '../base/index.ts';
 import type { Reply } from '../tree/index.ts';
 import { Counters } from './counts.ts';
 import type { ProposalWaiter } from './types.ts';
@@ -180,10 +187,17 @@ export class Proposals {
     this.#fail(failed, () => error);
   }
 
-  /** Ends what waited too long. The error depends on whether it may have been appended somewhere. */
-  expire(nowMs: number, errorFor: (sent: boolean) => ClusterError): void {
+  /**
+   * Ends what waited too long. The error depends on whether it may have been appended somewhere.
+   *
+   * @param isTransferring  data is moving over a slow peer link. A command then gets the time to
+   *   cross such a link twice: to the leader, and back to a follower.
+   */
+  expire(nowMs: number, errorFor: (sent: boolean) => ClusterError, isTransferring = false): void {
     for (const pending of this.#all()) {
-      if (pending.deadlineMs > nowMs) break;
+      const isOnItsWay = isTransferring && pending.sentIn !== null;
+      const extraMs = isOnItsWay ? 2 * slowTransferMs(pending.bytes.length) : 0;
+      if (pending.deadlineMs + extraMs > nowMs) break;
       this.#forget(pending);
       this.#counters.proposalsFailed += 1;
       pending.waiter.failed(errorFor(pending.sentIn !== null));

@@ -70,6 +70,11 @@ export class SnapshotReceiver {
     this.#then(() => this.#take(from, piece));
   }
 
+  /** A slow message from `from` is arriving. It may be the next piece. */
+  progressed(from: NodeId): void {
+    if (this.#transfer?.from === from) this.#newsAtMs = this.#parts.clock.now();
+  }
+
   /** The core's message that follows the last piece. */
   async arrived(from: NodeId, boot: BootNumber, message: SnapshotMessage): Promise<void> {
     const { owner, core } = this.#parts;

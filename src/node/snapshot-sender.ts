@@ -26,6 +26,8 @@ class Stream {
   /** What is being sent, once that is known. */
   meta: SnapshotMeta | null = null;
   acked = 0;
+  /** The follower reported progress in a slow message since this was last reset. */
+  isMoving = false;
   ended = false;
   done: Promise<void> = Promise.resolve();
   #wake: (() => void) | null = null;
@@ -139,6 +141,12 @@ export class SnapshotSender {
     if (meta !== null && meta.index === index && meta.term === term) stream?.ack(position);
   }
 
+  /** `to` is receiving a slow message: a piece, or something that the pieces are queued behind. */
+  progressed(to: NodeId): void {
+    const stream = this.#streams.get(to);
+    if (stream !== undefined) stream.isMoving = true;
+  }
+
   /** Ends all streams. */
   endAll(): void {
     for (const stream of this.#streams.values()) stream.end();
@@ -191,8 +199,9 @@ export class SnapshotSender {
         continue;
       }
       const before = stream.acked;
+      stream.isMoving = false;
       await stream.progress(clock, resendMs);
-      if (stream.acked > before) {
+      if (stream.acked > before || stream.isMoving) {
         quietTimes = 0;
         if (position < stream.acked) position = stream.acked;
       } else {

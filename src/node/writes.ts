@@ -40,6 +40,8 @@ type Handed = Batch & {
   readonly term: Term;
   sentAtMs: number;
   pauseMs: number;
+  /** A link with the leader has closed since it was sent. */
+  mayBeLost: boolean;
 };
 
 /** Small enough that the engine keeps what comes after it in whole numbers. */
@@ -207,15 +209,29 @@ export class Writes {
     this.#forwards.forget(isKnown);
   }
 
-  /** From time to time. `term` is the core's: what was handed to an earlier one comes back by itself. */
-  expire(nowMs: number, term: Term): void {
-    this.#proposals.expire(nowMs, (sent) =>
-      outcomeError(sent, this.#parts.options.requestTimeoutMs),
-    );
+  linkClosed(peer: NodeId): void {
+    for (const handed of this.#handed) handed.mayBeLost ||= handed.to === peer;
+  }
+
+  /**
+   * From time to time. `term` is the core's: what was handed to an earlier one comes back by itself.
+   *
+   * @param progressAtMs  when a slow message to or from a peer last made progress.
+   */
+  expire(nowMs: number, term: Term, progressAtMs = Number.NEGATIVE_INFINITY): void {
+    const { requestTimeoutMs } = this.#parts.options;
+    const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
+    this.#proposals.expire(nowMs, (sent) => outcomeError(sent, requestTimeoutMs), isTransferring);
     if (this.#handed.length === 0) return;
     this.#handed = this.#handed.filter((handed) => this.#proposals.isOpen(handed));
     for (const handed of this.#handed) {
-      if (handed.term !== term || nowMs - handed.sentAtMs < handed.pauseMs) continue;
+      if (handed.term !== term) continue;
+      // A second copy would queue behind the first, and delay everything else on a slow link.
+      const waitsSinceMs = handed.mayBeLost
+        ? handed.sentAtMs
+        : Math.max(handed.sentAtMs, progressAtMs);
+      if (nowMs - waitsSinceMs < handed.pauseMs) continue;
+      handed.mayBeLost = false;
       handed.sentAtMs = nowMs;
       handed.pauseMs *= 2;
       this.#forward(handed);
@@ -241,7 +257,16 @@ export class Writes {
         this.#append(id, { term, batch, commands }, nowMs);
       } else {
         const [sentAtMs, pauseMs] = [nowMs, resendMs];
-        const handed = { batch, commands, lastN, to: leader, term, sentAtMs, pauseMs };
+        const handed = {
+          batch,
+          commands,
+          lastN,
+          to: leader,
+          term,
+          sentAtMs,
+          pauseMs,
+          mayBeLost: false,
+        };
         this.#handed.push(handed);
         this.#forward(handed);
       }

@@ -1,10 +1,12 @@
-import type { BootNumber, NodeId } from '../base/index.ts';
+import type { BootNumber, Direction, NodeId } from '../base/index.ts';
 import type { PeerFrame } from '../protocol/index.ts';
 
 /** What a node hears from its peers. Handlers only enqueue. */
 export type PeerEvents = {
   /** Frames of one link arrive in order. Bytes inside are the receiver's to keep. */
   readonly frame: (from: NodeId, boot: BootNumber, frame: PeerFrame) => void;
+  /** A frame that takes long to arrive made progress: one from `peer`, or one that it receives. */
+  readonly progress: (peer: NodeId, direction: Direction) => void;
   /** A link with this peer closed, though another may be up, or none could be opened. */
   readonly closed: (peer: NodeId) => void;
   /** What is said to `peer` on a new link before any frame. `isElsewhere`: there is a link with it at another address. */

@@ -123,6 +123,11 @@ export function onReadReply(raft: RaftState, m: Of<'readReply'>): void {
   if (answered > 0) asked.splice(0, answered);
 }
 
+/** Restarts the timeout of pending reads, but not their retry interval. */
+export function prolongReads(raft: RaftState): void {
+  for (const one of raft.reads.asked) one.ticks %= raft.options.heartbeatTicks;
+}
+
 /** Asks again what was not answered for a heartbeat interval; gives up after an election timeout. */
 export function tickReads(raft: RaftState): void {
   const { asked } = raft.reads;

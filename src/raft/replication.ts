@@ -150,6 +150,12 @@ export function sendAppends(raft: RaftState, leader: Leader): void {
   }
 }
 
+/**
+ * A probe with more than this is sent without entries. Every heartbeat reply repeats the probe, and
+ * on a slow link the copies would delay the entries that the follower needs.
+ */
+const probeBytesMax = 16 * 1024;
+
 /** The last request that was built: followers that are equally far get the same one. */
 type AppendMemo = { message: Of<'appendRequest'> | null };
 
@@ -160,7 +166,9 @@ function sendProbe(raft: RaftState, id: NodeId, progress: Progress, memo: Append
     return;
   }
   progress.flow.paused = true;
-  sendAppend(raft, id, progress, memo);
+  const bytes = windowFrom(raft, progress).reduce((sum, entry) => sum + entryBytes(entry), 0);
+  if (bytes > probeBytesMax) sendEmptyAppend(raft, id, progress);
+  else sendAppend(raft, id, progress, memo);
 }
 
 function sendStream(raft: RaftState, id: NodeId, progress: Progress, memo: AppendMemo): void {

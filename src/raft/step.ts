@@ -21,7 +21,14 @@ import { commandBytes, comparePositions } from './log.ts';
 import { onChangeMembership, settleMembership } from './membership.ts';
 import { notePersisted, refuseRef, reply } from './output.ts';
 import { hasQuorum } from './quorum.ts';
-import { onRead, onReadReply, onReadRequest, onRoundAcknowledged, tickReads } from './reads.ts';
+import {
+  onRead,
+  onReadReply,
+  onReadRequest,
+  onRoundAcknowledged,
+  prolongReads,
+  tickReads,
+} from './reads.ts';
 import type { Leader } from './replication.ts';
 import {
   appendCommand,
@@ -75,6 +82,8 @@ function dispatch(raft: RaftState, input: Input): void {
       return onCampaign(raft);
     case 'linkClosed':
       return onLinkClosed(raft, input.peer);
+    case 'linkProgress':
+      return onLinkProgress(raft, input);
     case 'skipTerms':
       raft.termsToSkip = input.count;
       return;
@@ -110,6 +119,19 @@ function tickLeader(raft: RaftState, leader: Leader): void {
   tickTransfer(raft);
   tickSnapshots(raft, leader);
   tickLeaving(raft, leader);
+}
+
+/** Postpones the timeouts that wait for a message from `peer`. It changes nothing else. */
+function onLinkProgress(raft: RaftState, { peer, direction }: InputOf<'linkProgress'>): void {
+  const { role } = raft;
+  if (role.kind === 'leader') {
+    const progress = role.progress.get(peer);
+    if (progress !== undefined) progress.ticksQuiet = 0;
+  } else if (role.kind === 'follower' && role.leader === peer) {
+    // Outbound data delays no heartbeat, and a leader whose disk has stalled still reads its sockets.
+    if (direction === 'inbound') raft.ticksQuiet = 0;
+    prolongReads(raft);
+  }
 }
 
 // --- proposals and progress of this node ----------------------------------------------------------

@@ -1,6 +1,7 @@
 import type {
   BootNumber,
   ClusterTime,
+  Direction,
   LogIndex,
   Membership,
   NodeId,
@@ -184,6 +185,8 @@ export type Input =
   | { readonly kind: 'campaign' }
   /** Our link with `peer` closed. If it leads, that is a hint (consensus 1, link-close hint). */
   | { readonly kind: 'linkClosed'; readonly peer: NodeId }
+  /** A slow message to or from `peer` made progress. Heartbeats or replies may be queued behind it. */
+  | { readonly kind: 'linkProgress'; readonly peer: NodeId; readonly direction: Direction }
   /**
    * An earlier start that is forgotten here may have voted in later terms: those that others know of, and more where not
    * all could be asked. So many are passed over before this node votes, unless it hears a leader first.

@@ -1,9 +1,19 @@
+import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
+import { observeProgress } from '../base/index.ts';
 import { PeerLink, type PeerLinkParts } from '../links/index.ts';
 import { handshakeReason, systemReason } from '../tls/index.ts';
 
-/** A link over a WebSocket, whose events it takes over. */
-export function linkOver(socket: WebSocket, parts: Omit<PeerLinkParts, 'wire'>): PeerLink {
+/**
+ * A link over a WebSocket, whose events it takes over.
+ *
+ * @param accepted  the connection under a WebSocket that the peer opened; `null` if this node dials.
+ */
+export function linkOver(
+  socket: WebSocket,
+  accepted: Duplex | null,
+  parts: Omit<PeerLinkParts, 'wire'>,
+): PeerLink {
   const link = new PeerLink({
     ...parts,
     wire: {
@@ -33,7 +43,18 @@ export function linkOver(socket: WebSocket, parts: Omit<PeerLinkParts, 'wire'>):
     link.end(`refused: ${statusCode} ${statusMessage}`);
   });
   socket.on('close', (code, reason) => link.closed(code, reason.toString()));
-  if (parts.dialled) socket.on('open', () => link.opened());
+  const observe = (stream: Duplex): void =>
+    observeProgress(socket, stream, {
+      now: () => parts.clock.now(),
+      progress: (direction) => link.progressed(direction),
+    });
+  if (accepted !== null) observe(accepted);
+  socket.once('upgrade', (response) => {
+    socket.once('open', () => {
+      observe(response.socket);
+      link.opened();
+    });
+  });
   return link;
 }
 

@@ -40,7 +40,7 @@ export class PeerTransport extends Links {
           if (hasOther && refusing.size < limits.peerPlacesMax) refusing.add(address);
           events.down(link, reason, isExpected || hasOther);
         };
-        const link: PeerLink = linkOver(socket, {
+        const link: PeerLink = linkOver(socket, null, {
           ...greetingOf(options, shown),
           dialled: true,
           // A wrong proof is told at once: who is dialled cannot guess.
@@ -75,7 +75,7 @@ export class PeerTransport extends Links {
       return `403 ${refusal}`;
     }
     this.#server.handleUpgrade(request, socket, head, (webSocket) => {
-      const link = linkOver(webSocket, {
+      const link = linkOver(webSocket, socket, {
         ...this.#greeting(),
         wrongProof: () => this.#guesses.failed(from, this.#options.clock.now()),
         dialled: false,
