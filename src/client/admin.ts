@@ -157,11 +157,10 @@ export class Admin {
     const { epochId, index, term } = after;
     const { waitMs = 0, bytesMax = limits.feedBytesMax, replica = null } = options;
     const place = { epochId, after: { index, term } as LogPosition };
-    const timeoutMs =
-      options.timeoutMs ?? this.#requests.timeoutMs + Math.min(waitMs, limits.feedWaitMsMax);
+    const defaultTimeoutMs = this.#requests.timeoutMs + Math.min(waitMs, limits.feedWaitMsMax);
     const request = { kind: 'entries', ...place, waitMs, bytesMax, replica } as const;
     const action = `Cannot read the log after ${index}`;
-    const reply = await this.#requests.ask(action, request, { ...options, timeoutMs });
+    const reply = await this.#requests.ask(action, request, options, { defaultTimeoutMs });
     const { kind: _kind, tag: _tag, ...found } = reply;
     return found;
   }

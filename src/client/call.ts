@@ -1,4 +1,12 @@
-import { assert, ClusterError, type Effect, type ErrorCode, type Prng } from '../base/index.ts';
+import {
+  assert,
+  ClusterError,
+  type Effect,
+  type ErrorCode,
+  limits,
+  type Prng,
+  slowTransferMs,
+} from '../base/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
 import { errorOf, isDecided } from './answer-errors.ts';
@@ -27,6 +35,8 @@ export type CallPlan<Kind extends RequestKind> = {
   /** Default: that of its kind. */
   readonly retry?: RetryRule;
   readonly timeoutMs: number;
+  /** The timeout does not end while data is moving slowly. Default: it is a fixed deadline. */
+  readonly isExtensible?: boolean;
   /** Bytes to send, about. Default: few. */
   readonly size?: number;
   /** What is asked for is still to come: the node is not slow if it says nothing. Default: as its kind. */
@@ -59,6 +69,9 @@ const elsewhere: ReadonlySet<ErrorCode> = new Set([
 
 /** A node that has not answered for so long is left. A caller may be less patient: that is not the node's fault. */
 const slowMs = 250;
+
+/** How often a call whose timeout was extended checks that the reason still holds. */
+const recheckMs = 250;
 
 /** Codes that explain by themselves why the effect is unknown. */
 const explainsItself: ReadonlySet<ErrorCode> = new Set([
@@ -129,7 +142,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
       onAbort(signal, this.#abort);
       const { clock } = this.#parts;
       this.#startedAtMs = clock.now();
-      this.#deadline = clock.after(timeoutMs, () => this.#expire());
+      this.#deadline = clock.after(timeoutMs, () => this.#checkDeadline());
       this.#begin();
     }
     return this.#promise;
@@ -260,6 +273,32 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     const nowMs = this.#parts.clock.now();
     const tryMs = nowMs - (this.#sentAt?.lastMs ?? nowMs);
     return nowMs - this.#startedAtMs + tryMs > this.#plan.timeoutMs;
+  }
+
+  #checkDeadline(): void {
+    const { clock } = this.#parts;
+    const leftMs = this.#plan.isExtensible ? this.#extendedDeadlineMs() - clock.now() : 0;
+    if (leftMs < 1) return this.#expire();
+    this.#deadline = clock.after(Math.min(leftMs, recheckMs), () => this.#checkDeadline());
+  }
+
+  /** The timeout restarts with each progress of a slow message, up to `limits.transferMsMax`. */
+  #extendedDeadlineMs(): number {
+    const { timeoutMs } = this.#plan;
+    const { progressAtMs } = this.#sentAs?.connection ?? this.#parts.connections;
+    const sinceMs = Math.max(this.#startedAtMs, progressAtMs) + this.#replicationMs;
+    return Math.min(sinceMs, this.#startedAtMs + limits.transferMsMax) + timeoutMs;
+  }
+
+  /**
+   * Extra time for a large write. A live node answers within `limits.requestTimeoutMs` unless the
+   * write is still crossing a slow link between nodes, so its silence beyond that means progress.
+   */
+  get #replicationMs(): number {
+    const isLarge = this.#isWrite && this.size >= limits.progressBytesMin;
+    const isFirstCopy = this.#stage === 'sent' && this.#sentAt?.firstMs === this.#sentAt?.lastMs;
+    const outlastsNode = this.#plan.timeoutMs > limits.requestTimeoutMs;
+    return isLarge && isFirstCopy && outlastsNode ? 2 * slowTransferMs(this.size) : 0;
   }
 
   #expire(): void {

@@ -79,6 +79,11 @@ export class ConnectionManager {
     return this.#connection !== null;
   }
 
+  /** See `Connection.progressAtMs`. */
+  get progressAtMs(): number {
+    return this.#connection?.progressAtMs ?? Number.NEGATIVE_INFINITY;
+  }
+
   /** Why there is no connection, as far as is known. */
   get lastFailure(): ClusterError | null {
     return this.#lastFailure;

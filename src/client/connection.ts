@@ -75,6 +75,7 @@ export class Connection {
   #bytesOpen = 0;
   /** The last request that was given up has had no answer since. */
   #wasLate = false;
+  #progressAtMs = Number.NEGATIVE_INFINITY;
   #beat: Timer | null = null;
   #over: ClusterError | null = null;
   #retired: ClusterError | null = null;
@@ -170,6 +171,17 @@ export class Connection {
     // First the manager: a request that is lost looks for the next connection at once.
     this.#handlers?.over(why);
     for (const pending of lost) pending.lost(why, taken);
+  }
+
+  /** When a slow message last made progress, in either direction; `-Infinity`: never. */
+  get progressAtMs(): number {
+    return this.#progressAtMs;
+  }
+
+  /** A slow message made progress. Pings and replies may be queued behind it. */
+  progressed(): void {
+    this.#liveness.heard();
+    this.#progressAtMs = this.#clock.now();
   }
 
   /** A message came. */
@@ -289,6 +301,7 @@ export async function openConnection(
       if (connection === null) fail(unreachable(address, reason));
       else connection.end(connectionLost(address, reason));
     });
+    socket.onProgress?.(() => connection?.progressed());
     socket.onMessage((bytes) => {
       if (connection !== null) return connection.received(bytes);
       const answer = readHello(address, bytes, hello.secret);

@@ -15,7 +15,10 @@ import type { CallOptions, ReadOptions } from './types.ts';
 type More<Kind extends RequestKind> = Pick<
   CallPlan<Kind>,
   'freshness' | 'isPatient' | 'retry' | 'size'
->;
+> & {
+  /** Replaces the client's default timeout, but not the caller's `timeoutMs`. */
+  readonly defaultTimeoutMs?: number;
+};
 
 /** The requests of one client, and the highest revision that it has seen by them. */
 export class Requests {
@@ -48,9 +51,13 @@ export class Requests {
     more: More<Kind> = {},
   ): Call<Kind> {
     if (rules[request.kind].isChecked) checkReadable(action, request);
-    const ms = timeoutMs === undefined ? this.timeoutMs : aTime(timeoutMs, 'timeoutMs');
+    const isExtensible = timeoutMs === undefined;
+    const ms = isExtensible
+      ? (more.defaultTimeoutMs ?? this.timeoutMs)
+      : aTime(timeoutMs, 'timeoutMs');
     const { seen } = this;
-    return new Call(this.parts, { action, request, signal, timeoutMs: ms, seen, ...more });
+    const plan = { action, request, signal, timeoutMs: ms, isExtensible, seen, ...more };
+    return new Call(this.parts, plan);
   }
 
   async ask<Kind extends RequestKind>(

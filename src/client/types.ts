@@ -40,7 +40,10 @@ export type ClientOptions = {
   readonly lineage?: Lineage | null;
   /** Default: none. */
   readonly secret?: string;
-  /** How long a request may take, finding a node included. Default 5,500 ms: a node's own bound and a bit. */
+  /**
+   * How long a request may take, finding a node included. Default 5,500 ms: a node's own bound and a bit. It restarts
+   * while a large message is moving over a slow link, for up to two minutes.
+   */
   readonly requestTimeoutMs?: number;
   /** How long one attempt to connect to one address may take, longer when all addresses were too slow. Default 1,500 ms. */
   readonly connectTimeoutMs?: number;
@@ -58,7 +61,7 @@ export type ClientOptions = {
 export type CallOptions = {
   /** Gives up when aborted, with ERR_CANCELLED. */
   readonly signal?: AbortSignal;
-  /** Instead of the client's `requestTimeoutMs`. */
+  /** Instead of the client's `requestTimeoutMs`. A fixed deadline, also on a slow link. */
   readonly timeoutMs?: number;
 };
 

@@ -1,5 +1,6 @@
+import type { Duplex } from 'node:stream';
 import WebSocket from 'ws';
-import { ClusterError, limits } from '../base/index.ts';
+import { ClusterError, limits, observeProgress } from '../base/index.ts';
 import type { Dial, Socket, TlsTexts } from '../ports/index.ts';
 import { connectionOptions, handshakeReason, networkReasons, systemReason } from '../tls/index.ts';
 
@@ -27,9 +28,11 @@ export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
         failed(new Error(statusMessage || `it answers with HTTP status ${statusCode}`));
         socket.terminate();
       });
-      socket.once('open', () => {
-        socket.off('error', failed);
-        opened(socketOver(socket));
+      socket.once('upgrade', (response) => {
+        socket.once('open', () => {
+          socket.off('error', failed);
+          opened(socketOver(socket, response.socket));
+        });
       });
     }).catch((error: Error) => {
       // Thrown, too, for an address that a node gave and no URL can hold, and for certificates that are none.
@@ -46,7 +49,7 @@ function unreachable(address: string, error: NodeJS.ErrnoException): ClusterErro
   });
 }
 
-function socketOver(socket: WebSocket): Socket {
+function socketOver(socket: WebSocket, stream: Duplex): Socket {
   let reason: string | null = null;
   let closed: ((reason: string) => void) | null = null;
   let over = false;
@@ -57,6 +60,8 @@ function socketOver(socket: WebSocket): Socket {
     if (listener === null) early?.push(data);
     else listener(data);
   });
+  let progressed: (() => void) | null = null;
+  observeProgress(socket, stream, { now: () => performance.now(), progress: () => progressed?.() });
   socket.on('error', (error) => {
     reason = error.message;
   });
@@ -73,6 +78,9 @@ function socketOver(socket: WebSocket): Socket {
       listener = handler;
       for (const data of early ?? []) handler(data);
       early = null;
+    },
+    onProgress: (handler) => {
+      progressed = handler;
     },
     onClose: (handler) => {
       closed = handler;

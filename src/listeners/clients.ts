@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { limits } from '../base/index.ts';
+import { limits, observeProgress } from '../base/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
 import {
   DoozerFramer,
@@ -15,6 +15,7 @@ import {
   type Connection,
   closeCodes,
   DoozerConnection,
+  HalfFrame,
   NativeConnection,
   type Server,
   Unfinished,
@@ -65,6 +66,7 @@ export class Clients {
       const wire = overWebSocket(webSocket, socket, request.socket.remoteAddress);
       const connection = new NativeConnection({ ...this.#parts, unsent: this.unsent }, wire);
       this.#keep(connection, socket, webSocket);
+      this.#observeSlowMessages(connection, webSocket, socket);
       webSocket.on('message', (data, isBinary) => {
         // With the usual binary type a message is one Buffer.
         if (isBinary) connection.received(data as Buffer);
@@ -86,6 +88,24 @@ export class Clients {
     socket.once('end', () => connection.finished());
     socket.on('data', (chunk: Buffer) => connection.received(chunk));
     connection.received(first);
+  }
+
+  /** Reports the progress of a slow request to its client, and bounds incomplete messages. */
+  #observeSlowMessages(connection: NativeConnection, webSocket: WebSocket, socket: Duplex): void {
+    const half = new HalfFrame(this.unfinished, {
+      paused: () => webSocket.isPaused,
+      drop: (reason) => {
+        half.close();
+        connection.drop(closeCodes.refused, reason);
+        // The client's close frame would be queued behind the rest of its message.
+        webSocket.terminate();
+      },
+    });
+    observeProgress(webSocket, socket, {
+      now: () => this.#parts.clock.now(),
+      pending: (bytes) => half.holds(bytes, false),
+    });
+    webSocket.once('close', () => half.close());
   }
 
   #keep(connection: Connection, socket: Duplex, closes: WebSocket | Socket): void {

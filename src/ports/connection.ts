@@ -10,6 +10,8 @@ export type Socket = {
   readonly send: (bytes: Uint8Array) => void;
   /** Called for each whole message, in order. The bytes are the receiver's to keep. */
   readonly onMessage: (handler: (bytes: Uint8Array) => void) => void;
+  /** Called when a slow message made progress, in either direction. Absent: only whole messages are seen. */
+  readonly onProgress?: (handler: () => void) => void;
   /** Called once; `reason` is for people. */
   readonly onClose: (handler: (reason: string) => void) => void;
   /** Ends the connection; `onClose` is still called. May be called twice. */

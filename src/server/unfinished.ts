@@ -1,4 +1,4 @@
-import { assert, limits } from '../base/index.ts';
+import { assert, limits, slowTransferMs } from '../base/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 
 export type UnfinishedParts = {
@@ -19,7 +19,8 @@ export type HalfFrameParts = {
  * Frames that have begun and not ended, on all connections together.
  *
  * Between two frames a client may be silent for days. Within one it may not: what has arrived is kept
- * in memory, before anybody knows whether the client has any right at all.
+ * in memory, before anybody knows whether the client has any right at all. A frame gets `lengthMs`,
+ * plus the time that the bytes received so far take on the slowest supported link.
  */
 export class Unfinished {
   readonly clock: Clock;
@@ -80,8 +81,9 @@ export class HalfFrame {
     if (this.#bytes === 0) return;
     if (this.#parts.paused()) this.again();
     const { clock, lengthMs } = this.#all;
-    const leftMs = this.#sinceMs + lengthMs - clock.now();
+    const allowedMs = lengthMs + Math.floor(slowTransferMs(this.#bytes));
+    const leftMs = this.#sinceMs + allowedMs - clock.now();
     if (leftMs > 0) this.#timer = clock.after(Math.ceil(leftMs), this.#look);
-    else this.#parts.drop(`a frame did not end within ${lengthMs} ms`);
+    else this.#parts.drop(`a frame did not end within ${allowedMs} ms`);
   };
 }
