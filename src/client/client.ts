@@ -25,7 +25,8 @@ import type { Listing } from './listing.ts';
 import { type LockOptions, lock, tryLock } from './lock.ts';
 import { loop } from './loop.ts';
 import { onAbort } from './on-abort.ts';
-import { type Lock, QueueEntry } from './queue.ts';
+import { type Lock, type QueueClient, QueueEntry } from './queue.ts';
+import { firstPage } from './queue-search.ts';
 import {
   checkedInstance,
   type InstanceOptions,
@@ -98,6 +99,7 @@ export class Client {
   readonly #keepAlives: KeepAlives;
   readonly #keys: KeySpaces;
   readonly #watches: Watches;
+  readonly #queues: QueueClient;
   readonly #registered = new Set<Registered>();
   readonly #listeners: Listeners;
   readonly #whenClosed: (() => void) | undefined;
@@ -114,6 +116,15 @@ export class Client {
     this.#keys = new KeySpaces(requests);
     this.#watches = new Watches(requests, sessions);
     this.#leases = new Leases(requests, keepAlives);
+    this.#queues = {
+      grant: (...args) => this.grant(...args),
+      create: (...args) => this.create(...args),
+      transact: (...args) => this.transact(...args),
+      read: (...args) => this.read(...args),
+      walk: (...args) => this.walk(...args),
+      watch: (...args) => this.watch(...args),
+      firstPage: (...args) => firstPage(requests, ...args),
+    };
     this.admin = new Admin(requests);
     this.#whenClosed = parts.closed;
     this.#warn = parts.warn;
@@ -364,14 +375,16 @@ export class Client {
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
     const action = `Cannot get the lock ${aText(path, 'path')}`;
-    return this.#within(action, options, (bounds) => lock(this, path, { ...options, ...bounds }));
+    return this.#within(action, options, (bounds) =>
+      lock(this.#queues, path, { ...options, ...bounds }),
+    );
   }
 
   /** Takes the lock at `path` if nobody has it or waits for it; else `null`. @throws as `lock`. */
   async tryLock(path: string, options: LockOptions = {}): Promise<Lock | null> {
     const action = `Cannot try the lock ${aText(path, 'path')}`;
     return this.#within(action, options, (bounds) =>
-      tryLock(this, path, { ...options, ...bounds }),
+      tryLock(this.#queues, path, { ...options, ...bounds }),
     );
   }
 
@@ -390,7 +403,7 @@ export class Client {
     const file = report && (await this.get(noted.path, options));
     if (report === null || file?.created !== noted.token) return null;
     return QueueEntry.resume(
-      this,
+      this.#queues,
       noted,
       this.#leases.held(id, report.lengthMs, goodUntilMs, true),
     );
@@ -409,13 +422,13 @@ export class Client {
   ): Promise<Leadership> {
     const action = `Cannot lead at ${aText(path, 'path')}`;
     return this.#within(action, options, (bounds) =>
-      campaign(this, path, value, { ...options, ...bounds }),
+      campaign(this.#queues, path, value, { ...options, ...bounds }),
     );
   }
 
   /** Who leads at `path`; `null`: nobody. */
   async leader(path: string, options: CallOptions = {}): Promise<Leader | null> {
-    return leader(this, path, options);
+    return leader(this.#queues, path, options);
   }
 
   /**
@@ -427,7 +440,7 @@ export class Client {
     options: EventOptions = {},
   ): AsyncIterableIterator<Leader | null, undefined> {
     aText(path, 'path');
-    return loop(options, (bounds) => observe(this, path, bounds));
+    return loop(options, (bounds) => observe(this.#queues, path, bounds));
   }
 
   /**

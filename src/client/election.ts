@@ -3,14 +3,8 @@ import type { Added } from './added.ts';
 import { mayPass } from './answer-errors.ts';
 import { BodyReader } from './bodies.ts';
 import { type LockOptions, lock } from './lock.ts';
-import {
-  changed,
-  childOf,
-  entriesOf,
-  type Lock,
-  type QueueClient,
-  type QueueFile,
-} from './queue.ts';
+import { changed, type Lock, type QueueClient } from './queue.ts';
+import { childOf, headOf, type QueueFile, type QueueReader } from './queue-search.ts';
 import { put } from './transaction.ts';
 import type { CallOptions, EventOptions } from './types.ts';
 
@@ -85,13 +79,15 @@ export async function campaign(
 
 /** Who leads at `folder`; `null`: nobody. */
 export async function leader(
-  client: Pick<QueueClient, 'walk'>,
+  client: QueueReader,
   folder: string,
   options: CallOptions = {},
 ): Promise<Leader | null> {
-  for await (const file of entriesOf(client, folder, options)) return new ElectedLeader(file);
-  return null;
+  return leaderIn((await headOf(client, folder, options)).files);
 }
+
+const leaderIn = ([first]: readonly QueueFile[]): Leader | null =>
+  first === undefined ? null : new ElectedLeader(first);
 
 /**
  * Who leads at `folder`, now and whenever that or its value changes; `null` while nobody does. Leaders that
@@ -106,9 +102,9 @@ export async function* observe(
   let seen: Leader | null | undefined;
   while (!isOver()) {
     try {
-      // From before the look: what it does not show comes after.
-      const from = client.floor + 1;
-      const now = await leader(client, folder, options);
+      const { at, files } = await headOf(client, folder, options);
+      const from = at + 1;
+      const now = leaderIn(files);
       if (seen === undefined || now?.revision !== seen?.revision) yield now;
       seen = now;
       // In an empty folder anything may become the first; else only the first matters.

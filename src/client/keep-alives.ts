@@ -1,7 +1,9 @@
 import { ClusterError, type LeaseId, limits } from '../base/index.ts';
 import type { Timer } from '../ports/index.ts';
+import type { NativeRequest } from '../protocol/client/index.ts';
 import { pauseMs } from './back-off.ts';
 import { Call, type CallParts } from './call.ts';
+import type { Connection } from './connection.ts';
 
 /** A lease that is kept alive, a session among them. */
 export type KeptLease = {
@@ -21,21 +23,35 @@ type Kept = {
   goodUntilMs: number;
   /** When it is asked for next. */
   dueMs: number;
-  asked: boolean;
+  /** The request that it waits for; `null`: none is open, or all open ones are overdue. */
+  renewal: Renewal | null;
 };
+
+/** A keep-alive request that remembers the connection it was last sent over. */
+class Renewal extends Call<'keepAlive'> {
+  connection: Connection | null = null;
+
+  override request(tag: number, connection: Connection): NativeRequest {
+    this.connection = connection;
+    return super.request(tag, connection);
+  }
+}
 
 /** An answer is waited for at least so long. */
 const patienceMsMin = 100;
+/** A shorter delay does not show that the node is slow. */
+const slowMs = 250;
 
 /**
  * Keeps the leases of a client alive: each is renewed at a third of its length, as many as possible in one
- * request. One without an answer is repeated, soon, at another node if need be.
+ * request. A request that is overdue is repeated at another node but stays open: if the leader is what is slow,
+ * the first response is the one that arrives in time.
  */
 export class KeepAlives {
   readonly #parts: CallParts;
   readonly #timeoutMs: number;
   readonly #kept = new Map<LeaseId, Kept>();
-  #timer: Timer | null = null;
+  #timer: { readonly atMs: number; readonly timer: Timer } | null = null;
   #pauses = 0;
   #closed = false;
 
@@ -48,12 +64,13 @@ export class KeepAlives {
     if (this.#closed) return;
     const { goodUntilMs, id, lengthMs } = lease;
     const dueMs = goodUntilMs - lengthMs + lengthMs / 3;
-    this.#kept.set(id, { lease, goodUntilMs, dueMs, asked: false });
-    this.#schedule();
+    this.#kept.set(id, { lease, goodUntilMs, dueMs, renewal: null });
+    this.#wakeAt(dueMs);
   }
 
   forget(id: LeaseId): void {
-    if (this.#kept.delete(id)) this.#schedule();
+    this.#kept.delete(id);
+    if (this.#kept.size === 0) this.#cancelTimer();
   }
 
   /** It was revoked. */
@@ -64,56 +81,85 @@ export class KeepAlives {
   /** All are over for their holders. Returns those that the cluster is to end. */
   close(): LeaseId[] {
     this.#closed = true;
-    this.#timer?.cancel();
+    this.#cancelTimer();
     const kept = [...this.#kept.values()];
     this.#kept.clear();
     for (const { lease } of kept) lease.end('its client is closed');
     return kept.map(({ lease }) => lease.id);
   }
 
-  #schedule(): void {
-    this.#timer?.cancel();
+  #cancelTimer(): void {
+    this.#timer?.timer.cancel();
     this.#timer = null;
-    let dueMs = Number.POSITIVE_INFINITY;
-    for (const kept of this.#kept.values()) if (!kept.asked) dueMs = Math.min(dueMs, kept.dueMs);
-    if (this.#closed || dueMs === Number.POSITIVE_INFINITY) return;
+  }
+
+  /** Ensures a round at `atMs` or earlier. A round that comes too early only sets the timer again. */
+  #wakeAt(atMs: number): void {
+    if (this.#kept.size === 0 || atMs >= (this.#timer?.atMs ?? Number.POSITIVE_INFINITY)) return;
     const { clock } = this.#parts;
-    this.#timer = clock.after(Math.max(0, dueMs - clock.now()), () => this.#round());
+    this.#cancelTimer();
+    const timer = clock.after(Math.max(0, atMs - clock.now()), () => this.#round());
+    this.#timer = { atMs, timer };
   }
 
-  /** Asks for all that are due, and for those that soon will be: their times fall together that way. */
+  /** Renews the leases that are due, and those that soon will be, so that their renewals share requests. */
   #round(): void {
+    this.#timer = null;
     const nowMs = this.#parts.clock.now();
-    const due = [...this.#kept.values()].filter(
-      ({ asked, dueMs, lease }) => !asked && dueMs - lease.lengthMs / 12 <= nowMs,
-    );
-    for (let i = 0; i < due.length; i += limits.keepAliveLeasesMax) {
-      void this.#ask(due.slice(i, i + limits.keepAliveLeasesMax));
+    const due: Kept[] = [];
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const kept of this.#kept.values()) {
+      if (kept.renewal !== null) continue;
+      if (kept.dueMs - kept.lease.lengthMs / 12 <= nowMs) due.push(kept);
+      else nextMs = Math.min(nextMs, kept.dueMs);
     }
-    this.#schedule();
+    this.#wakeAt(nextMs);
+    for (let i = 0; i < due.length; i += limits.keepAliveLeasesMax) {
+      void this.#renew(due.slice(i, i + limits.keepAliveLeasesMax));
+    }
   }
 
-  async #ask(some: readonly Kept[]): Promise<void> {
+  async #renew(batch: readonly Kept[]): Promise<void> {
     const { clock, prng } = this.#parts;
-    for (const kept of some) kept.asked = true;
+    const nowMs = clock.now();
+    const left = batch.map(({ goodUntilMs }) => goodUntilMs - nowMs).filter((ms) => ms > 0);
+    // Half of the time left, so that another node can be asked in the other half.
+    const patienceMs = Math.max(patienceMsMin, Math.min(this.#timeoutMs, ...left) / 2);
+    const renewal = new Renewal(this.#parts, {
+      action: 'Cannot keep leases alive',
+      request: { kind: 'keepAlive', leases: batch.map(({ lease }) => lease.id), renew: true },
+      timeoutMs: Math.max(2 * patienceMs, Math.min(this.#timeoutMs, Math.max(...left))),
+      size: batch.length * 9,
+    });
+    for (const kept of batch) kept.renewal = renewal;
+    const overdue = clock.after(patienceMs, () => {
+      const { connection } = renewal;
+      connection?.late(clock.now() - renewal.sentAt.firstMs >= slowMs);
+      this.#retryAt(clock.now(), batch, renewal);
+    });
     try {
-      const { leftMs, sentAtMs } = await this.#renew(some);
+      const { leftMs } = await renewal.start();
       this.#pauses = 0;
-      for (const [i, kept] of some.entries()) {
-        kept.asked = false;
-        this.#answered(kept, sentAtMs, leftMs[i] ?? 0);
-      }
+      const sentAtMs = renewal.sentAt.lastMs;
+      for (const [i, kept] of batch.entries()) this.#answered(kept, sentAtMs, leftMs[i] ?? 0);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      const nowMs = clock.now();
-      const againMs = nowMs + pauseMs(this.#pauses++, prng);
-      for (const kept of some) {
-        kept.asked = false;
-        kept.dueMs = againMs;
-        if (kept.goodUntilMs <= nowMs && kept.lease.isLasting !== true) this.#drop(kept);
-      }
+      this.#retryAt(clock.now() + pauseMs(this.#pauses++, prng), batch, renewal);
+    } finally {
+      overdue.cancel();
     }
-    this.#schedule();
+  }
+
+  /** Schedules another request for the leases of `batch` that still wait for `renewal`. */
+  #retryAt(atMs: number, batch: readonly Kept[], renewal: Renewal): void {
+    const nowMs = this.#parts.clock.now();
+    for (const kept of batch) {
+      if (kept.renewal !== renewal) continue;
+      kept.renewal = null;
+      kept.dueMs = atMs;
+      if (kept.goodUntilMs <= nowMs && kept.lease.isLasting !== true) this.#drop(kept);
+      else this.#wakeAt(atMs);
+    }
   }
 
   #answered(kept: Kept, sentAtMs: number, leftMs: number): void {
@@ -123,29 +169,16 @@ export class KeepAlives {
     if (leftMs === 0) return this.#drop(kept);
     // L3: from when the sign was sent, since the leader counts from when it came.
     kept.goodUntilMs = Math.max(kept.goodUntilMs, sentAtMs + Math.min(leftMs, lengthMs));
-    kept.dueMs = sentAtMs + lengthMs / 3;
+    kept.dueMs = Math.max(kept.dueMs, sentAtMs + lengthMs / 3);
+    kept.renewal = null;
+    this.#wakeAt(kept.dueMs);
     kept.lease.renewed(kept.goodUntilMs, sentAtMs);
   }
 
   /** It is gone, or has had no answer for its whole length: a cluster that is away for hours is not dialled without end. */
   #drop(kept: Kept): void {
     if (this.#kept.get(kept.lease.id) !== kept) return;
-    this.#kept.delete(kept.lease.id);
+    this.forget(kept.lease.id);
     kept.lease.end('the cluster has ended it');
-  }
-
-  async #renew(some: readonly Kept[]): Promise<{ leftMs: readonly number[]; sentAtMs: number }> {
-    const nowMs = this.#parts.clock.now();
-    const leases = some.map(({ lease }) => lease.id);
-    // Half of what is left, so that another node can be asked in the other half.
-    const left = some.map(({ goodUntilMs }) => goodUntilMs - nowMs).filter((ms) => ms > 0);
-    const call = new Call(this.#parts, {
-      action: 'Cannot keep leases alive',
-      request: { kind: 'keepAlive', leases, renew: true },
-      timeoutMs: Math.max(patienceMsMin, Math.min(this.#timeoutMs, ...left) / 2),
-      size: leases.length * 9,
-    });
-    const { leftMs } = await call.start();
-    return { leftMs, sentAtMs: call.sentAt.lastMs };
   }
 }

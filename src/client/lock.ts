@@ -1,4 +1,5 @@
-import { entriesOf, type Lock, type PlaceOptions, type QueueClient, QueueEntry } from './queue.ts';
+import { type Lock, type PlaceOptions, type QueueClient, QueueEntry } from './queue.ts';
+import { headOf } from './queue-search.ts';
 
 /** How a lock is taken, and what ends the wait for it. */
 export type LockOptions = PlaceOptions & {
@@ -27,8 +28,8 @@ export async function tryLock(
 ): Promise<Lock | null> {
   const { signal } = options;
   // Looking disturbs nobody; the next client would wait for an entry in the queue.
-  const { done } = await entriesOf(client, folder, signal ? { signal } : {}).next();
-  if (done !== true) return null;
+  const { files } = await headOf(client, folder, signal ? { signal } : {});
+  if (files.length > 0) return null;
   const entry = await QueueEntry.join(client, folder, options, signal);
   if (await orRelease(entry, entry.isFirst(signal))) return entry;
   await entry.release();

@@ -1,18 +1,14 @@
-import { ClusterError, shown } from '../base/index.ts';
-import { compileGlob, pathForm } from '../paths/index.ts';
+import { ClusterError } from '../base/index.ts';
 import { mayPass } from './answer-errors.ts';
-import type { Event, FileContent } from './bodies.ts';
+import type { Event } from './bodies.ts';
 import type { Lease } from './lease.ts';
 import { offAbort, onAbort } from './on-abort.ts';
+import { childOf, entryBefore, headOf, type QueueReader, type SeenEntry } from './queue-search.ts';
 import { type Compare, type Decision, del, type Transaction, when } from './transaction.ts';
 import type { CallOptions, Created, Reading, WatchOptions } from './types.ts';
 
-/** A file as a queue sees it. */
-export type QueueFile = FileContent & { readonly path: string };
-
 /** What a queue needs of a client. */
-export type QueueClient = {
-  readonly floor: number;
+export type QueueClient = QueueReader & {
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
   create(
     prefix: string,
@@ -21,7 +17,6 @@ export type QueueClient = {
   ): Promise<Created>;
   transact(transaction: Transaction, options?: CallOptions): Promise<Decision>;
   read(path: string, options?: CallOptions): Promise<Reading>;
-  walk(glob: string, options?: CallOptions): AsyncIterable<QueueFile>;
   watch(glob: string, options?: WatchOptions): AsyncIterable<Event>;
 };
 
@@ -76,20 +71,6 @@ export type Lock = {
 };
 
 const lengthMsByDefault = 10_000;
-
-/** `create` puts a revision in 16 digits there. Other names in the folder are passed over. */
-const sequenceName = /\/[0-9]{16}$/;
-
-/** The entries of the queue in `folder`, the first one first, as of one moment after the call. */
-export async function* entriesOf(
-  client: Pick<QueueClient, 'walk'>,
-  folder: string,
-  options: CallOptions = {},
-): AsyncGenerator<QueueFile, void, undefined> {
-  for await (const file of client.walk(childOf(folder, '*'), options)) {
-    if (sequenceName.test(file.path)) yield file;
-  }
-}
 
 /**
  * An entry in a queue: a file whose name only ever rises, on a lease. The lowest one is the first.
@@ -191,13 +172,12 @@ export class QueueEntry implements Lock {
     try {
       while (true) {
         this.#check(signal);
-        // From before the read: a file that it shows was there then, so that its end comes later.
-        const from = this.#client.floor + 1;
         const before = await this.#before(ended.signal);
         this.#check(signal);
         if (before === null) return;
         if (before === undefined) continue;
-        await changed(this.#client, before, { from, signal: ended.signal }, isDeletion);
+        const options = { from: before.at + 1, signal: ended.signal };
+        await changed(this.#client, before.path, options, isDeletion);
       }
     } finally {
       for (const cause of causes) offAbort(cause, end);
@@ -233,7 +213,7 @@ export class QueueEntry implements Lock {
   }
 
   /** The entry before this one, `null` if it is the first, `undefined` if that is not to be known right now. */
-  async #before(signal: AbortSignal): Promise<string | null | undefined> {
+  async #before(signal: AbortSignal): Promise<SeenEntry | null | undefined> {
     try {
       return await this.#find(signal);
     } catch (error) {
@@ -243,12 +223,17 @@ export class QueueEntry implements Lock {
     }
   }
 
-  async #find(signal: AbortSignal | undefined): Promise<string | null> {
-    let before: string | null = null;
-    for await (const file of entriesOf(this.#client, this.#folder, signal ? { signal } : {})) {
-      if (file.path === this.path && file.created === this.token) return before;
-      if (file.path >= this.path) break;
-      before = file.path;
+  async #find(signal: AbortSignal | undefined): Promise<SeenEntry | null> {
+    const options = signal ? { signal } : {};
+    const { at, files, more } = await headOf(this.#client, this.#folder, options);
+    const earlier = files.filter(({ path }) => path < this.path);
+    const last = earlier.at(-1);
+    const before = last === undefined ? null : { path: last.path, at };
+    const next = files[earlier.length];
+    if (next?.path === this.path && next.created === this.token) return before;
+    // Only the read above may find this entry first (L4), so an empty search falls back to what that read showed.
+    if (next === undefined && more && before !== null) {
+      return (await entryBefore(this.#client, this.path, options)) ?? before;
     }
     this.#lose('its file is not there');
     throw this.#lossError();
@@ -299,13 +284,6 @@ export class QueueEntry implements Lock {
     if (reason instanceof ClusterError) return reason;
     return new ClusterError('ERR_LOCK_LOST', `The place "${this.path}" was given up`);
   }
-}
-
-/** The path of `name` in `folder`; of an empty name, what such paths begin with. @throws ERR_BAD_PATH. */
-export function childOf(folder: string, name: string): string {
-  if (folder === '/' || folder === '') return `/${name}`;
-  if (compileGlob(folder) !== null) return `${folder}/${name}`;
-  throw new ClusterError('ERR_BAD_PATH', `Nothing can be in "${shown(folder)}": ${pathForm}`);
 }
 
 const isDeletion = ({ kind }: Event): boolean => kind === 'delete';

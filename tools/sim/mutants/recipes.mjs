@@ -116,7 +116,10 @@ export const recipes = [
     source: 'ZooKeeper recipes, locks: step 4 goes back to step 2',
     file: 'src/client/queue.js',
     edits: [
-      ['await changed(this.#client, before, ', 'return void await changed(this.#client, before, '],
+      [
+        'await changed(this.#client, before.path, ',
+        'return void await changed(this.#client, before.path, ',
+      ],
     ],
   },
 ];

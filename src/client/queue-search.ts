@@ -1,0 +1,103 @@
+// Finds entries in the queue of a lock or election with a few small reads, however long the queue is.
+import { ClusterError, shown } from '../base/index.ts';
+import { compileGlob, pathForm } from '../paths/index.ts';
+import { type FileContent, WalkedFile } from './bodies.ts';
+import type { Requests } from './requests.ts';
+import type { CallOptions } from './types.ts';
+
+/** A file in a queue's directory. */
+export type QueueFile = FileContent & { readonly path: string };
+
+/** The first files that match a glob, at revision `at`. `more`: others follow. */
+export type QueuePage = {
+  readonly at: number;
+  readonly files: readonly QueueFile[];
+  readonly more: boolean;
+};
+
+export type QueueReader = {
+  readonly firstPage: (glob: string, options: CallOptions) => Promise<QueuePage>;
+  readonly walk: (glob: string, options: CallOptions) => AsyncIterable<QueueFile>;
+};
+
+/** An entry that existed at revision `at`. */
+export type SeenEntry = { readonly path: string; readonly at: number };
+
+/** Enough for all entries whose names differ only in the last digit. */
+const pageSize = 10;
+/** `create` names an entry by its revision, in this many digits. Other files are ignored. */
+const nameDigits = 16;
+const sequenceName = /\/[0-9]{16}$/;
+
+const isEntry = ({ path }: QueueFile): boolean => sequenceName.test(path);
+
+/** Reads the first few matches of `glob`, linearizably. */
+export async function firstPage(
+  requests: Requests,
+  glob: string,
+  options: CallOptions,
+): Promise<QueuePage> {
+  const request = { kind: 'walk', glob, offset: 0, limit: pageSize } as const;
+  const { at, files, more } = await requests.read(`Cannot walk "${glob}"`, request, options);
+  return { at, files: files.map((file) => new WalkedFile(file)), more };
+}
+
+/** The path of `name` in `folder`; for an empty name, the prefix of such paths. @throws ERR_BAD_PATH. */
+export function childOf(folder: string, name: string): string {
+  if (folder === '/' || folder === '') return `/${name}`;
+  if (compileGlob(folder) !== null) return `${folder}/${name}`;
+  throw new ClusterError('ERR_BAD_PATH', `Nothing can be in "${shown(folder)}": ${pathForm}`);
+}
+
+/** The first entries of the queue in `folder`: at least one, unless the queue is empty. They exist at `at` or later. */
+export async function headOf(
+  reader: QueueReader,
+  folder: string,
+  options: CallOptions,
+): Promise<QueuePage> {
+  const glob = childOf(folder, '*');
+  const { at, files, more } = await reader.firstPage(glob, options);
+  const entries = files.filter(isEntry);
+  if (entries.length > 0 || !more) return { at, files: entries, more };
+  // Unrelated files fill the first page.
+  for await (const file of reader.walk(glob, options)) {
+    if (isEntry(file)) return { at, files: [file], more: true };
+  }
+  return { at, files: [], more: false };
+}
+
+/**
+ * The closest entry before the one at `path`, or `null` if there is none.
+ *
+ * A walk cannot go backwards, but a node seeks to the literal prefix of a glob. So the search drops digits from the
+ * end of the name until an earlier entry matches. Its cost depends on the distance between the two revisions
+ * (logarithmically), not on the length of the queue. The reads need no common revision, because new entries only
+ * ever join at the end.
+ */
+export async function entryBefore(
+  reader: QueueReader,
+  path: string,
+  options: CallOptions,
+): Promise<SeenEntry | null> {
+  /** The last entry before `path` that starts with `prefix` and a digit up to `highest`. */
+  async function lastWith(prefix: string, highest: number): Promise<SeenEntry | null> {
+    const { at, files, more } = await reader.firstPage(`${prefix}*`, options);
+    const earlier = files.filter((file) => file.path < path);
+    if (!more || earlier.length < files.length || prefix.length === path.length) {
+      const last = earlier.filter(isEntry).at(-1);
+      return last === undefined ? null : { path: last.path, at };
+    }
+    for (let digit = highest; digit >= 0; digit--) {
+      const found = await lastWith(`${prefix}${digit}`, 9);
+      if (found !== null) return found;
+    }
+    return null;
+  }
+
+  for (let end = path.length - 1; end >= path.length - nameDigits; end--) {
+    const digit = Number(path[end]);
+    const found = digit > 0 ? await lastWith(path.slice(0, end), digit - 1) : null;
+    if (found !== null) return found;
+  }
+  return null;
+}
