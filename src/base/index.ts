@@ -63,6 +63,7 @@ export {
 } from './ids.ts';
 export type { ErrorBoundary, ErrorSource } from './internal-errors.ts';
 export { InternalErrors, internalError, passTo } from './internal-errors.ts';
+export { isRecord, isTooDeep, parseRecord, tooDeep } from './json.ts';
 export type { ClusterView, Judged, JudgedMember, Judgement } from './judgement.ts';
 export { bringBack, judge, judgedNames } from './judgement.ts';
 export type { KeyForm, KeySet } from './keys.ts';

@@ -12,10 +12,15 @@ declare const TextDecoder: new (
  */
 export const blanks = '\\s\\u0085\\u180e\\u200b-\\u200f\\u202a-\\u202e\\u2060-\\u2064';
 
-const outerBlanks = new RegExp(`^[${blanks}]+|[${blanks}]+$`, 'g');
+const blank = new RegExp(`[${blanks}]`);
 
-/** `text` without blanks around it. */
-export const trimmed = (text: string): string => text.replace(outerBlanks, '');
+/** `text` without blanks around it. A pattern that ends in `+$` would take quadratic time. */
+export function trimmed(text: string): string {
+  let [start, end] = [0, text.length];
+  while (start < end && blank.test(text.charAt(start))) start++;
+  while (start < end && blank.test(text.charAt(end - 1))) end--;
+  return text.slice(start, end);
+}
 
 /** Text from a client as it may stand in a message. */
 export const shown = (text: string): string =>

@@ -1,4 +1,4 @@
-import { decodeText, limits } from '../base/index.ts';
+import { decodeText, isTooDeep, limits, parseRecord, tooDeep } from '../base/index.ts';
 import { compileGlob } from '../paths/index.ts';
 import { operatorName } from '../tree/index.ts';
 
@@ -32,14 +32,10 @@ export const formatSeen = ({ at, address, old }: LastSeen): string =>
 
 /** `null`: nothing that can be relied on. */
 export function parseSeen(body: Uint8Array): LastSeen | null {
-  try {
-    const value: unknown = JSON.parse(decodeText(body) ?? '');
-    if (!isSeen(value)) return null;
-    const { old } = value as { old?: unknown };
-    return { at: value.at, address: value.address, old: isSeen(old) ? old : null };
-  } catch {
-    return null;
-  }
+  const value = parseRecord(decodeText(body) ?? '');
+  const old = value?.['old'];
+  if (!isSeen(value)) return null;
+  return { at: value.at, address: value.address, old: isSeen(old) ? old : null };
 }
 
 function isSeen(value: unknown): value is Seen {
@@ -69,17 +65,28 @@ export const formatAccess = ({ read, write, secrets }: AccessEntry): string =>
 
 /** What a file in `/ctl/access` says; `null`: nothing that can be relied on, and its name has no right. */
 export function parseAccess(body: Uint8Array): AccessEntry | null {
-  let value: unknown;
-  try {
-    value = JSON.parse(decodeText(body) ?? '');
-  } catch {
-    return null;
+  const entry = readAccess(body);
+  return typeof entry === 'string' ? null : entry;
+}
+
+/** Returns the entry in a file of `/ctl/access`, or the reason why the file is ignored. */
+export function readAccess(body: Uint8Array): AccessEntry | string {
+  const text = decodeText(body) ?? '';
+  const value = parseRecord(text);
+  if (value === null) return isTooDeep(text) ? tooDeep : 'it is not a JSON object';
+  const { read, write, secrets } = value;
+  const { accessPatternsMax, accessSecretsMax } = limits;
+  if (
+    Array.isArray(read) &&
+    Array.isArray(write) &&
+    read.length + write.length > accessPatternsMax
+  ) {
+    return `it has more than ${accessPatternsMax} patterns`;
   }
-  if (typeof value !== 'object' || value === null) return null;
-  const { read, write, secrets } = value as Partial<Record<keyof AccessEntry, unknown>>;
-  if (!isListOf(read, isGlob) || !isListOf(write, isGlob)) return null;
-  if (read.length + write.length > limits.accessPatternsMax) return null;
-  if (!isListOf(secrets, isSecretHash) || secrets.length > limits.accessSecretsMax) return null;
+  if (!isListOf(read, isGlob)) return '"read" must be a list of globs';
+  if (!isListOf(write, isGlob)) return '"write" must be a list of globs';
+  if (!isListOf(secrets, isSecretHash)) return '"secrets" must be a list of {"salt","sha256"}';
+  if (secrets.length > accessSecretsMax) return `it has more than ${accessSecretsMax} secrets`;
   return { read, write, secrets };
 }
 

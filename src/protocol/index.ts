@@ -9,6 +9,7 @@ export {
   nameInSecret,
   parseAccess,
   parseSeen,
+  readAccess,
   type SecretHash,
 } from './access.ts';
 export {

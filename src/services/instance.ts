@@ -1,4 +1,4 @@
-import { decodeText, limits, shown, trimmed } from '../base/index.ts';
+import { decodeText, isRecord, isTooDeep, limits, shown, tooDeep, trimmed } from '../base/index.ts';
 import { ipBytes, ipText } from './ip.ts';
 
 /** `draining`: takes no new requests, and will be gone. */
@@ -33,6 +33,7 @@ export function parseInstance(body: Uint8Array): Instance | string {
   }
   const text = decodeText(body);
   if (text === null) return 'it is no text';
+  if (isTooDeep(text)) return tooDeep;
   let json: unknown;
   try {
     json = JSON.parse(trimmed(text));
@@ -72,8 +73,6 @@ export function instanceAddress(text: string): string | null {
 const isPort = (value: unknown): value is number =>
   Number.isInteger(value) && Number(value) > 0 && Number(value) <= 65_535;
 const isText = (value: unknown): value is string => typeof value === 'string';
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const isOneWay = (value: unknown): value is boolean => typeof value === 'boolean';
 
 /** What each field has to be, and how people are told. */
@@ -86,7 +85,7 @@ const fields: Readonly<Record<string, readonly [(value: unknown) => boolean, str
   tags: [(value) => Array.isArray(value) && value.every(isText), 'a list of texts'],
   version: [isText, 'a text'],
   meta: [(value) => isRecord(value) && Object.values(value).every(isText), 'texts by name'],
-  state: [(value) => states.includes(String(value)), `one of ${states.join(', ')}`],
+  state: [(value) => isText(value) && states.includes(value), `one of ${states.join(', ')}`],
   reason: [isText, 'a text'],
   static: [isOneWay, 'true or false'],
   single: [isOneWay, 'true or false'],

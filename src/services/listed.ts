@@ -3,10 +3,19 @@ import { type InstanceState, instanceText, parseInstance } from './instance.ts';
 import type { ListedInstance } from './table.ts';
 
 /** An instance as JSON tells it: `instance` is as in its file, and what is as usual is left out of that. */
-export const listedJson = ({ id, instance, isGone, sinceMs, trouble, weight }: ListedInstance) => ({
+export const listedJson = ({
+  id,
+  instance,
+  isGone,
+  sinceMs,
+  trouble,
+  weight,
+  weightTrouble,
+}: ListedInstance) => ({
   id,
   instance: instance === null ? null : (JSON.parse(instanceText(instance)) as unknown),
   weight,
+  ...(weightTrouble !== undefined && { weightTrouble }),
   sinceMs,
   trouble,
   gone: isGone,
@@ -14,12 +23,13 @@ export const listedJson = ({ id, instance, isGone, sinceMs, trouble, weight }: L
 
 /** The other way; what cannot be read is `null`. */
 export function readListed(json: ReturnType<typeof listedJson>): ListedInstance {
-  const { gone, id, instance: its, sinceMs, trouble, weight } = json;
+  const { gone, id, instance: its, sinceMs, trouble, weight, weightTrouble } = json;
   const instance = parseInstance(utf8(JSON.stringify(its)));
   return {
     id,
     instance: typeof instance === 'string' ? null : instance,
     weight,
+    ...(weightTrouble !== undefined && { weightTrouble }),
     sinceMs,
     trouble,
     isGone: gone,

@@ -1,4 +1,4 @@
-import { decodeText, limits, shown, trimmed } from '../base/index.ts';
+import { decodeText, isRecord, isTooDeep, limits, shown, tooDeep, trimmed } from '../base/index.ts';
 import { childOf, type Path, path } from '../paths/index.ts';
 import { whyNoName } from './names.ts';
 
@@ -57,13 +57,15 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
   if (body.length > limits.routeFileBytesMax) {
     return `it has more than ${limits.routeFileBytesMax} bytes`;
   }
+  const text = decodeText(body) ?? '';
+  if (isTooDeep(text)) return tooDeep;
   let json: unknown;
   try {
-    json = JSON.parse(trimmed(decodeText(body) ?? ''));
+    json = JSON.parse(trimmed(text));
   } catch {
     return 'it is no JSON, as in {"/":"web"}';
   }
-  if (typeof json !== 'object' || json === null || Array.isArray(json)) {
+  if (!isRecord(json)) {
     return 'it is no JSON object, as in {"/":"web"}';
   }
   const routes = new Map<string, Route>();
@@ -72,10 +74,7 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
     if (path === null) {
       return `${JSON.stringify(shown(prefix))} is no path, as in "/api", without "?", "#", "." and ".." as parts`;
     }
-    const { service, tag = null } = (typeof to === 'string' ? { service: to } : (to ?? {})) as {
-      readonly service?: unknown;
-      readonly tag?: unknown;
-    };
+    const { service, tag = null } = isRecord(to) ? to : { service: to };
     if (typeof service !== 'string' || (tag !== null && typeof tag !== 'string')) {
       return `${JSON.stringify(shown(prefix))} has to lead to a service, as in "web" or {"service":"web","tag":"blue"}`;
     }

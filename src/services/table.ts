@@ -1,4 +1,4 @@
-import { limits, sameBytes } from '../base/index.ts';
+import { type InternalErrors, limits, sameBytes } from '../base/index.ts';
 import { parsePath } from '../paths/index.ts';
 import {
   type Instance,
@@ -6,6 +6,7 @@ import {
   parseInstance,
   parseWeight,
   usualWeight,
+  weightMax,
 } from './instance.ts';
 import { placeOf, whyNoName } from './names.ts';
 
@@ -27,6 +28,8 @@ export type ListedInstance = {
   /** Why it does not count, for people. */
   readonly trouble: string | null;
   readonly weight: number;
+  /** Why its weight file is ignored; absent: it is valid, or there is none. */
+  readonly weightTrouble?: string;
   /** Since when it has been as it is, in ms since 1970. */
   readonly sinceMs: number | null;
   /** Its file went without having said `draining`; it answers while nobody else does, for one more length. */
@@ -74,7 +77,13 @@ const never = Number.POSITIVE_INFINITY;
  */
 export class ServiceTable {
   readonly #services = new Map<string, Service>();
+  readonly #errors: Pick<InternalErrors, 'report'> | null;
   #files = 0;
+
+  /** @param errors  receives an exception from parsing a file; the file is ignored in any case. */
+  constructor(errors: Pick<InternalErrors, 'report'> | null = null) {
+    this.#errors = errors;
+  }
 
   /** Names of services, in no order. One that has only weights is none. */
   *names(): Generator<string, void> {
@@ -123,9 +132,18 @@ export class ServiceTable {
     }
     this.#services.set(name, service);
     if (isWeight) service.weights.set(id, file);
-    else service.entries.set(id, { file, ...judged(name, id, file), goneAtMs: null });
+    else service.entries.set(id, { file, ...this.#parse(name, id, file), goneAtMs: null });
     service.answers.clear();
     return name;
+  }
+
+  #parse(service: string, id: string, file: ServiceFile): Pick<Entry, 'instance' | 'trouble'> {
+    try {
+      return judged(service, id, file);
+    } catch (error) {
+      this.#errors?.report('file', error, file.path);
+      return { instance: null, trouble: 'an internal error occurred while reading it' };
+    }
   }
 
   /** As `set`. */
@@ -201,6 +219,7 @@ export class ServiceTable {
         instance,
         trouble,
         weight: weightOf(weights.get(id)),
+        ...weightTroubleOf(weights.get(id)),
         sinceMs: file.atMs,
         isGone: goneAtMs !== null,
       }))
@@ -268,6 +287,11 @@ const mayLinger = ({ instance, trouble }: Entry): boolean =>
 
 const weightOf = (file: ServiceFile | undefined): number =>
   (file && parseWeight(file.body)) ?? usualWeight;
+
+const weightTroubleOf = (file: ServiceFile | undefined): Pick<ListedInstance, 'weightTrouble'> =>
+  file === undefined || parseWeight(file.body) !== null
+    ? {}
+    : { weightTrouble: `its weight file is ignored: expected a number from 0 to ${weightMax}` };
 
 const ranks: Readonly<Record<InstanceState, number>> = { draining: 2, passing: 1, failing: 0 };
 

@@ -1,7 +1,13 @@
 // Clients with a secret of their own, as the cluster has them.
 import type { Client } from '../../client/index.ts';
 import { accessFolder, seenFolder } from '../../paths/index.ts';
-import { type AccessEntry, type LastSeen, parseAccess, parseSeen } from '../../protocol/index.ts';
+import {
+  type AccessEntry,
+  isAccessName,
+  type LastSeen,
+  parseSeen,
+  readAccess,
+} from '../../protocol/index.ts';
 import { columns, spanText } from '../operators/table.ts';
 import type { Json } from '../output.ts';
 
@@ -11,6 +17,8 @@ export type NamedClient = {
   readonly name: string;
   /** `null`: what the cluster holds of it cannot be read, and it has none. */
   readonly rights: Rights | null;
+  /** Why its file is ignored; `null`: it is valid. */
+  readonly trouble: string | null;
   /** How many count. */
   readonly secrets: number;
   /** `null`: never. */
@@ -27,14 +35,15 @@ export async function namedClients(client: Client, timeoutMs?: number): Promise<
   const found: NamedClient[] = [];
   for await (const { path, body } of client.walk(`${accessFolder}/*`, within)) {
     const name = path.slice(accessFolder.length + 1);
-    const rights = parseAccess(body);
+    const entry = isAccessName(name) ? readAccess(body) : 'its name is not a valid client name';
+    const [rights, trouble] = typeof entry === 'string' ? [null, entry] : [entry, null];
     const secrets = rights?.secrets.length ?? 0;
-    found.push({ name, rights, secrets, seen: seen.get(name) ?? null });
+    found.push({ name, rights, trouble, secrets, seen: seen.get(name) ?? null });
   }
   return found;
 }
 
-export const clientJson = ({ name, rights, secrets, seen }: NamedClient): Json => ({
+export const clientJson = ({ name, rights, secrets, seen, trouble }: NamedClient): Json => ({
   name,
   read: rights?.read ?? [],
   write: rights?.write ?? [],
@@ -42,6 +51,7 @@ export const clientJson = ({ name, rights, secrets, seen }: NamedClient): Json =
   address: seen?.address ?? null,
   oldSecrets: Math.max(0, secrets - 1),
   oldLastSeen: seen?.old?.at ?? null,
+  ...(trouble !== null && { trouble }),
 });
 
 /** Patterns stand below each other: a line stays as wide as a terminal. */

@@ -63,15 +63,15 @@ async function print({ connect, isJson, note, terminal }: VerbContext): Promise<
   if (isJson) await terminal.write(clients.map((one) => jsonLine(clientJson(one))).join(''));
   else if (clients.length > 0) await terminal.write(clientTable(clients, Date.now()));
   else note(`no client has a secret of its own; "doozer help access" tells how to add one`);
-  for (const { name, rights, secrets } of clients) {
+  for (const { name, secrets, trouble } of clients) {
     if (secrets > 1) {
       note(
         `${name} has an old secret, too; "doozer status" tells who shows it, and what to do next`,
       );
     }
-    if (rights === null) {
+    if (trouble !== null) {
       note(
-        `${name} has no right: ${accessFolder}/${name} cannot be read; remove it, and add it anew`,
+        `${name} has no right: ${accessFolder}/${name} cannot be read: ${trouble}; remove it, and add it anew`,
       );
     }
   }

@@ -144,7 +144,8 @@ async function print(context: VerbContext): Promise<number> {
   for await (const { body, path } of client.walk(`${routesFolder}/*`)) {
     const known = parsePath(path);
     const host = known === null ? path : nameOf(known);
-    const routes = parseRoutes(body);
+    // Gateways match hosts in lower case, and ignore other files.
+    const routes = host === host.toLowerCase() ? parseRoutes(body) : 'its name must be lower case';
     if (typeof routes === 'string') {
       context.note(`doozer: ${path} holds no routes: ${routes}`);
       continue;

@@ -195,7 +195,9 @@ async function printJson(
 
 function serviceRow(name: string, instances: readonly ListedInstance[]): string[] {
   const passing = instances.filter((each) => listedState(each) === 'passing');
-  const [first, ...more] = instances.filter((each) => !passing.includes(each));
+  const [first, ...more] = instances.filter(
+    (each) => listedState(each) !== 'passing' || each.weightTrouble !== undefined,
+  );
   const newestMs = Math.max(...instances.map(({ sinceMs }) => sinceMs ?? 0));
   const trouble =
     first === undefined
@@ -222,8 +224,8 @@ function instanceRow(each: ListedInstance): string[] {
   ];
 }
 
-const reasonOf = ({ instance, trouble }: ListedInstance): string =>
-  trouble ?? instance?.reason ?? '';
+const reasonOf = ({ instance, trouble, weightTrouble }: ListedInstance): string =>
+  trouble ?? [instance?.reason, weightTrouble].filter(Boolean).join('; ');
 
 /** What an instance says of itself must not steer a terminal, nor look like another line. */
 const plain = (text: string, before = ''): string =>
