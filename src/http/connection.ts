@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { assert, limits, programName } from '../base/index.ts';
+import { assert, type InternalErrors, limits, programName } from '../base/index.ts';
 import type { Clock } from '../ports/index.ts';
 import { HalfFrame, type Unfinished, type Unsent, type Use } from '../server/index.ts';
 import { openSession, type Session, type SessionParts } from './session.ts';
@@ -12,6 +12,7 @@ export type ConnectionParts = SessionParts & {
   readonly unfinished: Unfinished;
   /** Shared by all that watch. */
   readonly texts: Texts;
+  readonly errors: InternalErrors;
 };
 
 /** A request, and what its answer goes to. */
@@ -80,7 +81,13 @@ export class HttpConnection {
     this.#calls.push(call);
     this.#asked += 1;
     this.#program ||= programName(call.request.headers['user-agent'] ?? '');
-    if (this.#calls.length === 1) void this.#work();
+    if (this.#calls.length === 1) this.#work().catch((error: unknown) => this.threw(error));
+  }
+
+  /** Closes the connection after an exception that no response can report. */
+  threw(error: unknown): void {
+    this.#parts.errors.report('http', error, 'connection');
+    this.#socket.destroy();
   }
 
   async #work(): Promise<void> {

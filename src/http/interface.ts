@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { type ClusterError, type Effect, internalError } from '../base/index.ts';
 import type { Server } from '../server/index.ts';
 import { send } from './answer.ts';
 import { discard } from './body.ts';
@@ -10,15 +11,15 @@ import type { Exchange } from './exchange.ts';
 import { takeKeys } from './keys.ts';
 import { Problem } from './problem.ts';
 import { read } from './read.ts';
-import { challenge } from './session.ts';
+import { challenge, type Session } from './session.ts';
 import { Parameters, type Target, targetOf, treePath } from './target.ts';
 import { transact } from './transaction.ts';
 import { watch } from './watch.ts';
 import { endOf, events, formFor, Texts } from './watch-forms.ts';
 import { put, remove } from './write.ts';
 
-export type HttpInterfaceParts = Omit<ConnectionParts, 'server' | 'texts'> & {
-  readonly server: Pick<Server, 'openNative' | 'node' | 'guarded'>;
+export type HttpInterfaceParts = Omit<ConnectionParts, 'server' | 'texts' | 'errors'> & {
+  readonly server: Pick<Server, 'openNative' | 'node' | 'guarded' | 'errors'>;
   readonly browsers: BrowserRules;
   /** Why a connection may ask for nothing, asked once; `null`: it may. */
   readonly welcome: (socket: Socket) => NotWelcome | null;
@@ -31,29 +32,44 @@ export type NotWelcome = { readonly status: 403 | 503; readonly why: string };
 
 /** How a method of a resource is done, and the parameters that it knows. */
 type Method = {
+  /** Returns why the client may not do this. It runs before the parameters and the body are read. */
+  readonly authorize: (client: Session['client'], path: string) => ClusterError | null;
   readonly parameters: readonly string[];
   readonly answer: (exchange: Exchange, path: string) => Promise<void>;
 };
 
-const get: Method = { parameters: ['revision', 'local', 'recursive'], answer: read };
+const toRead: Method['authorize'] = (client) => client.refusalTo('read');
+const toWrite: Method['authorize'] = (client, path) => client.refusalToWrite(path);
+
+const get: Method = {
+  authorize: toRead,
+  parameters: ['revision', 'local', 'recursive'],
+  answer: read,
+};
 
 type Methods = { readonly [method: string]: Method };
 
 const tree: Methods = {
   GET: get,
   HEAD: get,
-  PUT: { parameters: ['length'], answer: put },
-  DELETE: { parameters: [], answer: remove },
+  PUT: { authorize: toWrite, parameters: ['length'], answer: put },
+  DELETE: { authorize: toWrite, parameters: [], answer: remove },
 };
 
 const watching: Methods = {
-  GET: { parameters: ['glob', 'from', 'wait'], answer: watch },
+  GET: { authorize: toRead, parameters: ['glob', 'from', 'wait'], answer: watch },
 };
 
-const transactions: Methods = { POST: { parameters: [], answer: transact } };
+const transactions: Methods = {
+  POST: { authorize: (client) => client.refusalTo('write'), parameters: [], answer: transact },
+};
 
 const keys: Methods = {
-  POST: { parameters: ['n', 'form', 'start', 'skip'], answer: takeKeys },
+  POST: {
+    authorize: (client, space) => client.refusalToTakeKeys(space),
+    parameters: ['n', 'form', 'start', 'skip'],
+    answer: takeKeys,
+  },
 };
 
 /** Everything below `/v1`: for whoever has `curl` and no library. docs/http.md tells what there is. */
@@ -77,7 +93,11 @@ export class HttpInterface {
     if (connection === undefined) {
       const refusal = this.#parts.welcome(socket);
       if (refusal !== null) return turnAway(request, response, refusal);
-      connection = new HttpConnection({ ...this.#parts, texts: this.#texts }, socket, this.#answer);
+      connection = new HttpConnection(
+        { ...this.#parts, texts: this.#texts, errors: this.#parts.server.errors },
+        socket,
+        this.#answer,
+      );
       this.#connections.set(socket, connection);
       socket.once('close', () => this.#connections.delete(socket));
     }
@@ -89,12 +109,19 @@ export class HttpInterface {
     try {
       await this.#do(call, connection);
     } catch (error) {
-      if (!(error instanceof Problem)) throw error;
+      const problem = this.#problemFor(request, error, 'none');
       // What has begun cannot be taken back, but it can be seen not to be whole.
       if (response.headersSent) return void request.socket.destroy();
-      refuse(request, response, error);
+      refuse(request, response, problem);
     }
   };
+
+  #problemFor(request: IncomingMessage, error: unknown, effect: Effect): Problem {
+    if (error instanceof Problem) return error;
+    this.#parts.server.errors.report('http', error, request.method ?? '');
+    const { code, message } = internalError(effect);
+    return new Problem(code, message);
+  }
 
   async #do({ request, response }: Call, connection: HttpConnection): Promise<void> {
     const { browsers, secretIn, server } = this.#parts;
@@ -111,12 +138,17 @@ export class HttpInterface {
       const words = `${request.method} is nothing to do here: there are ${allow}`;
       throw new Problem('ERR_UNKNOWN_VERB', words, { status: 405, headers: { allow } });
     }
-    const parameters = new Parameters(target.query, method.parameters);
     if (connection.isQuiet) throw new Problem('ERR_STOPPED', 'This node stops: ask another one');
     const session = await connection.session(secret);
-    const exchange = { request, response, connection, session, parameters };
-    await method.answer(exchange, path).catch((error: unknown) => {
-      if (error instanceof Problem && error.code === 'ERR_ACCESS_DENIED') {
+    const { writes } = session;
+    try {
+      const why = method.authorize(session.client, path);
+      if (why !== null) throw new Problem(why.code, why.message);
+      const parameters = new Parameters(target.query, method.parameters);
+      await method.answer({ request, response, connection, session, parameters }, path);
+    } catch (thrown) {
+      const error = this.#problemFor(request, thrown, session.writes > writes ? 'unknown' : 'none');
+      if (error.code === 'ERR_ACCESS_DENIED') {
         // A secret may have been given new rights, or be another's by now.
         connection.forgetSession();
         if (secret === '') {
@@ -124,7 +156,7 @@ export class HttpInterface {
         }
       }
       throw error;
-    });
+    }
   }
 }
 

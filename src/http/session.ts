@@ -79,6 +79,8 @@ export class Session {
   readonly #node: Server['node'];
   #cluster = '';
   #tag = 0;
+  /** Writes sent so far. After one, an exception leaves the outcome of an HTTP request unknown. */
+  writes = 0;
 
   constructor(
     clock: Clock,
@@ -122,6 +124,7 @@ export class Session {
 
   /** @throws Problem for whatever is refused, or not known. */
   ask<Q extends Question>(request: Q): Promise<Reply<Q['kind']>> {
+    if ('session' in request) this.writes += 1;
     return new Promise((resolve, reject) => {
       this.#heard.set(request.tag, (reply) => {
         this.#heard.delete(request.tag);

@@ -1,4 +1,12 @@
-import { decodeText, leaseId, limits, noLease } from '../base/index.ts';
+import {
+  decodeText,
+  isRecord,
+  isTooDeep,
+  leaseId,
+  limits,
+  noLease,
+  tooDeep,
+} from '../base/index.ts';
 import { sequencePath } from '../paths/index.ts';
 import {
   type NativeCompare,
@@ -43,6 +51,7 @@ function parsed(bytes: Uint8Array): unknown {
   try {
     const text = decodeText(bytes);
     if (text === null) throw new Error('it is not in UTF-8');
+    if (isTooDeep(text)) throw new Error(tooDeep);
     return JSON.parse(text);
   } catch (error) {
     const why = error instanceof Error ? error.message : 'it is none';
@@ -99,6 +108,13 @@ function resultJson(operation: NativeOperation, result: NativeResult | undefined
   return file === null ? `${head}}` : `${head},${bodyField(file.body)}}`;
 }
 
+/** A pattern that ends in `+$` would take quadratic time. */
+function unpadded(base64: string): string {
+  let end = base64.length;
+  while (base64[end - 1] === '=') end--;
+  return base64.slice(0, end);
+}
+
 /** An object of JSON that somebody sent, read field by field. What is wrong is told with its place. */
 class Fields {
   readonly #values: Map<string, unknown>;
@@ -106,7 +122,7 @@ class Fields {
 
   constructor(value: unknown, where: string) {
     this.#where = where;
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) {
+    if (!isRecord(value)) {
       throw this.#wrong('it is an object');
     }
     this.#values = new Map(Object.entries(value));
@@ -158,7 +174,7 @@ class Fields {
     }
     const text = this.text('bodyBase64');
     const bytes = Buffer.from(text, 'base64');
-    if (bytes.toString('base64').replace(/=+$/, '') === text.replace(/=+$/, '')) return bytes;
+    if (unpadded(bytes.toString('base64')) === unpadded(text)) return bytes;
     throw this.#wrong('"bodyBase64" is base64 (RFC 4648)');
   }
 

@@ -169,7 +169,11 @@ class Watch {
     const { connection, request } = this.#exchange;
     this.#missed = connection.room ? 0 : this.#missed + 1;
     if (this.#missed >= beatsMissedMax) return void request.socket.destroy();
-    if (this.#waitMs === null && connection.room) void this.#write(this.#form.beat(this.#id));
+    try {
+      if (this.#waitMs === null && connection.room) void this.#write(this.#form.beat(this.#id));
+    } catch (error) {
+      return connection.threw(error);
+    }
     this.#beat = connection.clock.after(limits.httpBeatMs, this.#sayBeat);
   };
 

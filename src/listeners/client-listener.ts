@@ -63,6 +63,7 @@ export class ClientListener {
     const connections = () => this.#port.figures();
     this.metrics = parts.meters ? new Metrics({ server, connections, ...parts.meters }) : null;
     this.#http = createHttp({
+      errors: server.errors,
       upgrades: new Map<string, Upgrade>([
         ['/peer', (request, socket, head) => this.#peer(request, socket, head)],
         ['/client', (request, socket, head) => this.#client(request, socket, head)],
@@ -74,6 +75,7 @@ export class ClientListener {
       page: null,
     });
     this.#port = new Port({
+      errors: server.errors,
       clock,
       logger,
       doozer: (socket, first) => this.#clients.accept(socket, first),

@@ -6,7 +6,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { limits } from '../base/index.ts';
+import { type InternalErrors, internalError, limits } from '../base/index.ts';
 import { targetOf } from '../http/index.ts';
 import { plain } from '../platform/index.ts';
 import type { Metrics } from './metrics.ts';
@@ -15,6 +15,7 @@ import type { Metrics } from './metrics.ts';
 export type Upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
 export type HttpParts = {
+  readonly errors: InternalErrors;
   /** The path of an upgrade request, and who takes it. Any other is refused with 404. */
   readonly upgrades: ReadonlyMap<string, Upgrade>;
   /** Upgrades that pages of this very host may ask for too; a path's, or none. Absent: there are none. */
@@ -50,19 +51,26 @@ export function createHttp(parts: HttpParts): Server {
   server.keepAliveTimeout = limits.httpKeptMs;
   // Of a request that comes byte by byte.
   server.headersTimeout = limits.httpQuietMs;
+  const guarded = (request: IncomingMessage, response: ServerResponse): void => {
+    try {
+      answer(parts, request, response);
+    } catch (error) {
+      fail(parts, response, error);
+    }
+  };
   server.on('request', (request, response) => {
     unanswered.add(response);
     // After an offer that was not taken, Node 26 loses what follows the request.
     if (request.headers.upgrade !== undefined) response.shouldKeepAlive = false;
-    answer(parts, request, response);
+    guarded(request, response);
   });
   server.on('checkContinue', (request, response) => {
     unanswered.add(response);
     // Who is refused sends no body, and nobody knows whether what comes next is one.
     response.shouldKeepAlive = false;
-    answer(parts, request, response);
+    guarded(request, response);
   });
-  server.on('upgrade', (request, socket, head) => {
+  const upgrade: Upgrade = (request, socket, head) => {
     if (unanswered.at(socket) !== undefined) return void socket.destroy();
     if (!asksForWebSocket(request)) return withoutOffer(server, request, socket, head);
     // Node has taken its own listener off.
@@ -75,6 +83,10 @@ export function createHttp(parts: HttpParts): Server {
     // from anywhere could else write to a cluster on its reader's own machine, or read from it.
     else if (isFromElsewhere(request, forPages !== undefined)) refuse(socket, '403 Forbidden');
     else take(request, socket, head);
+  };
+  server.on('upgrade', (request, socket, head) => {
+    const cut = () => void socket.destroy();
+    parts.errors.guard('connection', 'upgrade', () => upgrade(request, socket, head), cut);
   });
   server.on('clientError', (error: NodeJS.ErrnoException & { rawPacket?: Buffer }, socket) => {
     const response = unanswered.at(socket);
@@ -155,12 +167,21 @@ function answer(parts: HttpParts, request: IncomingMessage, response: ServerResp
     plain(response, reason === null ? 200 : 503, `${reason ?? 'ready'}\n`);
   } else if (path === '/metrics' && parts.metrics !== null) {
     const { metrics } = parts;
-    parts.admit(request, response, () => void tell(metrics, response));
+    parts.admit(request, response, () => {
+      tell(metrics, response).catch((error: unknown) => fail(parts, response, error));
+    });
   } else if (parts.page !== null) {
     parts.page(request, response);
   } else {
     plain(response, 404, '');
   }
+}
+
+/** Responds after an unexpected exception. Nothing here writes to the tree, so the effect is none. */
+function fail({ errors, page }: HttpParts, response: ServerResponse, error: unknown): void {
+  errors.report(page === null ? 'http' : 'web', error, response.req.method ?? '');
+  if (response.headersSent) response.destroy();
+  else plain(response, 500, `${internalError('none').message}\n`);
 }
 
 async function tell(metrics: Metrics, response: ServerResponse): Promise<void> {

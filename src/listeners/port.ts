@@ -1,7 +1,7 @@
 import type { Server as HttpServer } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
-import { assert, limits, plainAddress } from '../base/index.ts';
+import { assert, type InternalErrors, limits, plainAddress } from '../base/index.ts';
 import { addressOf, listenOn } from '../platform/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
 import type { OpenConnection, Use } from '../server/index.ts';
@@ -15,6 +15,7 @@ import { certificateWanted, type ListenerTls } from './tls.ts';
 export type PortParts = {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly errors: InternalErrors;
   /** Takes a connection that speaks doozer, with the bytes that told; `null`: everybody speaks HTTP here. */
   readonly doozer: ((socket: Socket, first: Buffer) => void) | null;
   readonly http: HttpServer;
@@ -231,7 +232,8 @@ export class Port {
     });
     socket.once('data', (first: Buffer) => {
       patience?.cancel();
-      this.#admit(socket, first);
+      const admit = () => this.#admit(socket, first);
+      this.#parts.errors.guard('connection', 'first bytes', admit, () => void socket.destroy());
     });
   }
 

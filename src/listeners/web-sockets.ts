@@ -58,11 +58,10 @@ export class WebSockets {
     }
     if (!path.startsWith(oldPath)) return undefined;
     const directory = decoded(path.slice(oldPath.length - 1));
-    if (directory === null || oldGlob(directory) === null) {
-      return (_request, socket) => refuse(socket, '400 Bad Request');
-    }
-    return this.#admitted(this.#old - limits.webOldViewsMax + 1, (socket, rights) =>
-      this.#follow(socket, rights, directory),
+    return this.#admitted(
+      this.#old - limits.webOldViewsMax + 1,
+      (socket, rights) => this.#follow(socket, rights, directory ?? ''),
+      () => directory !== null && oldGlob(directory) !== null,
     );
   };
 
@@ -74,8 +73,12 @@ export class WebSockets {
     }
   }
 
-  /** `over`: how many more there would be than there may. */
-  #admitted(over: number, then: (socket: WebSocket, rights: Rights) => void): Upgrade {
+  /** `over`: how many more there would be than there may. `isValid` runs only for authorized clients. */
+  #admitted(
+    over: number,
+    then: (socket: WebSocket, rights: Rights) => void,
+    isValid = () => true,
+  ): Upgrade {
     return (request, socket, head) => {
       const { places, tls } = this.#parts;
       const isFull = over > 0 || this.#open.size >= limits.webViewsMax;
@@ -85,6 +88,7 @@ export class WebSockets {
         refuse(socket, '503 Service Unavailable');
       } else {
         this.#judge(request, socket, (rights) => {
+          if (!isValid()) return refuse(socket, '400 Bad Request');
           this.#take(request, socket, head, (webSocket) => {
             this.#endWith(rights, webSocket, request);
             then(webSocket, rights);
@@ -148,6 +152,7 @@ export class WebSockets {
     const stream = new OldStream({
       node,
       clock: this.#parts.clock,
+      errors: this.#parts.server.errors,
       sink: sinkOf(webSocket),
       directory,
     });

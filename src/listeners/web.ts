@@ -66,10 +66,12 @@ export class WebListener {
   constructor(parts: WebListenerParts) {
     this.#parts = parts;
     const { server, clock, logger, places = new Places(), tls = null } = parts;
+    const { errors } = server;
     this.#tickets = new Tickets(clock);
     this.#live = new LiveView({
       node: server.node,
       clock,
+      errors,
       health: () => server.health(),
       address: parts.nodeAddress,
       version: server.version,
@@ -84,6 +86,7 @@ export class WebListener {
       tls,
     });
     const http = createHttp({
+      errors,
       upgrades: new Map(),
       pageUpgrades: this.#sockets.upgradeOf,
       unready: () => parts.server.unready(),
@@ -91,7 +94,7 @@ export class WebListener {
       admit: (request, response, then) => admit(parts, request, response, then),
       page: (request, response) => this.#page(request, response),
     });
-    this.#port = new Port({ clock, logger, doozer: null, http, places, tls, use: null });
+    this.#port = new Port({ clock, logger, errors, doozer: null, http, places, tls, use: null });
   }
 
   /** @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT, both naming the address. */

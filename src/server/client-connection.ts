@@ -4,9 +4,10 @@ import {
   type Effect,
   type InternalErrors,
   limits,
+  shown,
 } from '../base/index.ts';
 import type { Cancel, ClientNode, NodeHandle } from '../node/index.ts';
-import type { Glob } from '../paths/index.ts';
+import { type Glob, keysFolder, parsePath } from '../paths/index.ts';
 import type { Logger } from '../ports/index.ts';
 import type { Author, Event, Reply, View } from '../tree/index.ts';
 import { audit } from './audit.ts';
@@ -163,6 +164,25 @@ export class ClientConnection {
     if (what === 'operate') return denied(name && operatorNeeded);
     if (what === 'read' ? scope.reads : scope.writes) return null;
     return denied(name && `a right to ${what} somewhere`);
+  }
+
+  /**
+   * Why this client may not write the file at `text`; `null`: it may, or only the path is invalid.
+   * Lets a caller reject a request before it reads the body.
+   */
+  refusalToWrite(text: string): ClusterError | null {
+    const { scope } = this;
+    const why = this.refusalTo('write');
+    if (why !== null || scope === null) return why;
+    const path = parsePath(text);
+    return path === null ? null : scope.toDo({ kind: 'delete', path, guard: -1 });
+  }
+
+  /** Why this client may take no keys at all. The node checks the space itself when it is proposed. */
+  refusalToTakeKeys(space: string): ClusterError | null {
+    const why = this.refusalTo('know');
+    if (why !== null || this.scope?.writes !== false) return why;
+    return denied(`a right to write "${keysFolder}/${shown(space)}"`);
   }
 
   /** Who is an operator stays one; of others the secret counts that was shown last. */

@@ -257,8 +257,10 @@ export class NativeSession implements Answerer<NativeRequest> {
   }
 
   #write(request: WriteRequest): void {
-    // Who may not take keys is told which right that needs.
-    if (request.kind !== 'keys' && !this.#may(request, 'write')) return;
+    const { client } = this;
+    const why =
+      request.kind === 'keys' ? client.refusalToTakeKeys(request.space) : client.refusalTo('write');
+    if (why !== null) return this.refuse(request, why);
     const { limits: tree } = this.client.node.view();
     const command = commandOf(request, { server: this.client.limits, tree }, this.#parts.random);
     if (command instanceof ClusterError) return this.refuse(request, command);

@@ -1,4 +1,4 @@
-import { limits } from '../base/index.ts';
+import { type InternalErrors, limits } from '../base/index.ts';
 import { nameOf, type Path, parentOf } from '../paths/index.ts';
 import type { View } from '../tree/index.ts';
 import { DirectoryList } from './directory-list.ts';
@@ -26,8 +26,10 @@ export class Lists {
   #changed = new Set<Path>();
   /** With those of pages that see something else. */
   readonly #open: { count: number };
+  readonly #errors: InternalErrors;
 
-  constructor(open: { count: number }) {
+  constructor(open: { count: number }, errors: InternalErrors) {
+    this.#errors = errors;
     this.#open = open;
   }
 
@@ -99,7 +101,7 @@ export class Lists {
       return list;
     }
     if (name.kind === 'services') {
-      this.#services ??= new Services();
+      this.#services ??= new Services(this.#errors);
       return new ServiceList(name.id, name.service, pages, this.#services);
     }
     const list = new DirectoryList(name.id, name.path, pages);

@@ -1,4 +1,4 @@
-import { type HistogramView, limits, membersOf } from '../base/index.ts';
+import { type HistogramView, type InternalErrors, limits, membersOf } from '../base/index.ts';
 import type { ClientNode, NodeHandle, NodeStatus } from '../node/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 import type { NodeHealth } from '../protocol/client/index.ts';
@@ -13,6 +13,7 @@ import { encoded, Viewer, type WebSink } from './viewer.ts';
 export type LiveViewParts = {
   readonly node: NodeHandle;
   readonly clock: Clock;
+  readonly errors: InternalErrors;
   readonly health: () => NodeHealth;
   readonly address: () => string;
   readonly version: string;
@@ -77,7 +78,7 @@ export class LiveView {
   open(sink: WebSink, node: ClientNode = this.#parts.node): WebStream {
     let audience = this.#audiences.get(node);
     if (audience === undefined) {
-      audience = new Audience(node, this.#openLists, () => this.#hurry());
+      audience = new Audience(node, this.#openLists, this.#parts.errors, () => this.#hurry());
       this.#audiences.set(node, audience);
     }
     const { viewers, lists } = audience;
@@ -86,7 +87,13 @@ export class LiveView {
     viewers.add(viewer);
     if (this.#viewers.size === 1) this.#plan(0);
     return {
-      receive: (text) => this.#receive(viewer, text),
+      receive: (text) =>
+        this.#parts.errors.guard(
+          'web',
+          'request',
+          () => this.#receive(viewer, text),
+          () => viewer.end('internal error'),
+        ),
       closed: () => {
         viewer.closeAll();
         this.#viewers.delete(viewer);
@@ -177,7 +184,17 @@ export class LiveView {
     if (!this.#stopped) this.#timer = this.#parts.clock.after(afterMs, () => this.#pass());
   }
 
+  /** An exception outside any one audience skips this pass; pages warn when their data gets old. */
   #pass(): void {
+    this.#parts.errors.guard(
+      'web',
+      'update',
+      () => this.#update(),
+      () => this.#plan(sampleMs),
+    );
+  }
+
+  #update(): void {
     const { clock, node } = this.#parts;
     const beganMs = clock.now();
     this.#hurries = false;
@@ -187,7 +204,12 @@ export class LiveView {
     this.#tellNow(nowOf(node, status), beganMs);
     // A condemned state is shown to nobody.
     if (node.serves()) {
-      this.#notice(status, beganMs);
+      this.#parts.errors.guard(
+        'web',
+        'cluster view',
+        () => this.#notice(status, beganMs),
+        () => {},
+      );
       for (const audience of this.#audiences.values()) audience.tell(beganMs);
     }
     let told = false;

@@ -1,5 +1,12 @@
-import { limits, nextRevision, textOf, utf8 } from '../base/index.ts';
-import type { Cancel, ClientNode } from '../node/index.ts';
+import {
+  type ErrorBoundary,
+  type InternalErrors,
+  limits,
+  nextRevision,
+  textOf,
+  utf8,
+} from '../base/index.ts';
+import type { Cancel, ClientNode, EventWatcher } from '../node/index.ts';
 import { compileGlob, type Glob, type Path } from '../paths/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 import { type Event, walk } from '../tree/index.ts';
@@ -8,6 +15,7 @@ import type { WebSink } from './viewer.ts';
 export type OldStreamParts = {
   readonly node: ClientNode;
   readonly clock: Clock;
+  readonly errors: InternalErrors;
   readonly sink: WebSink;
   /** What follows `/$events`: a directory with its slash, as in doozerd. See `oldGlob`. */
   readonly directory: string;
@@ -55,7 +63,7 @@ export class OldStream {
       }
       this.#later(left < 0 ? 0 : againMs, goOn);
     };
-    goOn();
+    this.#guard(goOn);
   }
 
   /** Nothing more is sent. May be called twice. */
@@ -66,15 +74,30 @@ export class OldStream {
   }
 
   #later(ms: number, then: () => void): void {
-    this.#timer = this.#parts.clock.after(ms, then);
+    this.#timer = this.#parts.clock.after(ms, () => this.#guard(then));
+  }
+
+  #guard(task: () => void): void {
+    try {
+      task();
+    } catch (error) {
+      this.#threw(error);
+    }
+  }
+
+  #threw(error: unknown): void {
+    this.#parts.errors.report('web', error, 'event stream');
+    this.#end('internal error');
   }
 
   #follow(glob: Glob, from: Event['revision']): void {
     const { node } = this.#parts;
-    const cancel = node.watch(glob, from, {
-      event: (event) => this.#event(event),
+    const watcher: EventWatcher & ErrorBoundary = {
+      event: (event) => this.#guard(() => this.#event(event)),
       compacted: () => this.#end('changes were missed'),
-    });
+      threw: (error) => this.#threw(error),
+    };
+    const cancel = node.watch(glob, from, watcher);
     if (this.#over) cancel();
     else this.#cancel = cancel;
   }

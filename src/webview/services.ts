@@ -1,4 +1,4 @@
-import { limits } from '../base/index.ts';
+import { type InternalErrors, limits } from '../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import {
   instanceFile,
@@ -18,7 +18,8 @@ const wordCharactersMax = 200;
 
 /** The services, as those may see them who look: read in slices when the first one does, then kept up to date. */
 export class Services {
-  #table = new ServiceTable();
+  readonly #errors: InternalErrors;
+  #table: ServiceTable;
   /** Files that changed and were not looked up yet, and when last. */
   readonly #changed = new Map<Path, number>();
   /** Where the reading goes on; `null`: everything was read. */
@@ -34,6 +35,11 @@ export class Services {
   #version = 0;
   readonly #versions = new Map<string, number>();
   #readAt = 0;
+
+  constructor(errors: InternalErrors) {
+    this.#errors = errors;
+    this.#table = new ServiceTable(errors);
+  }
 
   get isRead(): boolean {
     return this.#next === null;
@@ -52,7 +58,7 @@ export class Services {
 
   /** What was known is not to be relied on. */
   forget(): void {
-    this.#table = new ServiceTable();
+    this.#table = new ServiceTable(this.#errors);
     this.#next = servicesFolder;
     const all = [this.#changed, this.#due, this.#touched, this.#rows, this.#versions];
     for (const known of all) known.clear();
@@ -148,7 +154,7 @@ export class Services {
   }
 
   #instanceRow(view: View, service: string, listed: ListedInstance): Row {
-    const { id, instance, sinceMs, trouble, weight } = listed;
+    const { id, instance, sinceMs, trouble, weight, weightTrouble = '' } = listed;
     const file = view.files.get(instanceFile(service, id));
     const decided = view.files.get(weightFile(service, id));
     const { address = '', reason = '', tags = [], version = '' } = instance ?? {};
@@ -161,7 +167,7 @@ export class Services {
       instance: {
         state: listedState(listed),
         about: about.slice(0, wordCharactersMax),
-        why: (trouble ?? reason).slice(0, wordCharactersMax),
+        why: (trouble ?? (reason || weightTrouble)).slice(0, wordCharactersMax),
         weight,
         sinceMs,
       },

@@ -120,6 +120,14 @@ export class Viewer {
     this.#lists.close(before.name, before.pages);
   }
 
+  /** Closes `list`, if this page has it open, and tells the page why. */
+  fail(list: List): void {
+    const opened = this.#open.get(list.id);
+    if (opened?.list !== list) return;
+    this.close(opened.name);
+    this.refuse("Internal error: cannot show this list; see the node's log", list.id);
+  }
+
   closeAll(): void {
     for (const { name } of [...this.#open.values()]) this.close(name);
   }

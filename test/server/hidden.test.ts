@@ -13,6 +13,7 @@ import { SeenViews } from '../../src/server/seen-view.ts';
 import { children, walk } from '../../src/tree/index.ts';
 import { LiveView, OldStream, type WebStream } from '../../src/webview/index.ts';
 import { FakeClock } from '../support/fake-clock.ts';
+import { strictErrors } from '../support/internal-errors.ts';
 import { request as asked, describe as told } from './support/doozer.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { changeHidden, hasRoomAt, oneOf, someGlob, somePath } from './support/hidden.ts';
@@ -73,6 +74,7 @@ class World {
   readonly clock = new FakeClock();
   readonly heard: unknown[] = [];
   readonly #server = new Server({
+    rethrows: true,
     node: this.node,
     clock: this.clock,
     random: systemRandom(),
@@ -107,6 +109,7 @@ class World {
     };
     const web = { send: frames, unsentBytes: () => 0, close: hear };
     const live = new LiveView({
+      errors: strictErrors,
       node: this.node,
       clock: this.clock,
       health: () => this.#server.health(),
@@ -118,7 +121,13 @@ class World {
     this.page = live.open(web, node);
     this.#look({ kind: 'hello', from: null, cluster: null });
     for (const list of ['d/', 'd/a', 'g/**']) this.#look({ kind: 'open', list, pages: 1 });
-    new OldStream({ node, clock: this.clock, sink: web, directory: '/' }).start();
+    new OldStream({
+      node,
+      errors: strictErrors,
+      clock: this.clock,
+      sink: web,
+      directory: '/',
+    }).start();
   }
 
   #look(what: object): void {

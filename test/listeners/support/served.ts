@@ -37,7 +37,7 @@ export type ServedOptions = Partial<
     | 'meters'
   >
 > &
-  Partial<Pick<ServerParts, 'secrets' | 'limits'>> & {
+  Partial<Pick<ServerParts, 'secrets' | 'limits' | 'rethrows'>> & {
     readonly host?: Host;
     readonly clock?: Clock;
   };
@@ -57,6 +57,7 @@ export class Served {
       logger: silentLogger,
       secrets: options.secrets ?? { rw: '', ro: '' },
       sha256,
+      rethrows: options.rethrows ?? true,
       about: {
         address: () => this.listener.address(),
         version: 'test',

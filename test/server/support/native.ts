@@ -156,6 +156,8 @@ export class NativeConversation {
       logger?: Logger;
       address?: string;
       audit?: readonly string[];
+      /** Default: an unexpected exception fails the test. */
+      rethrows?: boolean;
     } = {},
   ) {
     this.node = options.node ?? new FakeNode();
@@ -168,6 +170,7 @@ export class NativeConversation {
       secrets: { rw: '', ro: '', ...options },
       sha256,
       audit: options.audit,
+      rethrows: options.rethrows ?? true,
       about: {
         address: () => '127.0.0.1:8046',
         version: 'test',

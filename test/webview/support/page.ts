@@ -4,6 +4,7 @@ import type { WebMessage } from '../../../src/webview/index.ts';
 import { LiveView, type WebSink, type WebStream } from '../../../src/webview/index.ts';
 import { FakeNode } from '../../server/support/fake-node.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { strictErrors } from '../../support/internal-errors.ts';
 
 type Kind = WebMessage['kind'];
 type Of<K extends Kind> = Extract<WebMessage, { kind: K }>;
@@ -65,6 +66,7 @@ export class Gallery {
 
   constructor() {
     this.live = new LiveView({
+      errors: strictErrors,
       node: this.node,
       clock: this.clock,
       health: () => healthOf(this.node, null),
