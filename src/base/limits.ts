@@ -93,6 +93,17 @@ export const limits = {
   catchUpRevisions: 1024,
   catchUpEvents: 128,
   catchUpSlices: 4,
+  /**
+   * Glob matching while one change is published, in the units of `Glob.cost`: a base amount plus some per event.
+   * Beyond: the remaining watches get their events in later iterations of the event loop.
+   */
+  watchMatchWork: 30_000,
+  watchMatchWorkPerEvent: 3000,
+  /** Events handed to watches for one change, or in one later iteration. Beyond: the same. */
+  watchDeliveries: 1024,
+  /** Glob matching in one search of history, and the charge for reading one event. Beyond: the search continues later. */
+  watchSearchWork: 500_000,
+  watchEventReadWork: 50,
   /** Client connections of one node; fewer where the process may not open so many files. Beyond: refused. */
   connectionsMax: 10_000,
   /** Places beyond those: for peers, health questions, and who has not said yet what it is. Beyond: closed at once. */

@@ -52,7 +52,7 @@ export class Applier {
       eventBytesMax: limits.historyEventBytesMax,
     });
     this.#history.start(state);
-    this.hub = new Hub(this.#history);
+    this.hub = new Hub(this.#history, (task) => parts.clock.soon(task));
     this.#membership = meta.membership;
     this.#membershipAt = meta.membershipAt;
     this.#applied = { index: meta.index, term: meta.term };
@@ -103,15 +103,17 @@ export class Applier {
     for (const entry of committed) this.#queue.push(entry);
   }
 
-  /** Applies what waits until `isLate()` says to let others run; at least a few. True when all is done. */
+  /** Applies what waits until `isLate()` says to let others run; at least one entry. True when all is done. */
   run(isLate: () => boolean): boolean {
     assert(!this.#isFrozen, 'C2: a diverged state is not built upon');
     let count = 0;
     while (this.pendingCount > 0) {
       this.#apply(must(this.#queue.shift(), 'the queue holds what its count says'));
-      if ((++count & 63) !== 0) continue;
+      if ((++count & 63) === 0) this.#forgetOutrun();
+      // After every entry, since a single one can take milliseconds.
+      if (!isLate()) continue;
       this.#forgetOutrun();
-      if (isLate()) break;
+      break;
     }
     return this.pendingCount === 0;
   }

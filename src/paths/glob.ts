@@ -54,6 +54,7 @@ export class Glob {
    * unit is a few nanoseconds.
    */
   cost(path: Path): number {
+    if (this.exact !== null) return callCost;
     const length = path.length - this.head.length - this.#tail.length;
     return callCost + (Math.min(path.length, this.text.length) >>> 2) + this.#middle.cost(length);
   }

@@ -2,6 +2,7 @@ import {
   type ClusterError,
   type ErrorBoundary,
   type LeaseId,
+  limits,
   passTo,
   type Revision,
   revision,
@@ -75,11 +76,13 @@ export class SeenNode implements ClientNode {
   pastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEvent {
     const scope = this.#now.scope();
     const end = from + revisionsMax;
-    for (let next = from; ; ) {
+    for (let next = from, work = 0; ; ) {
       const past = this.#node.pastEvent(glob, next, end - next);
-      if (past.kind !== 'found' || scope.mayRead(past.event.path)) return past;
+      if (past.kind !== 'found') return past;
+      work += past.work;
+      if (scope.mayRead(past.event.path)) return { ...past, work };
       next = revision(past.event.revision + 1);
-      if (next >= end) return { kind: 'none', next };
+      if (next >= end || work >= limits.watchSearchWork) return { kind: 'none', next };
     }
   }
 
@@ -93,6 +96,7 @@ export class SeenNode implements ClientNode {
         }
       },
       compacted: (oldest) => watcher.compacted(oldest),
+      subscribed: (state) => watcher.subscribed?.(state),
     });
   }
 

@@ -85,6 +85,10 @@ export class WatchStream implements Abandonable, PastReader {
    * while events are being delivered: those of `newest` and before have been.
    */
   notifyProgress(newest: Revision, revisionsMin: number): void {
+    if (this.#live?.isDelayed === false) this.#sendProgress(newest, revisionsMin);
+  }
+
+  #sendProgress(newest: Revision, revisionsMin: number): void {
     if (this.#live === null || newest - this.#told < revisionsMin) return;
     if (!this.#parts.to.room()) return;
     assert(newest >= this.#told, 'W2: progress never falls');
@@ -107,7 +111,7 @@ export class WatchStream implements Abandonable, PastReader {
     if (this.#over) return;
     const { node, glob, previous } = this.#parts;
     const events: Event[] = [];
-    let [bytes, left] = [0, limits.catchUpRevisions as number];
+    let [bytes, work, left] = [0, 0, limits.catchUpRevisions as number];
     while (left > 0 && events.length < limits.catchUpEvents && bytes < limits.batchBytesMax) {
       const past = node.pastEvent(glob, this.#next, left);
       if (past.kind === 'compacted') return this.#end(events, past.oldest);
@@ -124,6 +128,8 @@ export class WatchStream implements Abandonable, PastReader {
       events.push(event);
       bytes += event.body.length + (previous ? (event.previous?.length ?? 0) : 0);
       this.#next = after(event);
+      work += past.work;
+      if (work >= limits.watchSearchWork) break;
     }
     this.#give(events);
     if (this.#over) return;
@@ -138,7 +144,7 @@ export class WatchStream implements Abandonable, PastReader {
     this.#live = new Live(this);
     this.#live.start(this.#parts.node, this.#parts.glob, this.#next);
     // Who reads the past is told that this was all.
-    this.notifyProgress(this.#parts.node.view().revision, 1);
+    this.#sendProgress(this.#parts.node.view().revision, 1);
   }
 
   /** Only for `Live`. False: the event was not taken, the stream stands still. */
@@ -184,6 +190,7 @@ class Live implements EventWatcher {
   readonly #stream: WatchStream;
   #cancel: Cancel | null = null;
   #stopped = false;
+  #state = { isDelayed: false };
 
   constructor(stream: WatchStream) {
     this.#stream = stream;
@@ -193,6 +200,15 @@ class Live implements EventWatcher {
     const cancel = node.watch(glob, from, this);
     if (this.#stopped) cancel();
     else this.#cancel = cancel;
+  }
+
+  /** True while the node may still owe this watch events that it has applied. */
+  get isDelayed(): boolean {
+    return this.#state.isDelayed;
+  }
+
+  subscribed(state: { readonly isDelayed: boolean }): void {
+    this.#state = state;
   }
 
   stop(): void {

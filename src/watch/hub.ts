@@ -1,59 +1,67 @@
-import { type Revision, revision } from '../base/index.ts';
-import { type Glob, type Path, parentOf } from '../paths/index.ts';
+import { limits, type Revision, revision } from '../base/index.ts';
+import type { Glob } from '../paths/index.ts';
 import { type Event, fileAt } from '../tree/index.ts';
+import { GlobIndex } from './glob-index.ts';
 import type { History } from './history.ts';
+import {
+  type Budget,
+  costOfReplay,
+  type EventWatcher,
+  type Subscription,
+  WatchGroup,
+} from './watch-group.ts';
 
-/** Whoever wants to hear of events. `event` may be called from inside `watch`. */
-export type EventWatcher = {
-  readonly event: (event: Event) => void;
-  /** History below `oldest` is forgotten: nothing was skipped silently, and nothing more comes. */
-  readonly compacted: (oldest: Revision) => void;
-};
+export type { EventWatcher };
 
-/** How far a look into the past came. `next`: the first revision that was not looked at. */
+/**
+ * The result of searching history. `work`: the matching it took, in the units of `Glob.cost`.
+ * `next`: the first revision that was not examined.
+ */
 export type PastEvent =
-  | { readonly kind: 'found'; readonly event: Event }
+  | { readonly kind: 'found'; readonly event: Event; readonly work: number }
   | { readonly kind: 'none'; readonly next: Revision }
   | { readonly kind: 'compacted'; readonly oldest: Revision };
 
-type Waiting = {
-  readonly glob: Glob;
-  /** Nothing older is ever delivered (W2). */
-  readonly from: number;
-  readonly watcher: EventWatcher;
-};
-
-/** All watchers of one glob: what it matches is decided once for all of them. */
-type Group = { readonly glob: Glob; readonly waiting: Set<Waiting> };
-
 /**
- * Who waits for what. How many there may be is the caller's to bound.
+ * Delivers events to watchers. The caller limits their number.
  *
- * The past counts: whoever asks from a revision on gets what happened since, and is registered in
- * the same call, so nothing can slip between past and present (W1).
+ * A watcher that starts at a past revision is registered in the same call that reads history, so no
+ * event is lost in between (W1). Every call does a bounded amount of matching and delivering; the
+ * rest follows in later iterations of the event loop, in order for each watcher.
  */
 export class Hub {
   readonly #history: History;
-  /** Patterns without a wildcard, by their path: ten thousand of them cost an event one look-up. */
-  readonly #exact = new Map<Path, Group>();
-  /** The others by the directory that all their matches lie in, then by their text. */
-  readonly #globs = new Map<Path, Map<string, Group>>();
+  readonly #soon: (task: () => void) => void;
+  readonly #index = new GlobIndex<WatchGroup>();
+  /** Every group, with the function that removes it from the index. */
+  readonly #groups = new Map<WatchGroup, () => void>();
+  /** The group that new watchers of a glob join, by its text. */
+  readonly #shared = new Map<string, WatchGroup>();
+  /**
+   * Groups with a backlog. Each gets one short attempt in `#delayed` before it moves to `#slow`, so
+   * expensive globs delay each other but not the ordinary ones.
+   */
+  readonly #delayed = new Set<WatchGroup>();
+  readonly #slow = new Set<WatchGroup>();
+  #isScheduled = false;
   #size = 0;
   /** The revision of the last event that went through `publish`. */
   #published = 0;
 
-  constructor(history: History) {
+  /** @param soon  runs a task in a later iteration of the event loop. */
+  constructor(history: History, soon: (task: () => void) => void) {
     this.#history = history;
+    this.#soon = soon;
   }
 
-  /** How many are registered. */
+  /** The number of registered watchers. */
   get size(): number {
     return this.#size;
   }
 
   /**
-   * Every event at `from` (less than 1 counts as 1) or later that matches, until what this returns is called. It may
-   * be called at any time, also twice.
+   * Delivers every matching event at `from` (less than 1 counts as 1) or later, until the returned
+   * function is called. It may be called at any time, also twice.
    */
   watch(glob: Glob, from: number, watcher: EventWatcher): () => void {
     const past = this.#past(glob, from);
@@ -62,59 +70,68 @@ export class Hub {
       return () => {};
     }
     const matching: Event[] = [];
-    for (const event of past) if (glob.matches(event.path)) matching.push(event);
-    const waiting = this.#register(glob, from, watcher);
+    let work = 0;
+    let unread: Revision | null = null;
+    for (const event of past) {
+      if (work >= limits.watchSearchWork || matching.length >= limits.watchDeliveries) {
+        unread = event.revision;
+        break;
+      }
+      work += costOfReplay(glob, event);
+      if (glob.matches(event.path)) matching.push(event);
+    }
+    const subscription =
+      unread === null ? this.#join(glob, from, watcher) : this.#joinDelayed(glob, unread, watcher);
+    watcher.subscribed?.(subscription.group);
     for (const event of matching) watcher.event(event);
-    return () => void this.#remove(waiting);
+    return () => void this.#remove(subscription);
   }
 
   /**
-   * The first event at `from` (less than 1 counts as 1) or later that matches, among at most `countMax`
-   * revisions, and nobody is registered: for readers of a long past, who let others run in between.
+   * Returns the first matching event at `from` (less than 1 counts as 1) or later, without
+   * registering. Examines at most `countMax` revisions, and fewer if the glob is expensive.
    */
   look(glob: Glob, from: number, countMax: number): PastEvent {
     const past = this.#past(glob, from);
     if (past === 'compacted') return { kind: 'compacted', oldest: this.#history.oldestEvent };
     const next = this.#history.current.revision + 1;
     let left = countMax;
+    let work = 0;
     for (const event of past) {
-      if (glob.matches(event.path)) return { kind: 'found', event };
-      if (--left === 0) return { kind: 'none', next: revision(event.revision + 1) };
+      work += costOfReplay(glob, event);
+      if (glob.matches(event.path)) return { kind: 'found', event, work };
+      if (--left === 0 || work >= limits.watchSearchWork) {
+        return { kind: 'none', next: revision(event.revision + 1) };
+      }
     }
     return { kind: 'none', next: revision(Math.max(from, next)) };
   }
 
   /**
-   * Delivers `events`, the newest of history, in revision order. History has them already, so that whoever asks
-   * meanwhile finds them there. Watchers may cancel themselves and others while they are called.
+   * Delivers the events of one change, which history already contains. Watchers may cancel
+   * themselves and others while they are called.
    */
   publish(events: readonly Event[]): void {
     this.#published = events.at(-1)?.revision ?? this.#published;
     if (this.#size === 0) return;
+    const budget: Budget = { matching: limits.watchMatchWork, deliveries: limits.watchDeliveries };
     for (const event of events) {
-      const exact = this.#exact.get(event.path);
-      if (exact !== undefined) deliver(exact, event);
-      // Every match of a glob lies in its directory, at any depth; the root, a nop's path, in
-      // itself.
-      let at: Path | null = this.#globs.size === 0 ? null : (parentOf(event.path) ?? event.path);
-      for (; at !== null; at = parentOf(at)) {
-        for (const group of this.#globs.get(at)?.values() ?? []) {
-          if (group.glob.matches(event.path)) deliver(group, event);
-        }
+      budget.matching += limits.watchMatchWorkPerEvent;
+      for (const group of this.#index.candidates(event.path)) {
+        if (group.offer(event, budget)) this.#enqueue(group);
       }
     }
   }
 
   /**
-   * History began anew, at a snapshot. Watchers that waited for a revision before it may have missed an event: they
-   * are told so, and are gone. The others go on, and may get the snapshot's own event.
+   * History restarted at a snapshot. Watchers that waited for an earlier revision may have missed an
+   * event, so they end as compacted. The others continue, and may get the snapshot's own event.
    */
   restart(): void {
     const { current, oldest } = this.#history;
     const next = this.#published + 1;
     const lost = [...this.#all()].filter(({ from }) => Math.max(from, next) < oldest);
-    // One that hears of it may cancel another.
-    for (const waiting of lost) if (this.#remove(waiting)) waiting.watcher.compacted(oldest);
+    this.#endCompacted(lost, oldest);
     const event = current.lastEvent;
     if (event !== null && event.revision >= next) this.publish([event]);
   }
@@ -122,64 +139,94 @@ export class Hub {
   #past(glob: Glob, from: number): Iterable<Event> | 'compacted' {
     const events = this.#history.eventsFrom(from);
     if (events === 'compacted' || glob.exact === null) return events;
-    // A file that stands since before `from`, or is gone since then, has had no event: no need to read them all.
+    // A file that was last written or deleted before `from` has had no event since.
     const file = fileAt(this.#history.current, glob.exact);
     const lastAt = file?.changed ?? this.#history.goneAt(glob.exact);
     return lastAt < from ? [] : events;
   }
 
-  #register(glob: Glob, from: number, watcher: EventWatcher): Waiting {
+  #join(glob: Glob, from: number, watcher: EventWatcher): Subscription {
     // The past was searched through the newest event, published or not: never deliver it twice.
     const next = Math.max(from, this.#history.current.revision + 1);
-    const waiting: Waiting = { glob, from: next, watcher };
-    this.#groupFor(glob).waiting.add(waiting);
+    const group = this.#shared.get(glob.text) ?? this.#addGroup(glob);
+    this.#shared.set(glob.text, group);
+    return this.#subscribe({ group, from: next, watcher });
+  }
+
+  /** The watcher gets a group of its own, so that its backlog delays no other watcher. */
+  #joinDelayed(glob: Glob, from: number, watcher: EventWatcher): Subscription {
+    const group = this.#addGroup(glob);
+    group.delay(from, this.#history.current.revision);
+    this.#enqueue(group);
+    return this.#subscribe({ group, from, watcher });
+  }
+
+  #addGroup(glob: Glob): WatchGroup {
+    const group = new WatchGroup(glob);
+    this.#groups.set(group, this.#index.add(glob, group));
+    return group;
+  }
+
+  #subscribe(subscription: Subscription): Subscription {
+    subscription.group.subscriptions.add(subscription);
     this.#size++;
-    return waiting;
+    return subscription;
   }
 
-  #groupFor(glob: Glob): Group {
-    if (glob.exact !== null) return found(this.#exact, glob.exact, () => groupOf(glob));
-    const groups = found(this.#globs, glob.prefix, () => new Map<string, Group>());
-    return found(groups, glob.text, () => groupOf(glob));
-  }
-
-  /** False: it was gone already. */
-  #remove(waiting: Waiting): boolean {
-    const { glob } = waiting;
-    const groups = glob.exact === null ? this.#globs.get(glob.prefix) : undefined;
-    const group = glob.exact === null ? groups?.get(glob.text) : this.#exact.get(glob.exact);
-    if (group?.waiting.delete(waiting) !== true) return false;
+  /** Returns false if it was already removed. */
+  #remove(subscription: Subscription): boolean {
+    const { group } = subscription;
+    if (!group.subscriptions.delete(subscription)) return false;
     this.#size--;
-    if (group.waiting.size > 0) return true;
-    if (glob.exact !== null) this.#exact.delete(glob.exact);
-    else if (groups?.delete(glob.text) === true && groups.size === 0) {
-      this.#globs.delete(glob.prefix);
-    }
+    if (group.subscriptions.size > 0) return true;
+    this.#groups.get(group)?.();
+    this.#groups.delete(group);
+    this.#delayed.delete(group);
+    this.#slow.delete(group);
+    if (this.#shared.get(group.glob.text) === group) this.#shared.delete(group.glob.text);
     return true;
   }
 
-  *#all(): Generator<Waiting, void> {
-    for (const group of this.#exact.values()) yield* group.waiting;
-    for (const groups of this.#globs.values()) {
-      for (const group of groups.values()) yield* group.waiting;
+  #endCompacted(lost: readonly Subscription[], oldest: Revision): void {
+    // One watcher may cancel another when it is notified.
+    for (const each of lost) if (this.#remove(each)) each.watcher.compacted(oldest);
+  }
+
+  #enqueue(group: WatchGroup): void {
+    this.#delayed.add(group);
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#soon(() => {
+      this.#isScheduled = false;
+      this.#serve(this.#delayed, limits.watchMatchWork);
+      this.#serve(this.#slow, limits.watchSearchWork);
+      if (this.#delayed.size + this.#slow.size > 0) this.#schedule();
+    });
+  }
+
+  /** Spends one budget on `queue`, at most `workPerGroup` of matching on each visit of a group. */
+  #serve(queue: Set<WatchGroup>, workPerGroup: number): void {
+    const budget: Budget = { matching: 0, deliveries: limits.watchDeliveries };
+    let work = 0;
+    for (const group of queue) {
+      if (work >= limits.watchSearchWork || budget.deliveries <= 0) return;
+      queue.delete(group);
+      budget.matching = workPerGroup;
+      const lost = group.catchUp(this.#history, budget, queue === this.#slow);
+      work += limits.watchEventReadWork + workPerGroup - budget.matching;
+      budget.deliveries -= lost.length;
+      this.#endCompacted(lost, this.#history.oldestEvent);
+      if (!group.isDelayed || group.subscriptions.size === 0) continue;
+      // A large fan-out is not the fault of its glob.
+      (budget.deliveries <= 0 ? queue : this.#slow).add(group);
     }
   }
-}
 
-const groupOf = (glob: Glob): Group => ({ glob, waiting: new Set() });
-
-function deliver(group: Group, event: Event): void {
-  for (const { from, watcher } of group.waiting) {
-    // Also when `from` lies in the future (etcd #20221).
-    if (event.revision >= from) watcher.event(event);
+  *#all(): Generator<Subscription, void> {
+    for (const group of this.#groups.keys()) yield* group.subscriptions;
   }
-}
-
-/** What `map` holds under `key`, made if it is not there. */
-function found<K, V>(map: Map<K, V>, key: K, make: () => V): V {
-  const old = map.get(key);
-  if (old !== undefined) return old;
-  const made = make();
-  map.set(key, made);
-  return made;
 }

@@ -34,6 +34,19 @@ describe('a progress notification', () => {
     expect(talk.news()).toEqual([`1 events set /quiet@${next} progress=${next}`]);
   });
 
+  test('is withheld while the node may still owe the watch events', () => {
+    const talk = new NativeConversation();
+    talk.ask(watch(1, '/quiet', 1));
+    const state = { isDelayed: true };
+    for (const { watcher } of talk.node.watches) watcher.subscribed(state);
+    busy(talk, progressMarkRevisions);
+    talk.clock.pass(progressMarkMs);
+    expect(talk.news()).toEqual([]);
+    state.isDelayed = false;
+    talk.clock.pass(progressMarkMs);
+    expect(talk.news()).toEqual([`1 events  progress=${progressMarkRevisions}`]);
+  });
+
   test('comes sooner or later in a tree where little happens, and never where nothing does', () => {
     const talk = new NativeConversation();
     talk.ask(watch(1, '/quiet', 1));

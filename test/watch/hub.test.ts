@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { must } from '../../src/base/index.ts';
+import { limits, must } from '../../src/base/index.ts';
 import { compileGlob } from '../../src/paths/index.ts';
 import type { Applied, Event } from '../../src/tree/index.ts';
 import { History, Hub } from '../../src/watch/index.ts';
@@ -12,7 +12,8 @@ function world(revisionsMax = 1000) {
   const driver = new Driver(undefined, false);
   const history = new History({ revisionsMax, bytesMax: 1e9, eventSweeps: 0, eventBytesMax: 1e9 });
   history.start(driver.state);
-  const hub = new Hub(history);
+  const tasks = [];
+  const hub = new Hub(history, (task) => tasks.push(task));
   const heard: string[] = [];
   /** Answers with how to take the watch back. */
   const watch = (text: string, from: number, name: string) =>
@@ -25,7 +26,9 @@ function world(revisionsMax = 1000) {
     hub.publish(events);
     return heard.splice(0);
   };
-  return { driver, history, hub, heard, watch, publish };
+  /** Runs one later iteration of the event loop; false if the hub had nothing left to do. */
+  const iterate = () => tasks.splice(0).map((task) => task()).length > 0;
+  return { driver, history, hub, heard, watch, publish, iterate };
 }
 
 describe('a watch', () => {
@@ -198,4 +201,139 @@ test('every watch gets every matching event from its revision on, once, in order
     { numRuns: 200 },
   );
   expect(deliveries).toBeGreaterThan(3000);
+});
+
+describe('many watches', () => {
+  const longPath = `/${'a'.repeat(4000)}`;
+  /** No literal tells these apart, and each match against `longPath` is expensive. */
+  const expensive = (n) => `/**${'?'.repeat(1000 + n)}*`;
+
+  function counted(text, counter) {
+    const one = glob(text);
+    const { matches } = one;
+    one.matches = (path) => {
+      counter.matches++;
+      return matches.call(one, path);
+    };
+    return one;
+  }
+
+  test.each([
+    ['/jobs/*/worker-N/*', '/jobs/a/worker-77/x'],
+    ['/**/worker-N', '/jobs/a/worker-77'],
+    ['/jobs/worker-N-*', '/jobs/worker-77-x'],
+    ['/jobs/*-N', '/jobs/a-77'],
+  ])('like %s are not tested against an unrelated write', (shape, related) => {
+    const { driver, hub, heard, publish, iterate } = world();
+    const counter = { matches: 0 };
+    for (let i = 0; i < 10_000; i++) {
+      const one = counted(shape.replace('N', i), counter);
+      hub.watch(one, 1, { event: () => heard.push(i), compacted: () => {} });
+    }
+    expect(publish(driver.set('/jobs/b/worker-x/state'))).toEqual([]);
+    expect(publish(driver.set(related))).toEqual([77]);
+    expect(iterate()).toBe(false);
+    expect(counter.matches).toBeLessThan(50);
+  });
+
+  test('each get exactly the events that match, in order, also when delayed', () => {
+    const text = (letters) =>
+      fc
+        .array(fc.string({ unit: fc.constantFrom(...letters), minLength: 1, maxLength: 9 }), {
+          minLength: 1,
+          maxLength: 3,
+        })
+        .map((names) => `/${names.join('/')}`);
+    const step = fc.record({
+      path: fc.oneof(
+        text('aab'),
+        text('aab').map((end) => `${longPath}${end}`),
+      ),
+      pattern: text(['a', 'aaaa', 'b', '*', '**', '?']),
+      copies: fc.constantFrom(1, 1, 1, 600),
+      back: fc.nat(5),
+      iterations: fc.nat(1),
+    });
+    let delayed = 0;
+    fc.assert(
+      fc.property(fc.array(step, { minLength: 20, maxLength: 30 }), (steps) => {
+        const { driver, history, hub, publish, iterate } = world();
+        publish(driver.set('/first'));
+        const watchers = [];
+        for (const { path, pattern, copies, back, iterations } of steps) {
+          const [one, from] = [glob(pattern), Math.max(1, driver.state.revision + 1 - back)];
+          const lists = Array.from({ length: copies }, () => []);
+          for (const got of lists) {
+            const event = ({ revision }) => got.push(revision);
+            hub.watch(one, from, { event, compacted: () => got.push('compacted') });
+          }
+          watchers.push({ one, from, lists });
+          publish(driver.set(path));
+          if (iterations > 0) iterate();
+        }
+        while (iterate()) delayed++;
+        for (const { one, from, lists } of watchers) {
+          const events = [...history.eventsFrom(from)].filter(({ path }) => one.matches(path));
+          const expected = events.map(({ revision }) => revision).join();
+          expect([...new Set(lists.map((got) => got.join()))]).toEqual([expected]);
+        }
+      }),
+      { numRuns: 40 },
+    );
+    expect(delayed).toBeGreaterThan(0);
+  });
+
+  test('of one pattern get an event in bounded portions, and can tell that they are delayed', () => {
+    const { driver, hub, heard, publish, iterate } = world();
+    let state = null;
+    const subscribed = (given) => {
+      state = given;
+    };
+    for (let i = 0; i < 5000; i++) {
+      hub.watch(glob('/a/*'), 1, { event: () => heard.push(i), compacted: () => {}, subscribed });
+    }
+    const portions = [publish(driver.set('/a/b'))];
+    expect(state.isDelayed).toBe(true);
+    while (iterate()) portions.push(heard.splice(0));
+    expect(Math.max(...portions.map(({ length }) => length))).toBe(limits.watchDeliveries);
+    expect(portions.flat()).toEqual(Array.from({ length: 5000 }, (_, i) => i));
+    expect(state.isDelayed).toBe(false);
+  });
+
+  test('with expensive globs are matched a few at a time, after the ordinary ones', () => {
+    const { driver, hub, heard, watch, publish, iterate } = world();
+    const counter = { matches: 0 };
+    for (let i = 0; i < 100; i++) {
+      hub.watch(counted(expensive(i), counter), 1, { event: () => {}, compacted: () => {} });
+    }
+    watch('/**a*', 1, 'ordinary');
+    const first = publish(driver.set(longPath));
+    expect(counter.matches).toBe(0);
+    iterate();
+    expect([...first, ...heard]).toEqual(['ordinary@1']);
+    expect(counter.matches).toBeLessThan(10);
+    while (iterate());
+    expect(counter.matches).toBe(100);
+  });
+
+  test('that fall behind history end as compacted', () => {
+    const { driver, history, hub, heard, watch, publish, iterate } = world(1);
+    watch(expensive(0), 1, 'slow');
+    for (let i = 0; i < 3; i++) publish(driver.set(longPath));
+    history.sweep();
+    while (iterate());
+    expect(heard).toEqual(['slow compacted']);
+    expect(hub.size).toBe(0);
+  });
+
+  test('an expensive glob reads a long past in portions', () => {
+    const { driver, hub, heard, watch, publish, iterate } = world();
+    for (let i = 0; i < 50; i++) publish(driver.set(longPath));
+    const past = hub.look(glob(`${expensive(0)}b*`), 1, Number.POSITIVE_INFINITY);
+    expect(past.next).toBeLessThan(10);
+    watch(expensive(0), 1, 'w');
+    expect(heard.length).toBeLessThan(10);
+    while (iterate());
+    expect(heard).toEqual(Array.from({ length: 50 }, (_, i) => `w@${i + 1}`));
+  });
 });

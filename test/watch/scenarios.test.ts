@@ -14,7 +14,7 @@ describeScenarios(new URL('../scenarios/watch/', import.meta.url), () => {
     eventBytesMax: 1e9,
   });
   history.start(driver.state);
-  let hub = new Hub(history);
+  let hub = new Hub(history, setImmediate);
   const cancels = new Map<string, () => void>();
   const heard: string[] = [];
 
@@ -40,7 +40,7 @@ describeScenarios(new URL('../scenarios/watch/', import.meta.url), () => {
         eventBytesMax: 1e9,
       });
       history.start(driver.state);
-      hub = new Hub(history);
+      hub = new Hub(history, setImmediate);
       return '';
     },
     // set PATH [BODY]

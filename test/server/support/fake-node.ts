@@ -190,7 +190,7 @@ export class FakeNode implements NodeHandle {
     const upto = Math.min(from + revisionsMax, this.state.revision + 1);
     for (let r: number = from; r < upto; r++) {
       const event = this.events[r];
-      if (event && glob.matches(event.path)) return { kind: 'found', event };
+      if (event && glob.matches(event.path)) return { kind: 'found', event, work: 1 };
     }
     return { kind: 'none', next: revision(Math.max(from, upto)) };
   }

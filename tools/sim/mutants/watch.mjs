@@ -28,7 +28,7 @@ export const watch = [
     id: 'watch-future',
     bug: 'a watch from a future revision is told of earlier events',
     source: 'etcd#20221; row 31',
-    file: 'src/watch/hub.js',
+    file: 'src/watch/watch-group.js',
     edits: [['if (event.revision >= from)', 'if (true)']],
   },
   {
@@ -50,8 +50,8 @@ export const watch = [
     file: 'src/watch/hub.js',
     edits: [
       [
-        'for (const event of events) {\n            const exact',
-        'for (const event of events.slice(-1)) {\n            const exact',
+        'for (const event of events) {\n            budget.matching',
+        'for (const event of events.slice(-1)) {\n            budget.matching',
       ],
     ],
   },
