@@ -1,9 +1,10 @@
-import type { ClusterError } from '../base/index.ts';
+import { ClusterError, limits } from '../base/index.ts';
 import type { ProposalWaiter } from '../node/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
 import { decodeEnvelope } from '../protocol/index.ts';
-import { type Author, type Command, encodeReply } from '../tree/index.ts';
-import type { Answerer } from './client-connection.ts';
+import { type Author, type Command, encodeReply, type Operation } from '../tree/index.ts';
+import { checkPath, checkPrefix } from './checks.ts';
+import { type Answerer, defaultServerLimits } from './client-connection.ts';
 import { Pending } from './pending.ts';
 import { denied } from './scope.ts';
 
@@ -26,7 +27,7 @@ export function relay(
   const stranger = client.refusalTo('operate');
   if (stranger !== null || node === null) return answerer.refuse(request, stranger ?? denied());
   const { ackedBelow, by, command, seq, session } = decodeEnvelope(request.command);
-  const why = refusalTo(by, command);
+  const why = checkRelayed(command, request.command.length) ?? refusalTo(by, command);
   if (why !== null) return answerer.refuse(request, why);
   const pending = new Pending<NativeRequest>(answerer, request, 'unknown');
   const waiter: ProposalWaiter = {
@@ -41,5 +42,41 @@ export function relay(
     node.propose(command, waiter, { session, seq, ackedBelow }, by ?? undefined);
   } catch (error) {
     pending.threw(error);
+  }
+}
+
+/** Well above the largest valid command, and small enough that an append with it fits a peer frame. */
+const commandBytesMax = limits.frameBytesMax / 2;
+
+/**
+ * Repeats the checks of the replica, since any client with full access can send this request. The command decoder and
+ * the tree accept more characters in a path than the snapshot decoder, so such a file would prevent every restart.
+ */
+export function checkRelayed(command: Command, bytes: number): ClusterError | null {
+  if (bytes > commandBytesMax) {
+    const message = `Cannot relay a command of ${bytes} bytes: the limit is ${commandBytesMax}`;
+    return new ClusterError('ERR_TOO_LARGE', message);
+  }
+  for (const operation of operationsOf(command)) {
+    const checked =
+      operation.kind === 'create'
+        ? checkPrefix(operation.prefix, defaultServerLimits)
+        : checkPath(operation.path, defaultServerLimits);
+    if (checked instanceof ClusterError) return checked;
+  }
+  return null;
+}
+
+function operationsOf(command: Command): readonly Operation[] {
+  switch (command.kind) {
+    case 'set':
+    case 'delete':
+    case 'create':
+    case 'count':
+      return [command];
+    case 'transaction':
+      return [...command.ifTrue, ...command.ifFalse];
+    default:
+      return [];
   }
 }
