@@ -57,7 +57,7 @@ export async function readFullCopy(vault: Vault, full: string): Promise<FullCopy
 export async function readFullState(
   vault: Vault,
   full: string,
-  { pieces, digest }: FullCopy,
+  { pieces, digest, meta }: FullCopy,
 ): Promise<TreeState> {
   const decoder = snapshotDecoder();
   let next = pieceOf(vault, full, 0);
@@ -69,7 +69,7 @@ export async function readFullState(
     wrong(full, () => decoder.push(bytes));
   }
   const state = wrong(full, () => decoder.finish());
-  if (digestText(state) === digest) return state;
+  if (digestText(state) === digest && state.appliedIndex === meta.index) return state;
   throw corrupt(full, 'its pieces make another state');
 }
 

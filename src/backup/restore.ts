@@ -120,9 +120,13 @@ function tooEarly(stored: readonly { readonly wallMs: number }[], wanted: Wanted
 const wantedText = (wanted: Wanted): string =>
   wanted.kind === 'revision' ? `revision ${wanted.revision}` : 'that time';
 
+/** The latest time that a `Date` can hold. */
+const wallMsMax = 8.64e15;
+
 /** In UTC, with the seconds' fractions that may matter. */
-// oxlint-disable-next-line no-restricted-globals -- It only writes a given time down.
-export const textOfMs = (wallMs: number): string => new Date(wallMs).toISOString();
+export const textOfMs = (wallMs: number): string =>
+  // oxlint-disable-next-line no-restricted-globals -- It only writes a given time down.
+  new Date(Math.min(wallMs, wallMsMax)).toISOString();
 
 /** Follows the log from a state on. */
 class Chain {
@@ -298,6 +302,11 @@ class Chain {
 
   /** @throws ERR_BACKUP_CORRUPT when it goes on from another history. */
   #joined(name: string, increment: Increment): Increment {
+    const next = this.#place.index + 1;
+    // Its name says otherwise; without this check the same object would be read again forever.
+    if (increment.before.index + increment.entries.length < next) {
+      throw corrupt(name, `it does not hold entry ${next}`);
+    }
     const there = placeIn(increment, this.#place.index);
     if (there !== null && isSame(there, this.#place)) return increment;
     const [here, other] = [this.#place, there ?? increment.before];

@@ -13,7 +13,7 @@ import {
   whole,
   within,
 } from './binary.ts';
-import { decodeSnapshotMeta, encodeSnapshotMeta } from './entry.ts';
+import { decodeEntry, decodeSnapshotMeta, encodeSnapshotMeta } from './entry.ts';
 import { digestPoint } from './peer/node-messages.ts';
 import { encode } from './writer.ts';
 
@@ -40,7 +40,15 @@ export const encodeIncrement = (value: Increment): Uint8Array =>
   encode((to) => increment.write(to, value));
 /** @throws ERR_BAD_FRAME */
 export const decodeIncrement = (bytes: Uint8Array): Increment =>
-  decode(bytes, 'an increment', increment.read);
+  decode(bytes, 'an increment', (from) => {
+    const value = increment.read(from);
+    let expected: number = value.before.index;
+    for (const entry of value.entries) {
+      const { index } = decodeEntry(entry);
+      if (index !== ++expected) from.fail(`entry ${index} follows entry ${expected - 1}`);
+    }
+    return value;
+  });
 
 /** Stored last, it makes the pieces before it a full copy. */
 const fullCopy = fields({
