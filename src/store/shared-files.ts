@@ -66,8 +66,9 @@ export function parseIni(text: string): ReadonlyMap<string, Settings> {
       group = '';
       continue;
     }
-    const [, key = '', value = ''] = /^([^=]+?)\s*=\s*(.*)$/.exec(words) ?? [];
-    if (section === null || key === '') continue;
+    const equals = words.indexOf('=');
+    if (section === null || equals < 1) continue;
+    const [key, value] = [words.slice(0, equals).trimEnd(), words.slice(equals + 1).trimStart()];
     if (!/^\s/.test(line)) group = '';
     if (value === '') group = `${key}.`;
     // Quotes in a command are the shell's.

@@ -4,22 +4,25 @@ export type Xml = { readonly name: string; text: string; readonly children: Xml[
 const piece =
   /<\?[\s\S]*?\?>|<!--[\s\S]*?-->|<\/(?:[\w.-]+:)?([\w.-]+)\s*>|<(?:[\w.-]+:)?([\w.-]+)(?:\s[^<>]*?)?(\/?)>|([^<]+)/y;
 
-const entities: Readonly<Record<string, string>> = {
-  lt: '<',
-  gt: '>',
-  amp: '&',
-  quot: '"',
-  apos: "'",
-};
+const entities: ReadonlyMap<string, string> = new Map([
+  ['lt', '<'],
+  ['gt', '>'],
+  ['amp', '&'],
+  ['quot', '"'],
+  ['apos', "'"],
+]);
+
+/** Responses of S3 and STS nest about five levels. The bound keeps `textIn` from exhausting the stack. */
+const depthMax = 64;
 
 const decoded = (text: string): string =>
   text.replace(/&(?:#x([0-9a-f]{1,6})|#(\d{1,7})|(\w+));/gi, (whole, hex, decimal, name) => {
-    if (name !== undefined) return entities[name] ?? whole;
+    if (name !== undefined) return entities.get(name) ?? whole;
     const code = hex === undefined ? Number(decimal) : Number.parseInt(hex, 16);
     return code <= 0x10ffff ? String.fromCodePoint(code) : whole;
   });
 
-/** The outermost element; `null`: this is no XML, or an end is missing. */
+/** The outermost element; `null`: the text is not XML, is truncated, or is nested too deeply. */
 export function parseXml(text: string): Xml | null {
   const all: Xml = { name: '', text: '', children: [] };
   const open = [all];
@@ -27,7 +30,7 @@ export function parseXml(text: string): Xml | null {
   while (piece.lastIndex < text.length) {
     const found = piece.exec(text);
     const inner = open.at(-1);
-    if (found === null || inner === undefined) return null;
+    if (found === null || inner === undefined || open.length > depthMax) return null;
     const [, end, begin, isEmpty, words] = found;
     if (words !== undefined) inner.text += decoded(words);
     else if (begin !== undefined) {
