@@ -16,8 +16,9 @@ const dayMs = 86_400_000;
 /** A time as `parseDuration` takes it, with weeks and days before the rest: `7d`, `1d12h`. `null`: it is none, or below 0. */
 export function parseSpan(text: string): number | null {
   const [, weeks = '0', days = '0', rest = ''] =
-    /^(?:([0-9]+(?:\.[0-9]+)?)w)?(?:([0-9]+(?:\.[0-9]+)?)d)?(.*)$/.exec(text) ?? [];
+    /^(?:([0-9]+(?:\.[0-9]+)?)w)?(?:([0-9]+(?:\.[0-9]+)?)d)?(.*)$/s.exec(text) ?? [];
   const ms = rest === '' && text !== '' ? 0 : parseDuration(rest);
   if (ms === null || rest.startsWith('-')) return null;
-  return (Number(weeks) * 7 + Number(days)) * dayMs + ms;
+  const spanMs = (Number(weeks) * 7 + Number(days)) * dayMs + ms;
+  return Number.isFinite(spanMs) ? spanMs : null;
 }

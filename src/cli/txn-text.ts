@@ -144,7 +144,7 @@ class Line {
   }
 }
 
-/** @throws Complaint, with line and column of what cannot be read. */
+/** @throws Complaint with the line and column of a syntax error; ClusterError for an argument that `make` rejects. */
 export function parseTransaction(text: string, make: Makers): TransactionText {
   const compares: Compare[] = [];
   const ifTrue: Operation[] = [];

@@ -50,5 +50,6 @@ export const isHostName = (text: string): boolean => /^[a-z0-9_-]+(\.[a-z0-9_-]+
 /** Whether a URL can lead there. It takes a mere number, where the host was forgotten, for an address: not so here. */
 const isHost = (host: string): boolean =>
   /^(\[[^%]+\]|[^\s/\\?#@%[\]]+)$/.test(host) &&
-  !/^[0-9]+$/.test(host) &&
+  // URL parsers silently drop some control characters.
+  !/^[0-9]+$|\p{Cc}/u.test(host) &&
   URL.canParse(`ws://${host}`);
