@@ -7,6 +7,7 @@
 import { joined } from '../base/index.ts';
 import type { Disk } from '../ports/index.ts';
 import { Reader } from '../protocol/index.ts';
+import { decodeVerified } from './corrupt.ts';
 import { readWrapped, writeWrapped } from './envelope.ts';
 import { text, whole } from './fields.ts';
 import { openExisting, withFile } from './files.ts';
@@ -57,9 +58,12 @@ const encode = ({ segment, pieces }: Again): Uint8Array =>
 export async function readAgain(disk: Disk): Promise<Again | string | null> {
   const body = await readWrapped(disk, againPath, format);
   if (body === null || typeof body === 'string') return body;
-  const reader = new Reader(body, againPath);
+  return decodeVerified(againPath, () => decode(new Reader(body, againPath)));
+}
+
+function decode(reader: Reader): Again {
   const segment = reader.text();
-  const places = Array.from({ length: reader.whole() }, () => ({
+  const places = Array.from({ length: reader.count(reader.whole(), 16) }, () => ({
     offset: reader.whole(),
     length: reader.whole(),
   }));

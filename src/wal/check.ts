@@ -83,7 +83,7 @@ export async function checkFolder(disk: Disk): Promise<FolderReport> {
   const hardState = identity && (await tried(() => readHardState(disk, identity.nodeId)));
   if (hardState?.damage) problems.push({ ...hardState.damage, ...oneSlot });
   const state = hardState?.newest.state ?? null;
-  const again = await readAgain(disk);
+  const again = await tried(() => readAgain(disk));
   if (again !== null) problems.push(interrupted(again));
   // Half written, the end of the log cannot be judged before the next start has finished it.
   const isReadable = again === null || typeof again === 'string';

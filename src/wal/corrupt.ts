@@ -59,6 +59,27 @@ export function lost(damage: Damage, what: string): CorruptError {
 export const laterVersion = (version: number): string =>
   `format version ${version}, which this release does not know`;
 
+/**
+ * Runs `decode` on bytes whose checksum is correct. If they are malformed, the disk is not at fault, so they are
+ * reported like an unknown format version: the node refuses to start, and nothing is repaired or set aside.
+ */
+export function decodeVerified<T>(file: string, decode: () => T): T {
+  try {
+    return decode();
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.code !== 'ERR_BAD_FRAME') throw error;
+    throw unknownContents(file, error.message);
+  }
+}
+
+export const unknownContents = (file: string, reason: string): CorruptError =>
+  corrupt({
+    file,
+    offset: 0,
+    expected: 'a known format',
+    found: `a correct checksum over contents which this release does not know (${reason})`,
+  });
+
 /** A later release was here: nothing is lost, and nothing may be set aside for it. */
 export const isLaterRelease = ({ found }: Damage): boolean =>
   found.includes('which this release does not know');

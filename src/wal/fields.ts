@@ -1,5 +1,6 @@
 // Numbers and texts of the formats: little-endian, whole numbers up to 2^53 - 1 in eight bytes.
-import { assert, joined, utf8 } from '../base/index.ts';
+import { assert, joined, type NodeId, parseNodeId, utf8 } from '../base/index.ts';
+import type { Reader } from '../protocol/index.ts';
 import type { Position } from '../raft/index.ts';
 
 const twoTo32 = 2 ** 32;
@@ -41,3 +42,6 @@ export function text(value: string): Uint8Array {
 
 export const position = ({ index, term }: Position): Uint8Array =>
   joined([whole(index), whole(term)]);
+
+export const readNodeId = (reader: Reader): NodeId =>
+  parseNodeId(reader.text()) ?? reader.fail('a node id is malformed');

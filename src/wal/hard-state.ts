@@ -11,7 +11,7 @@ import {
 import type { Disk, DiskFile } from '../ports/index.ts';
 import { Reader } from '../protocol/index.ts';
 import type { HardState, Position } from '../raft/index.ts';
-import { type Damage, lost } from './corrupt.ts';
+import { type Damage, decodeVerified, lost } from './corrupt.ts';
 import { unwrap, wrap } from './envelope.ts';
 import { flag, position, text, whole } from './fields.ts';
 import { createFile, openExisting, withFile } from './files.ts';
@@ -133,7 +133,9 @@ async function readSlots(
   if (file === null) return null;
   const slotAt = async (at: number) => {
     const bytes = await readOr(() => file.read(at, slotBytes));
-    return bytes === unreadable ? bytes : decodeSlot(bytes, nodeId);
+    return bytes === unreadable
+      ? bytes
+      : decodeVerified(names.hardState, () => decodeSlot(bytes, nodeId));
   };
   return withFile(file, async () => [await slotAt(0), await slotAt(slotBytes)]);
 }

@@ -4,7 +4,14 @@ import { assert, emptyMembership, logIndex, nextIndex, noTerm, noTime } from '..
 import type { Disk, ReadableFile } from '../ports/index.ts';
 import { decodeEntry } from '../protocol/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../raft/index.ts';
-import { type CorruptError, corrupt, type Damage, lost } from './corrupt.ts';
+import {
+  type CorruptError,
+  corrupt,
+  type Damage,
+  decodeVerified,
+  lost,
+  unknownContents,
+} from './corrupt.ts';
 import { openExisting, withFile } from './files.ts';
 import type { Identity } from './identity.ts';
 import { names, recordsFrom } from './layout.ts';
@@ -330,9 +337,11 @@ export function entriesAfter(
   const skip = snapshot.index + 1 - replay.bodiesFrom;
   assert(skip >= 0 || replay.bodies.length === 0, 'entries after a snapshot leave no gap');
   return replay.bodies.slice(Math.max(0, skip)).map((body, i) => {
-    const entry = decodeEntry(body);
-    assert(entry.index === snapshot.index + 1 + i, 'entries after a snapshot leave no gap');
-    return entry;
+    const entry = decodeVerified(names.log, () => decodeEntry(body));
+    const index = logIndex(snapshot.index + 1 + i);
+    if (entry.index === index && entry.term === replay.extent.termAt(index)) return entry;
+    const reason = `record ${index} holds entry ${entry.index} of term ${entry.term}`;
+    throw unknownContents(names.log, reason);
   });
 }
 

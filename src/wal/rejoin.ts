@@ -1,9 +1,9 @@
-import { assert, joined, type Lineage, must, type NodeId, nodeId } from '../base/index.ts';
+import { assert, joined, type Lineage, type NodeId } from '../base/index.ts';
 import type { Disk } from '../ports/index.ts';
 import { Reader } from '../protocol/index.ts';
-import { corrupt } from './corrupt.ts';
+import { corrupt, decodeVerified } from './corrupt.ts';
 import { readWrapped, writeWrapped } from './envelope.ts';
-import { text } from './fields.ts';
+import { readNodeId, text } from './fields.ts';
 import { lineageFields, readLineage } from './identity.ts';
 import { names } from './layout.ts';
 
@@ -33,10 +33,13 @@ export async function readRejoinNote(disk: Disk): Promise<RejoinNote | null> {
       'move the whole data folder away and attach a new node',
     );
   }
-  const reader = new Reader(body, names.rejoin);
-  const lineage = must(readLineage(reader), 'a note names a cluster');
+  return decodeVerified(names.rejoin, () => readNote(new Reader(body, names.rejoin)));
+}
+
+function readNote(reader: Reader): RejoinNote {
+  const lineage = readLineage(reader) ?? reader.fail('the cluster is missing');
   const clusterName = reader.text();
-  const id = nodeId(reader.text());
+  const id = readNodeId(reader);
   const addresses = Array.from({ length: reader.u8() }, () => reader.text());
   return { lineage, clusterName, addresses, nodeId: id };
 }

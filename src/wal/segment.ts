@@ -7,14 +7,13 @@ import {
   type LogIndex,
   logIndex,
   type NodeId,
-  nodeId,
   term,
 } from '../base/index.ts';
 import type { ReadableFile } from '../ports/index.ts';
 import { Reader } from '../protocol/index.ts';
 import type { Position } from '../raft/index.ts';
 import { unwrap, wrap } from './envelope.ts';
-import { position, putWhole, text, u32, viewOf, whole, wholeAt } from './fields.ts';
+import { position, putWhole, readNodeId, text, u32, viewOf, whole, wholeAt } from './fields.ts';
 import { lineageFields, readLineage } from './identity.ts';
 import {
   headerBytes,
@@ -73,7 +72,7 @@ export function decodeHeader(
   if (found === undefined || typeof found === 'string') return found ?? '';
   const reader = new Reader(found.body, 'the header of a segment');
   const header = {
-    nodeId: nodeId(reader.text()),
+    nodeId: readNodeId(reader),
     lineage: readLineage(reader),
     number: reader.whole(),
     previous: readPosition(reader),
@@ -113,9 +112,14 @@ export function decodeNext(block: Uint8Array): Next | null {
   const found = unwrap(nextFormat, block.subarray(nextAt, nextAt + nextBytes));
   if (typeof found === 'string') return null;
   const view = viewOf(found.body);
+  if (view.byteLength < 8 || !areSafe(view, Math.min(2, view.byteLength >> 3))) return null;
   const lowest = found.body.length < 16 ? null : logIndex(wholeAt(view, 8));
   return { number: wholeAt(view, 0), lowest };
 }
+
+/** Returns true if the first `count` 8-byte numbers are safe integers. */
+const areSafe = (view: DataView, count: number): boolean =>
+  Array.from({ length: count }, (_, i) => wholeAt(view, 8 * i)).every(Number.isSafeInteger);
 
 const readPosition = (reader: Reader): Position => ({
   index: logIndex(reader.whole()),
@@ -154,6 +158,7 @@ export async function readRing(file: ReadableFile, seed: number): Promise<readon
     const slot = bytes.subarray(at, at + ringEntryBytes);
     const view = viewOf(slot);
     if (view.getUint32(36, true) !== crc32(slot.subarray(0, 36), seed)) continue;
+    if (!areSafe(view, 4)) continue;
     entries.push({
       sync: wholeAt(view, 0),
       last: { index: logIndex(wholeAt(view, 8)), term: term(wholeAt(view, 16)) },

@@ -1,6 +1,6 @@
 // Segments as files: made zero-filled ahead of use, given a header and a number when their turn comes.
 import type { Disk } from '../ports/index.ts';
-import { corrupt, type Damage, isLaterRelease } from './corrupt.ts';
+import { corrupt, type Damage, decodeVerified, isLaterRelease } from './corrupt.ts';
 import { checksumOf } from './envelope.ts';
 import { openExisting, withFile } from './files.ts';
 import { headerBytes, names, nextAt, preparedPath, segmentNumber, segmentPath } from './layout.ts';
@@ -100,7 +100,7 @@ async function readSegment(disk: Disk, number: number): Promise<Segment | Gap> {
     block: await readOr(() => file.read(0, headerBytes)),
     bytes: await file.size(),
   }));
-  const decoded = block === unreadable ? block : decodeHeader(block);
+  const decoded = block === unreadable ? block : decodeVerified(path, () => decodeHeader(block));
   if (block !== unreadable && typeof decoded !== 'string' && decoded.header.number === number) {
     return { path, ...decoded, next: decodeNext(block), bytes };
   }

@@ -16,7 +16,7 @@ import { joined } from '../base/index.ts';
 import type { ReadableFile } from '../ports/index.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta, Reader } from '../protocol/index.ts';
 import type { SnapshotMeta } from '../raft/index.ts';
-import { corrupt } from './corrupt.ts';
+import { corrupt, decodeVerified } from './corrupt.ts';
 import { envelopeBytes, unwrap, wrap } from './envelope.ts';
 import { flag, text, u32, viewOf, whole } from './fields.ts';
 
@@ -68,15 +68,17 @@ export async function readLayout(file: ReadableFile, path: string): Promise<Snap
   const trailerAt = Math.max(0, size - trailerBytes);
   const trailer = unwrap(trailerFormat, await file.read(trailerAt, trailerBytes));
   if (typeof trailer === 'string') throw damaged(trailerAt, 'the end of a snapshot', trailer);
-  const front = new Reader(header.body, path);
-  const nodeId = front.text();
-  const piece = front.u32();
-  const meta = decodeSnapshotMeta(front.long().slice());
-  const back = new Reader(trailer.body, path);
-  const bodyBytes = back.whole();
-  const confirmed = back.flag();
+  const { nodeId, piece, meta } = decodeVerified(path, () => {
+    const front = new Reader(header.body, path);
+    const fields = { nodeId: front.text(), piece: front.u32() };
+    return { ...fields, meta: decodeSnapshotMeta(front.long().slice()) };
+  });
+  const { bodyBytes, confirmed, headerSum } = decodeVerified(path, () => {
+    const back = new Reader(trailer.body, path);
+    return { bodyBytes: back.whole(), confirmed: back.flag(), headerSum: back.u32() };
+  });
   const seed = header.checksum;
-  if (back.u32() !== seed || header.bytes + storedBytes(bodyBytes, piece) !== trailerAt) {
+  if (headerSum !== seed || header.bytes + storedBytes(bodyBytes, piece) !== trailerAt) {
     throw damaged(trailerAt, 'the end of this snapshot', 'the end of another');
   }
   const headerBytes = header.bytes;

@@ -1,6 +1,7 @@
 import { joined, limits, type NodeId, textOf, utf8 } from '../base/index.ts';
 import type { Disk } from '../ports/index.ts';
 import { decodeKnownStarts, encodeKnownStarts, type KnownStarts } from '../protocol/index.ts';
+import { decodeVerified } from './corrupt.ts';
 import { readWrapped, writeWrapped } from './envelope.ts';
 import { names } from './layout.ts';
 
@@ -17,7 +18,7 @@ export async function readStarts(disk: Disk, nodeId: NodeId): Promise<KnownStart
   const body = await readWrapped(disk, names.starts, format);
   if (body === null || typeof body === 'string') return nothing;
   if (textOf(body.subarray(0, idLength)) !== nodeId) return nothing;
-  return decodeKnownStarts(body.subarray(idLength));
+  return decodeVerified(names.starts, () => decodeKnownStarts(body.subarray(idLength)));
 }
 
 /** Durable when the promise resolves. */
