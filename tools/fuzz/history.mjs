@@ -1,0 +1,132 @@
+// A short, valid log that uses every kind of state, and the trees it produces.
+import { ensureEqual } from './check.mjs';
+import { load } from './load.mjs';
+import { concat, encodeText } from './mutate.mjs';
+
+const { soleMembership } = await load('base/index');
+const { changeOf } = await load('node/change');
+const { encodeEnvelope } = await load('protocol/index');
+const tree = await load('tree/index');
+
+export const nodeId = 'NODEAAAAAAAAAAAA';
+export const lineage = { clusterId: 'CLUSTERAAAAAAAAA', epoch: 1, epochId: '' };
+export const membership = soleMembership(nodeId, '10.0.0.1:8046');
+
+const ignore = () => {};
+export const silentLogger = {
+  error: ignore,
+  info: ignore,
+  debug: ignore,
+  child: () => silentLogger,
+};
+
+const set = (path, text, more) => ({
+  kind: 'set',
+  path,
+  body: encodeText(text),
+  guard: -1,
+  ...more,
+});
+/** A lease's id is the index of the entry that granted it. */
+export const [leaseId, sessionId] = [3, 4];
+
+/** Commands in the order of the log, after the first membership, with their sequence number in the session. */
+const commandsOf = (behaviourVersion) => [
+  [
+    {
+      kind: 'found',
+      lineage,
+      name: 'test',
+      behaviourVersion,
+      limits: tree.usualLimits,
+      files: [set('/ctl/cal/0', nodeId), set(`/ctl/node/${nodeId}/addr`, '10.0.0.1:8046')],
+    },
+  ],
+  [{ kind: 'grant', lengthMs: 60_000, window: 0 }],
+  [{ kind: 'grant', lengthMs: 60_000, window: 16 }],
+  [set('/a', '7'), 1],
+  [set('/svc/web', '10.0.0.9:80', { lease: leaseId })],
+  [set('/svc/db/one', 'x'.repeat(200))],
+  [{ kind: 'count', path: '/n', delta: -5, guard: -1 }, 2],
+  [{ kind: 'create', prefix: '/locks/l/', body: encodeText('me'), lease: sessionId }, 3],
+  [set('/a/b', 'refused'), 4],
+  [
+    {
+      kind: 'transaction',
+      compares: [{ kind: 'exists', exists: true, path: '/a' }],
+      ifTrue: [
+        { kind: 'get', path: '/a' },
+        { kind: 'get', path: '/none' },
+        { kind: 'count', path: '/n', delta: 1, guard: -1 },
+        set('/b', ''),
+      ],
+      ifFalse: [],
+    },
+    5,
+  ],
+  [
+    {
+      kind: 'takeKeys',
+      space: 'ids',
+      form: null,
+      count: 2,
+      random: 5,
+      start: null,
+      skip: null,
+      begin: null,
+    },
+    6,
+  ],
+  [{ kind: 'grant', lengthMs: 5000, window: 0 }, 7],
+  [{ kind: 'delete', path: '/b', guard: -1 }],
+  [set('/a', '8')],
+];
+
+export function entriesOf(behaviourVersion = tree.newestVersion) {
+  const hasAuthors = behaviourVersion >= tree.authorsVersion;
+  const commands = commandsOf(behaviourVersion).map(([command, seq = 0], n) => {
+    const by = hasAuthors && n > 0 ? tree.authorOf(tree.operatorName, '10.0.0.7') : null;
+    const bytes = encodeEnvelope({
+      origin: { node: nodeId, boot: 1, n },
+      session: seq > 0 ? sessionId : 0,
+      seq,
+      ackedBelow: seq > 0 ? 1 : 0,
+      by,
+      wallSeconds: by === null ? 0 : 1_700_000_000,
+      command,
+    });
+    return { kind: 'command', bytes: concat([bytes]) };
+  });
+  return [{ kind: 'membership', membership }, ...commands].map((payload, at) => ({
+    index: at + 1,
+    term: 1,
+    time: at * 10,
+    ...payload,
+  }));
+}
+
+export const applyAll = (entries, state = tree.emptyTree()) =>
+  entries.reduce((before, entry) => tree.apply(before, changeOf(entry)).state, state);
+
+export const metaOf = ({ appliedIndex, appliedTerm, clusterTime }) => ({
+  index: appliedIndex,
+  term: appliedTerm,
+  time: clusterTime,
+  membership,
+  membershipAt: { index: 1, term: 1 },
+});
+
+export const snapshotOf = (state) => concat([...tree.encodeSnapshot(state)]);
+
+export function decodeSnapshot(chunks) {
+  const decoder = tree.snapshotDecoder();
+  for (const chunk of chunks) decoder.push(chunk);
+  return decoder.finish();
+}
+
+/** Checks the invariants of a tree, and that a node could restart from its snapshot. */
+export function checkState(state) {
+  tree.checkTree(state);
+  const restored = decodeSnapshot([snapshotOf(state)]);
+  ensureEqual(tree.digestText(restored), tree.digestText(state), 'a snapshot restores the state');
+}

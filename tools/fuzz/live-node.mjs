@@ -1,0 +1,113 @@
+// A real single-voter node and its server, in memory and on a manual clock.
+import { applyAll, checkState, entriesOf, metaOf, nodeId, silentLogger } from './history.mjs';
+import { load } from './load.mjs';
+
+const { Node, usualOptions } = await load('node/index');
+const { Server, Unfinished, Unsent } = await load('server/index');
+const { memoryLog } = await load('wal/index');
+
+const state = applyAll(entriesOf());
+const ignore = () => {};
+
+function manualClock() {
+  let nowMs = 0;
+  const timers = new Set();
+  const queued = [];
+  const settle = async () => {
+    do {
+      for (const callback of queued.splice(0)) callback();
+      await new Promise(setImmediate);
+    } while (queued.length > 0);
+  };
+  return {
+    now: () => nowMs,
+    soon: (callback) => void queued.push(callback),
+    after(ms, callback) {
+      const timer = { atMs: nowMs + ms, callback };
+      timers.add(timer);
+      return { cancel: () => void timers.delete(timer) };
+    },
+    async advance(ms) {
+      await settle();
+      nowMs += ms;
+      for (const timer of [...timers]) {
+        if (timer.atMs <= nowMs && timers.delete(timer)) timer.callback();
+      }
+      await settle();
+    },
+  };
+}
+
+function recordingWire() {
+  const close = () => {
+    wire.isClosed = true;
+  };
+  const wire = {
+    address: '10.0.0.7',
+    unsentBytes: 0,
+    isFull: false,
+    isClosed: false,
+    sent: [],
+    isPaused: () => false,
+    send: (bytes) => void wire.sent.push(bytes.slice()),
+    pause: ignore,
+    resume: ignore,
+    close,
+    cut: close,
+  };
+  return wire;
+}
+
+const noLinks = {
+  start: ignore,
+  setPeers: ignore,
+  send: ignore,
+  versionOf: () => null,
+  unsentBytes: () => 0,
+  stop: async () => {},
+};
+
+/**
+ * Starts a node, passes `messages` to a connection of class `Connection`, and returns its wire. Throws if the node
+ * fails, a request throws, or the node ends in a state from which it could not restart.
+ */
+export async function serve(Connection, messages) {
+  const errors = [];
+  const logger = silentLogger;
+  const clock = manualClock();
+  const random = { bytes: (count) => new Uint8Array(count), seed: () => 1 };
+  const { log, recovered, snapshots } = memoryLog();
+  const node = new Node(
+    { ...usualOptions, id: nodeId, clusterName: 'test', historyRevisions: 100 },
+    {
+      ...{ clock, random, logger, log, snapshots, state, links: noLinks },
+      recovered: {
+        ...recovered,
+        hardState: { term: 1, votedFor: nodeId },
+        snapshot: metaOf(state),
+      },
+      events: { fatal: (error) => errors.push(error), toldRemoved: ignore, lineageKnown: ignore },
+    },
+  );
+  const about = { address: () => '10.0.0.1:8046', version: 'fuzz' };
+  const secrets = { rw: '', ro: '' };
+  const server = new Server({ node, clock, random, logger, about, secrets, rethrows: true });
+  node.start();
+  while (!server.ready()) await clock.advance(10);
+
+  const wire = recordingWire();
+  const shared = { unsent: new Unsent(), unfinished: new Unfinished({ clock }) };
+  const connection = new Connection({ server, clock, logger, ...shared }, wire);
+  for (const bytes of messages) {
+    if (wire.isClosed) break;
+    connection.received(bytes);
+    await clock.advance(10);
+  }
+  await clock.advance(1000);
+  connection.closed();
+  const view = node.view();
+  await Promise.all([node.stop(), clock.advance(10)]);
+  if (errors.length > 0) throw errors[0];
+  checkState(view);
+  return wire;
+}

@@ -1,0 +1,102 @@
+// Request targets, query strings and conditions of the HTTP interface, and request heads at the gateway.
+import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
+import { load } from '../load.mjs';
+import { textGenerator } from '../mutate.mjs';
+
+const { isRefusal, readHead } = await load('gateway/proxy/head');
+const { Conditions } = await load('http/conditions');
+const { Parameters, targetOf, treePath } = await load('http/target');
+const { routeHost, routePath } = await load('services/index');
+
+const problems = ['ERR_BAD_ARGUMENT', 'ERR_BAD_PATH', 'ERR_TOO_LARGE'];
+const names = ['rev', 'length', 'list', 'limit', 'form', 'glob'];
+
+const generateTarget = textGenerator(
+  [
+    '/v1/tree/svc/web?rev=41&length=1m30s',
+    '/v1/tree/a%2Fb/%C3%A9/?list&limit=10&form=text',
+    'http://node.example:8046/v1/tree/?glob=%2Fsvc%2F**&list=false',
+    'https://[::1]:80?list=true',
+    '/api//x\\y;v=1/%2e%2E/z',
+    '*',
+  ],
+  [...'/?&=%;#@\\', '..', '/.', '%2e', '%2F', '%5c', '%25', '%ff', '%00', 'http://', ...names],
+);
+const generateHost = textGenerator(
+  ['web.localhost', 'Shop.Example.:8080', '[fd00::1]:80', '10.0.0.1'],
+  [...'.:[]@-_', ':80', 'a.'],
+);
+
+/** Node hands over request lines and headers as Latin-1. */
+const latin1 = (text) => Buffer.from(text).toString('latin1');
+
+function readTarget(url) {
+  const { path, query } = targetOf({ url, headers: {} });
+  const name = treePath(path.replace(/^\/v1\/tree/, ''));
+  ensure(
+    !name
+      .split('/')
+      .slice(1)
+      .some((part) => /^\.\.?$/.test(part)),
+    'no dot segments',
+  );
+  const parameters = new Parameters(query, names);
+  // URLSearchParams follows forms, where a plus is a space, and it drops a leading question mark.
+  const reference = new URLSearchParams(`?${query.replaceAll('+', '%2B')}`);
+  for (const key of /^[ -~]*$/.test(query) ? names : []) {
+    ensureEqual(parameters.text(key), reference.get(key), 'parameters match URLSearchParams');
+  }
+  const numbers = [
+    parameters.revision('rev'),
+    parameters.whole('limit'),
+    parameters.duration('length', 1, 1e9),
+  ];
+  ensure(
+    numbers.every((n) => n === null || Number.isSafeInteger(n)),
+    'numbers are safe integers',
+  );
+  parameters.isOn('list');
+  parameters.word('form', ['text', 'json']);
+  return true;
+}
+
+export const parsers = [
+  {
+    name: 'target',
+    weight: 2,
+    generate: (random) => latin1(generateTarget(random)),
+    run: (url) => unlessRejected(problems, () => readTarget(url)),
+  },
+  {
+    name: 'conditions',
+    generate: textGenerator(['"41"', 'W/"7", "8" ,"x"', '*'], ['"', 'W/', ',', '*', '"12"']),
+    run(text, random) {
+      const headers = { [random.pick(['if-match', 'if-none-match'])]: text };
+      const conditions = unlessRejected(problems, () => new Conditions(headers));
+      if (conditions === null) return false;
+      const { likely } = conditions;
+      if (likely !== null)
+        ensureEqual(conditions.judge(likely), 'holds', 'the likely revision passes');
+      return true;
+    },
+  },
+  {
+    name: 'gateway head',
+    weight: 2,
+    generate(random) {
+      const url = random.oneIn(4) ? '/' : latin1(generateTarget(random));
+      const host = random.oneIn(2) ? 'web.localhost' : latin1(generateHost(random));
+      return { url, host, size: url.length + host.length };
+    },
+    run({ url, host }, random) {
+      const method = random.pick(['GET', 'OPTIONS']);
+      const rawHeaders = ['Host', host];
+      const head = readHead({ url, method, httpVersion: '1.1', headers: { host }, rawHeaders });
+      if (isRefusal(head)) return false;
+      ensureEqual(routePath(head.path), head.path, 'a normalized path stays the same');
+      if (head.host !== '')
+        ensureEqual(routeHost(head.host), head.host, 'a normalized host stays the same');
+      return true;
+    },
+  },
+];

@@ -1,0 +1,117 @@
+// The native protocol: its codecs, and whole sessions against a node.
+import { codec, codecGenerator, golden } from '../codec.mjs';
+import { applyAll, entriesOf, leaseId, sessionId } from '../history.mjs';
+import { serve } from '../live-node.mjs';
+import { load } from '../load.mjs';
+import { concat } from '../mutate.mjs';
+
+const client = await load('protocol/client/index');
+const { decodeEnvelope, encodeEnvelope } = await load('protocol/index');
+const { NativeConnection } = await load('server/index');
+const { decodeReply, encodeReply } = await load('tree/index');
+
+const requests = {
+  seeds: golden(/^requests$/),
+  decode: client.decodeRequests,
+  encode: client.encodeRequests,
+};
+
+/** Golden requests name leases and sessions that the node does not have. */
+const adapt = (request) => ({
+  ...request,
+  ...(request.lease > 0 && { lease: leaseId }),
+  ...(request.session > 0 && { session: sessionId, seq: 8, ackedBelow: 2 }),
+  ...(request.clusterName !== undefined && { clusterName: 'test' }),
+  ...(request.epochId !== undefined && { epochId: '' }),
+});
+const adapted = requests.seeds.map((bytes) =>
+  concat([client.encodeRequests(client.decodeRequests(bytes).map(adapt))]),
+);
+const generateRequests = codecGenerator({ ...requests, seeds: [...requests.seeds, ...adapted] });
+const generateCommand = codecGenerator({
+  seeds: [...golden(/^command$/), ...entriesOf().flatMap(({ bytes }) => bytes ?? [])],
+  decode: decodeEnvelope,
+  encode: encodeEnvelope,
+});
+
+function generateSession(random) {
+  const { newest, oldest } = client.nativeProtocol;
+  const version = random.oneIn(2) ? newest : oldest + random.below(newest - oldest);
+  const hello = client.encodeClientHello({ version, clusterName: null, secret: '', client: '' });
+  const messages = [concat([hello])];
+  for (let tag = random.size(16); tag > 0; tag--) {
+    const bytes = random.oneIn(5)
+      ? concat([client.encodeRequests([{ kind: 'relay', tag, command: generateCommand(random) }])])
+      : generateRequests(random);
+    // An undecodable message closes the connection, so most are left out.
+    if (isDecodable(bytes) || random.oneIn(20)) messages.push(bytes);
+  }
+  return { messages, size: messages.reduce((sum, { length }) => sum + length, 0) };
+}
+
+function isDecodable(bytes) {
+  try {
+    client.decodeRequests(bytes);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+const savedReplies = [...applyAll(entriesOf()).leases.entries()].flatMap(([, { session }]) =>
+  [...(session?.replies ?? [])].map(({ reply }) => encodeReply(reply)),
+);
+
+/** Timestamps are sent in seconds and decoded to milliseconds, which is inexact beyond 2^53. */
+const hasExactTimes = (replies) =>
+  replies
+    .flatMap((reply) => [reply, reply.event, ...(reply.events ?? reply.files ?? [])])
+    .every((item) => Number.isSafeInteger(item?.by?.time ?? 0));
+
+export const parsers = [
+  codec({
+    name: 'client hello',
+    weight: 2,
+    seeds: golden(/^client-hello$/),
+    decode: client.decodeClientHello,
+    encode: client.encodeClientHello,
+  }),
+  codec({
+    name: 'server hello',
+    weight: 2,
+    seeds: golden(/^server-hello$/),
+    decode: client.decodeServerHello,
+    encode: client.encodeServerHello,
+  }),
+  codec({
+    name: 'requests',
+    weight: 10,
+    ...requests,
+    canEncode: (values) => values.every(({ kind }) => kind !== 'unknown'),
+  }),
+  codec({
+    name: 'replies',
+    weight: 15,
+    seeds: golden(/replies$/),
+    decode: client.decodeReplies,
+    encode: client.encodeReplies,
+    canEncode: hasExactTimes,
+  }),
+  codec({
+    name: 'relayed reply',
+    weight: 2,
+    seeds: savedReplies,
+    decode: decodeReply,
+    encode: encodeReply,
+  }),
+  {
+    name: 'session',
+    generate: generateSession,
+    async run({ messages }) {
+      const { isClosed, sent } = await serve(NativeConnection, messages);
+      // The client must be able to read whatever the node sends.
+      for (const bytes of sent.slice(1)) client.decodeReplies(bytes);
+      return !isClosed;
+    },
+  },
+];

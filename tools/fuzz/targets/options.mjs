@@ -1,0 +1,113 @@
+// What users type: URIs, addresses, durations and flags.
+import { isIP } from 'node:net';
+import { ensure, ensureEqual } from '../check.mjs';
+import { load } from '../load.mjs';
+import { textGenerator } from '../mutate.mjs';
+
+const { parseDuration } = await load('base/index');
+const { parseSpan } = await load('cli/durations');
+const flags = await load('cli/go-flags');
+const { parseAddress, parseListenAddress } = await load('naming/address');
+const { parseUri, uriAt } = await load('naming/uri');
+const { ipBytes, ipText } = await load('services/index');
+
+const addresses = [
+  '10.0.0.1:8046',
+  'node.example',
+  '[fd00::1]:1',
+  '::1',
+  ':80',
+  '[fe80::1%eth0]:0',
+];
+const kinds = { a: 'value', timeout: 'value', json: 'switch', h: 'switch' };
+
+export const parsers = [
+  {
+    name: 'uri',
+    weight: 2,
+    generate: textGenerator(
+      [
+        'doozer:?ca=10.0.0.1:8046&ca=%5B::1%5D&cn=main;sk=s+e%26&prefer=near',
+        'doozers:?ca=node&tlsca=ca.pem&tlscert=c.pem&tlskey=k.pem',
+        'a:1, b,[::1]:2',
+      ],
+      [...'&;=%+?,', 'ca=', 'cn=', 'sk=', 'tlsca=', 'doozer:?', ...addresses],
+    ),
+    run(text) {
+      const uri = parseUri(text);
+      if (uri.kind === 'invalid') return false;
+      const { addresses: moved, tls } = parseUri(uriAt(text, 'other:1'));
+      ensureEqual([moved, tls], [['other:1'], uri.tls], 'uriAt changes only the address');
+      return true;
+    },
+  },
+  {
+    name: 'address',
+    generate: textGenerator(addresses, [...':[]%.@', '65536']),
+    run(text) {
+      const results = [parseAddress, parseListenAddress].map((parse) => {
+        const address = parse(text);
+        if (address !== null)
+          ensureEqual(parse(address), address, 'a normalized address stays the same');
+        return address;
+      });
+      if (results[0] !== null)
+        ensure(URL.canParse(`ws://${results[0]}`), 'an address can be dialled');
+      return results[0] !== null;
+    },
+  },
+  {
+    name: 'ip',
+    generate: textGenerator(
+      ['10.0.0.1', 'fd00::1', '::ffff:10.0.0.1', '1:0:0:4:0:0:0:8'],
+      [':', '::', '.', '0', ':0', '255', '256', 'ffff'],
+    ),
+    run(text) {
+      const bytes = ipBytes(text);
+      // Node also accepts a zone.
+      ensureEqual(bytes !== null, isIP(text) > 0 && !text.includes('%'), 'net.isIP agrees');
+      if (bytes === null) return false;
+      ensureEqual(ipBytes(ipText(bytes)), bytes, 'round trip');
+      return true;
+    },
+  },
+  {
+    name: 'duration',
+    generate: textGenerator(
+      ['300ms', '1.5h', '-1m30s', '0', '2w1.5d12h', '7d', '.5\u00b5s'],
+      [...'wdhms.+-019', 'ns', 'us'],
+    ),
+    run(text) {
+      const [duration, span] = [parseDuration(text), parseSpan(text)];
+      ensure(duration === null || Number.isFinite(duration), 'a duration is finite');
+      ensure(
+        span === null || (Number.isFinite(span) && span >= 0),
+        'a span is finite and not negative',
+      );
+      if (span !== null && !/[wd]/.test(text)) ensureEqual(span, duration, 'both parsers agree');
+      return span !== null || duration !== null;
+    },
+  },
+  {
+    name: 'flags',
+    generate: textGenerator(
+      ['-a x --timeout=5s -json=false set /a -1', 'web -help -a=b -- sh -c x'],
+      [' ', '-', '--', '=', ' -a ', ' -json', ' x', ' -timeot'],
+    ),
+    run(line) {
+      // Shells limit the size of a command line, and users the number of its words.
+      const words = line.split(' ', 2000);
+      flags.parseSpreadFlags(words, kinds);
+      flags.parseFlagsOfProgram(words, kinds);
+      const parsed = flags.parseGoFlags(words, kinds);
+      if (parsed.kind === 'bad') return false;
+      const canonical = [
+        ...parsed.given.map(([name, value]) => `-${name}=${value}`),
+        '--',
+        ...parsed.rest,
+      ];
+      ensureEqual(flags.parseGoFlags(canonical, kinds), parsed, 'round trip');
+      return true;
+    },
+  },
+];

@@ -1,0 +1,57 @@
+// The peer protocol. Decoded Raft messages are also stepped into a follower.
+import { unlessRejected } from '../check.mjs';
+import { codec, golden, hasValidText } from '../codec.mjs';
+import { load } from '../load.mjs';
+
+const { firstMembership, prng } = await load('base/index');
+const { usualTiming } = await load('node/index');
+const { raftOptionsOf } = await load('node/raft-options');
+const protocol = await load('protocol/index');
+const { Raft } = await load('raft/index');
+
+const [self, ...peers] = ['A', 'B', 'C'].map((letter) => `NODE${letter.repeat(12)}`);
+const origin = { index: 0, term: 0 };
+const recovered = {
+  hardState: { term: 1, votedFor: null },
+  boot: 1,
+  snapshot: {
+    ...origin,
+    time: 0,
+    membership: firstMembership(new Map([self, ...peers].map((id) => [id, `${id}:8046`]))),
+    membershipAt: origin,
+  },
+  entries: [1, 2, 3].map((index) => ({ index, term: 1, time: 0, kind: 'noop' })),
+  suspect: null,
+};
+
+/** Members trust each other (SECURITY.md): an impossible message may violate an invariant, but nothing else. */
+function step({ messages }, random) {
+  const raft = new Raft(raftOptionsOf({ id: self }, prng(1), recovered, usualTiming));
+  unlessRejected(['AssertionError'], () => {
+    for (const message of messages) {
+      raft.step({ kind: 'message', from: random.pick(peers), boot: 1, message });
+      const persist = raft.take()?.persist;
+      if (persist) raft.step({ kind: 'persisted', through: persist.through });
+    }
+  });
+}
+
+const peerCodec = (name, Name, more) =>
+  codec({
+    name,
+    seeds: golden(new RegExp(`^${name}$`)),
+    decode: protocol[`decode${Name}`],
+    encode: protocol[`encode${Name}`],
+    canEncode: hasValidText,
+    ...more,
+  });
+
+export const parsers = [
+  peerCodec('peer-hello', 'PeerHello', { weight: 2 }),
+  peerCodec('peer-proof', 'PeerProof'),
+  peerCodec('starts', 'StartsReport', { weight: 2 }),
+  peerCodec('known-starts', 'KnownStarts'),
+  peerCodec('entry', 'Entry', { weight: 2 }),
+  peerCodec('snapshot-meta', 'SnapshotMeta', { weight: 2 }),
+  peerCodec('peer-frame', 'PeerFrame', { weight: 20, use: step }),
+];
