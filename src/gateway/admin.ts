@@ -1,6 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Registry } from 'prom-client';
-import { isOwnHost, limits } from '../base/index.ts';
+import { type InternalErrors, isOwnHost, limits } from '../base/index.ts';
 import { addressOf, listenOn, plain } from '../platform/index.ts';
 import { listedJson } from '../services/index.ts';
 import type { Table } from './table.ts';
@@ -11,10 +11,16 @@ export class AdminPort {
   readonly #table: Table;
   readonly #registry: Registry;
 
-  constructor(table: Table, registry: Registry) {
+  constructor(table: Table, registry: Registry, errors: InternalErrors) {
     this.#table = table;
     this.#registry = registry;
-    this.#server = createServer((request, response) => void this.#answer(request, response));
+    this.#server = createServer((request, response) => {
+      this.#answer(request, response).catch((error: unknown) => {
+        errors.report('admin', error, request.method ?? '');
+        if (response.headersSent) response.destroy();
+        else plain(response, 500, "Internal error: see the gateway's log.\n");
+      });
+    });
     this.#server.maxConnections = limits.adminConnectionsMax;
   }
 

@@ -1,9 +1,9 @@
 import { createSocket, type Socket as Datagrams, type RemoteInfo } from 'node:dgram';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
-import { ClusterError, limits } from '../base/index.ts';
-import { addressOf, codeOf, listenOn, parseHostPort } from '../platform/index.ts';
+import { ClusterError, InternalErrors, limits } from '../base/index.ts';
+import { addressOf, codeOf, listenOn, parseHostPort, systemClock } from '../platform/index.ts';
 import type { Logger } from '../ports/index.ts';
-import { dnsCodes } from '../protocol/dns/index.ts';
+import { bareAnswer, dnsCodes, readQuery, writeAnswer } from '../protocol/dns/index.ts';
 import type { Directory } from './directory.ts';
 import { Zone } from './zone.ts';
 
@@ -11,12 +11,15 @@ type DnsParts = {
   readonly directory: Directory;
   readonly domain: string;
   readonly logger: Logger;
+  /** Shared for the metric; absent: exceptions are only logged. */
+  readonly errors?: InternalErrors;
 };
 
 /** Answers questions about services over UDP and TCP. */
 export class DnsServer {
   readonly #parts: DnsParts;
   readonly #zone: Zone;
+  readonly #errors: InternalErrors;
   readonly #datagrams: Datagrams[] = [];
   readonly #servers: Server[] = [];
   /** Open connections, the one that has been silent longest first. */
@@ -27,7 +30,8 @@ export class DnsServer {
 
   constructor(parts: DnsParts) {
     this.#parts = parts;
-    const { directory, domain } = parts;
+    const { directory, domain, logger } = parts;
+    this.#errors = parts.errors ?? new InternalErrors({ clock: systemClock(), logger });
     this.#zone = new Zone({ directory, domain, servers: () => this.#ips, random: Math.random });
   }
 
@@ -96,7 +100,14 @@ export class DnsServer {
     socket.on('error', ({ message }) => {
       this.#parts.logger.error({ address, reason: message }, 'questions over UDP cannot be read');
     });
-    socket.on('message', (message, from) => this.#reply(socket, message, from));
+    socket.on('message', (message, from) => {
+      this.#errors.guard(
+        'dns',
+        'response',
+        () => this.#reply(socket, message, from),
+        () => {},
+      );
+    });
     return socket;
   }
 
@@ -108,12 +119,28 @@ export class DnsServer {
   }
 
   #answer(message: Uint8Array, over: 'udp' | 'tcp'): Uint8Array | null {
-    const answer = this.#zone.answer(message, over === 'udp');
+    const answer = this.#resolve(message, over === 'udp');
     if (answer === null) return null;
     const code = (answer[3] ?? 0) & 0x0f;
     const counts = this.#answers[over];
     counts.set(code, (counts.get(code) ?? 0) + 1);
     return answer;
+  }
+
+  /** Responds with SERVFAIL after an exception, or not at all if the query itself is the cause. */
+  #resolve(message: Uint8Array, isDatagram: boolean): Uint8Array | null {
+    try {
+      return this.#zone.answer(message, isDatagram);
+    } catch (error) {
+      this.#errors.report('dns', error, 'query');
+    }
+    try {
+      const query = readQuery(message);
+      const failure = bareAnswer(dnsCodes.SERVFAIL);
+      return query && writeAnswer(message, query, failure, 0, isDatagram, Buffer.allocUnsafe);
+    } catch {
+      return null;
+    }
   }
 
   /** Questions and answers with their length before them, as many as wanted (RFC 7766). */

@@ -1,3 +1,4 @@
+import { InternalErrors } from '../base/index.ts';
 import type { ConnectOptions } from '../connect/index.ts';
 import { pinoLogger, systemClock } from '../platform/index.ts';
 import type { Logger } from '../ports/index.ts';
@@ -52,13 +53,14 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const { cluster, domain } = options;
   const clock = systemClock();
   const { logger = pinoLogger('info', {}, options.logForm) } = options;
-  const table = new Table({ clock, logger, domain });
+  const errors = new InternalErrors({ clock, logger });
+  const table = new Table({ clock, logger, errors, domain });
   const isTrusted = trustIn(options.trusted);
   const certificates = options.tls && clientCertificates(options.tls, clock, logger);
-  const proxy = new HttpProxy({ directory: table, clock, logger, isTrusted });
-  const dns = new DnsServer({ directory: table, domain, logger });
-  const metrics = [...gatewayMetrics(table, dns), ...proxyMetrics(proxy)];
-  const admin = new AdminPort(table, registryOf(metrics));
+  const proxy = new HttpProxy({ directory: table, clock, logger, errors, isTrusted });
+  const dns = new DnsServer({ directory: table, domain, logger, errors });
+  const metrics = [...gatewayMetrics(table, dns, errors), ...proxyMetrics(proxy)];
+  const admin = new AdminPort(table, registryOf(metrics), errors);
   const stopped = new AbortController();
   const file = new TableFile(options.tableFile, clock, logger);
   const stop = async (): Promise<void> => {
@@ -104,9 +106,10 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
 }
 
 // biome-ignore format: a table is read in lines.
-export const gatewayMetrics = (table: Table, dns: DnsServer): readonly Metric[] => [
+export const gatewayMetrics = (table: Table, dns: DnsServer, errors: InternalErrors): readonly Metric[] => [
   { name: 'doozer_gateway_ready', kind: 'gauge', help: '1: it has a table, as /readyz says', read: () => [[{}, table.isKnown ? 1 : 0]] },
   { name: 'doozer_gateway_table_age_seconds', kind: 'gauge', help: 'Since a cluster last confirmed its table', read: () => (table.ageMs === null ? [] : [[{}, table.ageMs / 1000]]) },
   { name: 'doozer_gateway_services', kind: 'gauge', help: 'Services in its table', read: () => [[{}, table.list().length]] },
   { name: 'doozer_gateway_dns_answers_total', kind: 'counter', help: 'Answers to questions over DNS, by outcome', labels: ['over', 'code'], read: () => [...dns.counts()].map(([over, code, count]) => [{ over, code }, count]) },
+  { name: 'doozer_gateway_internal_errors_total', kind: 'counter', help: 'Unexpected exceptions that failed one request or stored file', labels: ['source'], read: () => errors.counts.map(([source, count]) => [{ source }, count]) },
 ];

@@ -45,7 +45,7 @@ export function readTable(text: string): SavedTable | string {
   const is = parsed(head) as { format?: unknown; version?: unknown; crc32?: unknown } | null;
   if (is?.format !== format) return 'it is no table of a gateway';
   if (is.version !== version)
-    return `it is of version ${String(is.version)}, this program writes ${version}`;
+    return `it is of version ${JSON.stringify(is.version)}, this program writes ${version}`;
   if (is.crc32 !== crc32(rest)) return 'it is damaged';
   const { cluster, confirmedAtMs, ...files } = parsed(rest) as Pick<
     SavedTable,

@@ -1,4 +1,4 @@
-import { limits } from '../base/index.ts';
+import { InternalErrors, limits } from '../base/index.ts';
 import { applyTo, type Changes, type WalkedFile } from '../client/index.ts';
 import { nameOf, parsePath } from '../paths/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
@@ -20,6 +20,8 @@ import type { SavedTable, TableCluster } from './table-text.ts';
 type TableParts = {
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Shared for the metric; absent: exceptions are only logged. */
+  readonly errors?: InternalErrors;
   /** Names below it are services: NAME.service.DOMAIN. */
   readonly domain: string;
 };
@@ -30,7 +32,8 @@ type Half = 'services' | 'routes';
 /** What this gateway knows of services and routes. What the cluster said last stays until it says something else. */
 export class Table implements Directory {
   readonly #parts: TableParts;
-  #services = new ServiceTable();
+  readonly #errors: InternalErrors;
+  #services: ServiceTable;
   readonly #hosts = new Map<string, HostFile>();
   readonly #listeners = new Set<() => void>();
   /** What this cluster has not told yet. */
@@ -46,6 +49,8 @@ export class Table implements Directory {
 
   constructor(parts: TableParts) {
     this.#parts = parts;
+    this.#errors = parts.errors ?? new InternalErrors(parts);
+    this.#services = new ServiceTable(this.#errors);
   }
 
   get isKnown(): boolean {
@@ -170,7 +175,7 @@ export class Table implements Directory {
 
   takeServices(change: Changes): void {
     // What was there long ago does not stay for a while, as what has just gone does.
-    if (change.kind === 'all' && this.isUnproven) this.#services = new ServiceTable();
+    if (change.kind === 'all' && this.isUnproven) this.#services = new ServiceTable(this.#errors);
     applyTo(this.#services, change, this.#parts.clock.now());
     this.#took('services', change);
   }
@@ -211,7 +216,8 @@ export class Table implements Directory {
   }
 
   #tell(): void {
-    for (const call of this.#listeners) call();
+    for (const call of this.#listeners)
+      this.#errors.guard('proxy', 'table changed', call, () => {});
   }
 
   #setHost(file: ServiceFile): void {
@@ -220,7 +226,12 @@ export class Table implements Directory {
     const isTooMany = !this.#hosts.has(host) && this.#hosts.size >= limits.routeHostsMax;
     const read = isTooMany
       ? `there are more than ${limits.routeHostsMax} hosts`
-      : parseRoutes(body);
+      : this.#errors.guard(
+          'file',
+          path,
+          () => parseRoutes(body),
+          () => 'an internal error occurred while reading it',
+        );
     const isRead = typeof read !== 'string';
     if (host !== host.toLowerCase()) {
       this.#parts.logger.error(

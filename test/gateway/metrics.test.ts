@@ -3,13 +3,14 @@ import { expect, test } from 'vitest';
 import { DnsServer } from '../../src/gateway/dns.ts';
 import { registryOf, rowOf } from '../../src/gateway/metrics.ts';
 import { gatewayMetrics } from '../../src/gateway/start.ts';
+import { strictErrors } from '../support/internal-errors.ts';
 import { noting } from '../support/noting.ts';
 import { tableOf } from './support/tables.ts';
 
 test('docs/metrics.md lists every metric of a gateway, and no other', async () => {
   const { table } = tableOf({});
   const dns = new DnsServer({ directory: table, domain: 'doozer', logger: noting([]) });
-  const metrics = gatewayMetrics(table, dns);
+  const metrics = gatewayMetrics(table, dns, strictErrors);
   const rows = readFileSync('docs/metrics.md', 'utf8')
     .split('\n')
     .filter((line) => line.startsWith('| `doozer_gateway_'));

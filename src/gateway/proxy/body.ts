@@ -5,6 +5,7 @@ import { trailersOf } from './headers.ts';
 /** A request's body on its way to an instance. While it is short, all of it is kept, so that another can get it too. */
 export class RequestBody {
   readonly #request: IncomingMessage;
+  readonly #threw: (error: unknown) => void;
   /** `null`: it got too long, or nobody will need it again. */
   #kept: Buffer[] | null = [];
   #keptBytes = 0;
@@ -12,7 +13,9 @@ export class RequestBody {
   #to: ClientRequest | null = null;
   #hasBegun = false;
 
-  constructor(request: IncomingMessage) {
+  /** @param threw  receives an exception from forwarding the end of the body and its trailers. */
+  constructor(request: IncomingMessage, threw: (error: unknown) => void) {
+    this.#threw = threw;
     this.#request = request;
   }
 
@@ -63,7 +66,11 @@ export class RequestBody {
     });
     this.#request.on('end', () => {
       this.#isWhole = true;
-      if (this.#to !== null) this.#end(this.#to);
+      try {
+        if (this.#to !== null) this.#end(this.#to);
+      } catch (error) {
+        this.#threw(error);
+      }
     });
   }
 

@@ -5,7 +5,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { limits } from '../../base/index.ts';
+import { type InternalErrors, limits } from '../../base/index.ts';
 import type { Clock } from '../../ports/index.ts';
 import { RequestBody } from './body.ts';
 import type { Head } from './head.ts';
@@ -22,6 +22,7 @@ export type ExchangeParts = {
   readonly origin: Origin;
   readonly service: ProxiedService;
   readonly clock: Clock;
+  readonly errors: InternalErrors;
   readonly times: ProxyTimes;
   /** `null`: the client wants an answer in HTTP. */
   readonly upgrade: Upgrade | null;
@@ -63,14 +64,42 @@ export class Exchange {
   constructor(parts: ExchangeParts) {
     this.#parts = parts;
     const { body } = parts.head;
-    this.#body = body === 'none' ? null : new RequestBody(parts.request);
+    this.#body =
+      body === 'none' ? null : new RequestBody(parts.request, (error) => this.#threw(error));
     const isShort = typeof body === 'number' ? body <= limits.proxyBodyKeptBytesMax : true;
     this.#mayRepeat = repeatable.has(parts.request.method ?? '') && isShort;
   }
 
   start(): void {
-    this.#parts.response.once('close', () => this.#close());
-    this.#next();
+    this.#parts.response.once(
+      'close',
+      this.#guarded(() => this.#close()),
+    );
+    this.#guarded(() => this.#next())();
+  }
+
+  /** Wraps a callback of a timer or a socket, so that its exception fails only this request. */
+  #guarded<Args extends unknown[]>(callback: (...args: Args) => void): (...args: Args) => void {
+    return (...args) => {
+      try {
+        callback(...args);
+      } catch (error) {
+        this.#threw(error);
+      }
+    };
+  }
+
+  #threw(error: unknown): void {
+    const { errors, response } = this.#parts;
+    errors.report('proxy', error, 'exchange');
+    this.#endWait?.();
+    this.#abort();
+    if (response.headersSent || response.statusCode === 101) return this.#cut();
+    response.shouldKeepAlive = false;
+    this.#refuse(
+      500,
+      'Internal error in the gateway. The service may have done what was asked for.',
+    );
   }
 
   #next(): void {
@@ -88,7 +117,13 @@ export class Exchange {
     this.#asked.clear();
     // Longer each time, so that those who wait do not keep the gateway busy.
     const ms = Math.min(Math.max(20, passedMs / 2), times.waitMs - passedMs);
-    const end = ms <= 0 ? null : service.waits.wait(ms, () => this.#next());
+    const end =
+      ms <= 0
+        ? null
+        : service.waits.wait(
+            ms,
+            this.#guarded(() => this.#next()),
+          );
     this.#endWait = end;
     if (end === null) this.#refuse(503, 'No instance of the service takes requests now.');
   }
@@ -102,7 +137,7 @@ export class Exchange {
     this.#asked.add(instance);
     instance.begin();
     let isSent = false;
-    const send = (): void => {
+    const send = this.#guarded((): void => {
       clearTimeout(this.#timer);
       // It may have left while the connection was made, and somebody else be there.
       if (instance.isGone) return void upstream.destroy();
@@ -110,11 +145,14 @@ export class Exchange {
       // An upload may take longer.
       upstream.once('finish', () => {
         if (this.#upstream !== upstream || this.#isAnswered) return;
-        this.#timer = setTimeout(() => this.#timedOut(), times.answerMs);
+        this.#timer = setTimeout(
+          this.#guarded(() => this.#timedOut()),
+          times.answerMs,
+        );
       });
       if (this.#body === null) upstream.end();
       else this.#body.sendTo(upstream);
-    };
+    });
     upstream.once('socket', (socket) => {
       if (!socket.connecting) return send();
       this.#timer = setTimeout(() => {
@@ -122,24 +160,36 @@ export class Exchange {
       }, times.connectMs);
       socket.once('connect', send);
     });
-    upstream.on('error', (error) => {
-      if (this.#upstream !== upstream) return;
-      if (!this.#isAnswered) this.#failed(isSent, error);
-      // Node takes an answer that ends with its connection for whole, however that ended.
-      else if (this.#answer?.complete === false) this.#breakOff();
-    });
-    upstream.once('response', (answer) => this.#answered(instance, answer));
-    upstream.on('information', ({ headers: { link }, statusCode }) => {
-      this.#hint(statusCode, link?.toString());
-    });
+    upstream.on(
+      'error',
+      this.#guarded((error) => {
+        if (this.#upstream !== upstream) return;
+        if (!this.#isAnswered) this.#failed(isSent, error);
+        // Node takes an answer that ends with its connection for whole, however that ended.
+        else if (this.#answer?.complete === false) this.#breakOff();
+      }),
+    );
+    upstream.once(
+      'response',
+      this.#guarded((answer) => this.#answered(instance, answer)),
+    );
+    upstream.on(
+      'information',
+      this.#guarded(({ headers: { link }, statusCode }) => {
+        this.#hint(statusCode, link?.toString());
+      }),
+    );
     if (upgrade === null) return;
-    upstream.once('upgrade', (answer, socket, first) => {
-      clearTimeout(this.#timer);
-      this.#isAnswered = true;
-      instance.worked();
-      socket.once('close', () => this.#letGo());
-      upgrade.join(answer, socket, first);
-    });
+    upstream.once(
+      'upgrade',
+      this.#guarded((answer, socket, first) => {
+        clearTimeout(this.#timer);
+        this.#isAnswered = true;
+        instance.worked();
+        socket.once('close', () => this.#letGo());
+        upgrade.join(answer, socket, first);
+      }),
+    );
   }
 
   #requestTo(instance: ProxiedInstance): ClientRequest | null {
@@ -250,18 +300,26 @@ export class Exchange {
       return this.#refuse(502, 'The answer of the service cannot be passed on.');
     }
     // The first bytes of the body mostly come with the head, and go out with it then.
-    setImmediate(() => {
-      // Node would flush them in another encoding.
-      if (!answer.readableDidRead && !response.writableEnded) response.write('', 'latin1');
-    });
-    answer.once('close', () => {
-      if (!answer.complete) this.#breakOff();
-    });
-    answer.once('end', () => {
-      const trailers = trailersOf(answer);
-      if (trailers.length > 0 && response.chunkedEncoding) response.addTrailers(trailers);
-      this.#finish();
-    });
+    setImmediate(
+      this.#guarded(() => {
+        // Node would flush them in another encoding.
+        if (!answer.readableDidRead && !response.writableEnded) response.write('', 'latin1');
+      }),
+    );
+    answer.once(
+      'close',
+      this.#guarded(() => {
+        if (!answer.complete) this.#breakOff();
+      }),
+    );
+    answer.once(
+      'end',
+      this.#guarded(() => {
+        const trailers = trailersOf(answer);
+        if (trailers.length > 0 && response.chunkedEncoding) response.addTrailers(trailers);
+        this.#finish();
+      }),
+    );
     answer.pipe(response);
   }
 
@@ -282,12 +340,17 @@ export class Exchange {
 
   /** The client must not take for whole what is not, also where only the end of the connection ends an answer. */
   #breakOff(): void {
-    const { response, service } = this.#parts;
-    const { socket } = response;
+    const { service } = this.#parts;
     if (this.#instance !== null) {
       service.failed(this.#instance, false, 'it broke off an answer');
     }
     this.#abort();
+    this.#cut();
+  }
+
+  #cut(): void {
+    const { response } = this.#parts;
+    const { socket } = response;
     const isFramed = response.chunkedEncoding || this.#answer?.headers['content-length'];
     if (isFramed || socket === null || 'encrypted' in socket) socket?.destroy();
     else socket.resetAndDestroy();

@@ -8,7 +8,7 @@ import {
 import { createServer as createSecureServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { limits, plainAddress } from '../../base/index.ts';
+import { InternalErrors, limits, plainAddress } from '../../base/index.ts';
 import { addressOf, listenOn } from '../../platform/index.ts';
 import type { Clock, Logger } from '../../ports/index.ts';
 import type { Certificates } from '../../tls/index.ts';
@@ -29,6 +29,8 @@ export type ProxyParts = {
   readonly directory: Directory;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Shared for the metric; absent: exceptions are only logged. */
+  readonly errors?: InternalErrors;
   /** Whether the address is that of a proxy, which is believed who its client is. */
   readonly isTrusted?: (address: string) => boolean;
   /** Others than the usual, for tests. */
@@ -48,6 +50,7 @@ export type ProxyFigures = {
 export class HttpProxy {
   readonly #parts: ProxyParts;
   readonly #times: ProxyTimes;
+  readonly #errors: InternalErrors;
   readonly #services: ProxiedServices;
   readonly #servers = new Set<Server>();
   /** Of clients that left HTTP. */
@@ -63,6 +66,7 @@ export class HttpProxy {
 
   constructor(parts: ProxyParts) {
     this.#parts = parts;
+    this.#errors = parts.errors ?? new InternalErrors(parts);
     this.#times = proxyTimes(parts.times);
     const { clock, directory, logger, random = Math.random } = parts;
     this.#services = new ProxiedServices({ clock, directory, logger, random, times: this.#times });
@@ -168,12 +172,31 @@ export class HttpProxy {
     server.on('connect', (_request, socket) => {
       hangUp(socket, { status: 405, text: 'CONNECT is not passed on.' });
     });
-    server.on('upgrade', (request, socket, head) => this.#upgrade(server, request, socket, head));
-    server.on('clientError', (error, socket) => this.#clientError(error, socket));
+    server.on('upgrade', (request, socket, head) => {
+      const upgrade = () => this.#upgrade(server, request, socket, head);
+      this.#errors.guard('proxy', 'upgrade', upgrade, () => void socket.destroy());
+    });
+    server.on('clientError', (error, socket) => {
+      const reject = () => this.#clientError(error, socket);
+      this.#errors.guard('proxy', 'malformed request', reject, () => void socket.destroy());
+    });
     return server;
   }
 
   #answer(request: IncomingMessage, response: ServerResponse, upgrade: Upgrade | null): void {
+    this.#guard(response, () => this.#route(request, response, upgrade));
+  }
+
+  /** For work before an instance is chosen. From then on `Exchange` contains its own exceptions. */
+  #guard(response: ServerResponse, task: () => void): void {
+    this.#errors.guard('proxy', 'routing', task, () => {
+      response.shouldKeepAlive = false;
+      if (response.headersSent) response.destroy();
+      else refuse(response.req, response, internal, this.#times.restMs);
+    });
+  }
+
+  #route(request: IncomingMessage, response: ServerResponse, upgrade: Upgrade | null): void {
     this.#underWay.add(response);
     let service: ProxiedService | null = null;
     response.once('close', () => {
@@ -205,6 +228,7 @@ export class HttpProxy {
       const times = this.#times;
       new Exchange({
         clock,
+        errors: this.#errors,
         head,
         origin,
         request,
@@ -215,7 +239,7 @@ export class HttpProxy {
       }).start();
     };
     if (directory.isKnown) return go();
-    const end = this.#early.wait(this.#times.waitMs, go);
+    const end = this.#early.wait(this.#times.waitMs, () => this.#guard(response, go));
     if (end === null) no(notKnown);
     else response.once('close', end);
   }
@@ -263,5 +287,9 @@ export class HttpProxy {
   }
 }
 
+const internal = {
+  status: 500,
+  text: 'Internal error in the gateway. The request was not passed on.',
+};
 const notKnown = { status: 503, text: 'This gateway knows of no services yet.' };
 const noRoute = { status: 404, text: 'No route leads from this host and path to a service.' };
