@@ -1,6 +1,6 @@
 import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError } from '../base/index.ts';
+import { ClusterError, parseRecord } from '../base/index.ts';
 import {
   type Client,
   checkedInstance,
@@ -318,9 +318,12 @@ export class One {
 
 /** `null`: nothing that can be read. */
 function notedIn(line: string | null): Noted | null {
-  try {
-    return JSON.parse(line ?? 'null') as Noted | null;
-  } catch {
-    return null;
-  }
+  const noted = parseRecord(line ?? '');
+  if (noted === null) return null;
+  const { cluster = '', endMs, lease, lengthMs, path, token } = noted;
+  const isValid =
+    [cluster, path].every((text) => typeof text === 'string') &&
+    [lease, token].every((id) => Number.isSafeInteger(id)) &&
+    [endMs, lengthMs].every((ms) => Number.isFinite(ms));
+  return isValid ? (noted as Noted) : null;
 }

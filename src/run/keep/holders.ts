@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { ClusterError, textOf, utf8 } from '../../base/index.ts';
+import { ClusterError, parseRecord, textOf, utf8 } from '../../base/index.ts';
 import type { ObjectStore } from '../../ports/index.ts';
 import { readList, type Source } from './load.ts';
 import {
@@ -43,8 +43,7 @@ export async function checkStore({ sealing, store }: Source, run: string | null)
     bytes = await store.read(aboutName);
   }
   if (bytes === null) throw wrong(`${store.name} holds no folder of a run`);
-  const about = JSON.parse(textOf(bytes)) as About;
-  if (about.format !== 1) throw wrong(`a later release wrote ${store.name}`);
+  const about = parseAbout(store, bytes);
   if (run !== null && about.run !== run) {
     throw wrong(
       `${store.name} holds a folder of "${about.run}"; "${run}" needs a store of its own`,
@@ -71,8 +70,30 @@ export async function newestState(
 /** The save from which the one with this claim begins; `null`: from what it has itself, or there is no such claim. */
 async function beginningOf(store: ObjectStore, claim: string): Promise<string | null> {
   const bytes = await store.read(claim);
-  return bytes && (JSON.parse(textOf(bytes)) as { from: string | null }).from;
+  if (bytes === null) return null;
+  const from = parseRecord(textOf(bytes))?.['from'];
+  if (isTextOrNull(from)) return from;
+  throw corrupt(store, claim);
 }
+
+function parseAbout(store: ObjectStore, bytes: Uint8Array): About {
+  const { format, id, keyFingerprint, run } = parseRecord(textOf(bytes)) ?? {};
+  if (typeof format !== 'number') throw corrupt(store, aboutName);
+  if (format !== 1) throw wrong(`a later release wrote ${store.name}`);
+  if (typeof id === 'string' && typeof run === 'string' && isTextOrNull(keyFingerprint)) {
+    return { format, id, run, keyFingerprint };
+  }
+  throw corrupt(store, aboutName);
+}
+
+const isTextOrNull = (value: unknown): value is string | null =>
+  value === null || typeof value === 'string';
+
+const corrupt = (store: ObjectStore, name: string): ClusterError =>
+  new ClusterError(
+    'ERR_BACKUP_CORRUPT',
+    `"${name}" in ${store.name} is malformed: restore it from a copy, or use another store`,
+  );
 
 /** Claims the next number, for one who begins from the save `from`. */
 export async function claimHolder(store: ObjectStore, from: string | null): Promise<number> {
