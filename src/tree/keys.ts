@@ -4,6 +4,7 @@ import { heldKeysFile, isInKeys, keysFolder, nameOf, type Path } from '../paths/
 import type { Draft } from './draft.ts';
 import { badMutation, type Refusal } from './guards.ts';
 import { emptyTree, type TreeState } from './state.ts';
+import { stringifyDeep } from './stringify-deep.ts';
 import { authorsVersion, type File } from './types.ts';
 
 /** What `/ctl/keys/SPACE` holds, as JSON. */
@@ -46,7 +47,8 @@ export function parseKeySpace(body: Uint8Array): KeySpace | null {
   }
 }
 
-export const bodyOf = (space: KeySpace): Uint8Array => utf8(JSON.stringify(space));
+/** A file from before `/ctl/keys` was reserved may have other fields, nested to any depth. */
+export const bodyOf = (space: KeySpace): Uint8Array => utf8(stringifyDeep(space));
 
 /** Others may have been given keys of it: since a copy of the cluster began, nobody said where it goes on. */
 export const isHeld = ({ files }: Pick<Draft, 'files'>, file: Path): boolean =>
