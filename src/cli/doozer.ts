@@ -2,6 +2,7 @@ import type { Client } from '../client/index.ts';
 import type { ConnectOptions, TlsFiles } from '../connect/index.ts';
 import { cleanUri, uriAt } from '../naming/index.ts';
 import { Complaint, status, withHelp } from './complaint.ts';
+import { ignoreDebugSignal } from './debug-signal.ts';
 import {
   defaultUri,
   doozerFlags,
@@ -29,6 +30,7 @@ const openTimeoutMs = 4000;
 
 /** Runs `doozer` with the words after its name and leaves the exit status in `process.exitCode`. */
 export async function runDoozer(argv: readonly string[]): Promise<void> {
+  ignoreDebugSignal();
   // First: a title renames the process, too.
   hideSecrets();
   nameProcess('doozer');

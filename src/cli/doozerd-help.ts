@@ -143,6 +143,7 @@ Without a node on the folder:
 Signals:
   SIGTERM, SIGINT  stop in order; the second one at once
   SIGHUP           with TLS: read the certificates again; without: stop in order if started on a terminal
+  SIGUSR1          ignored: it does not open Node's debugger
   SIGUSR2          log level debug, and back
 
 Environment:

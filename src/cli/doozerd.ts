@@ -3,6 +3,7 @@ import { isatty } from 'node:tty';
 import { AssertionError, ClusterError, limits } from '../base/index.ts';
 import type { Daemon, DaemonOptions } from '../daemon/index.ts';
 import { Complaint } from './complaint.ts';
+import { ignoreDebugSignal } from './debug-signal.ts';
 import { folderCommands, runFolderCommand } from './doozerd-folder.ts';
 import { doozerdFlags, doozerdUsage } from './doozerd-help.ts';
 import { badFlag, daemonOptions } from './doozerd-options.ts';
@@ -17,6 +18,7 @@ import { releaseVersion } from './version.ts';
 
 /** Runs `doozerd` with the words after its name until it is told to stop. */
 export async function runDoozerd(argv: readonly string[]): Promise<void> {
+  ignoreDebugSignal();
   // First: a title renames the process, too.
   hideSecrets();
   nameProcess('doozerd');

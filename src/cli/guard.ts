@@ -15,7 +15,7 @@ const used = 0.7;
  * Reads until this process is gone; any line before means that no time is left. `$1`: the program's group, `$2`: its time in
  * tenths of a second.
  */
-const script = `trap '' HUP INT QUIT TERM
+const script = `trap '' HUP INT QUIT TERM USR1
 left=$2
 while read -r line; do left=0; done
 kill -TERM "-$1" 2>/dev/null

@@ -10,7 +10,8 @@ import { turnElsewhere, turnHere } from './turn-process.ts';
 /** Copies until the node that started it is gone. */
 export function runCopier(): void {
   // A signal to the whole group, or to the unit, is the node's to answer: there may be something left to copy.
-  const names = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2'] as const;
+  // SIGUSR1 would open Node's debugger.
+  const names = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
   for (const name of names) process.on(name, () => {});
   // An orderly exit would wait for a folder that hangs.
   process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));

@@ -6,7 +6,7 @@ import { lineOf } from './second.ts';
  */
 const script = `pass() { kill -TERM "$keeper"; }
 trap pass INT QUIT TERM
-trap '' HUP
+trap '' HUP USR1
 while :; do
   (eval "exec $DOOZER_RUN_AGAIN") &
   keeper=$!

@@ -13,7 +13,7 @@ const silentLooks = 10;
  * `started N` puts the start of process N into `started`, or nothing when it has ended.
  */
 const script = `trap 'echo stop 1<>order' INT QUIT TERM
-trap '' HUP
+trap '' HUP USR1
 started() {
   line= started=
   { read -r line <"/proc/$1/stat"; } 2>/dev/null
