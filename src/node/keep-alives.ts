@@ -1,5 +1,6 @@
 import { type LeaseId, limits, type NodeId } from '../base/index.ts';
 import type { NodeMessage } from '../protocol/index.ts';
+import { leaseKey, type TreeState } from '../tree/index.ts';
 import type { Common } from './common.ts';
 import type { Leases } from './leases.ts';
 import { overloaded, unserved } from './refusals.ts';
@@ -9,6 +10,7 @@ type Asked = {
   readonly leases: readonly LeaseId[];
   readonly renew: boolean;
   readonly waiter: LeaseWaiter;
+  readonly askedAtMs: number;
   readonly deadlineMs: number;
   to: NodeId | null;
   sentAtMs: number;
@@ -18,15 +20,15 @@ type KeepAlive = Extract<NodeMessage, { kind: 'keepAlive' }>;
 type KeptAlive = Extract<NodeMessage, { kind: 'keptAlive' }>;
 
 /** The leases answer while this node leads. */
-export type KeepAlivesParts = Common & { readonly leases: Leases };
+export type KeepAlivesParts = Common & {
+  readonly leases: Leases;
+  readonly applier: { readonly state: TreeState };
+};
 
 /** A sign of life may come twice: what is not answered by then, or went to another leader, goes again. */
 const againMs = 500;
-/**
- * Nor is one kept for longer than the shortest lease: who sent it may be gone since, and the leader counts
- * from when it comes.
- */
-const keptMsMax = limits.leaseLengthMsMin;
+/** A node that knows no leader may be cut off, so it fails the request early and the client tries another node. */
+const leaderlessMsMax = 1000;
 /** Numbers of one boot. */
 const perBoot = 2 ** 32;
 
@@ -54,8 +56,16 @@ export class KeepAlives {
     }
     this.#count = (this.#count + 1) % perBoot;
     const n = boot * perBoot + this.#count;
-    const endMs = Math.min(deadlineMs, nowMs + keptMsMax);
-    const asked = { leases, renew, waiter, deadlineMs: endMs, to: null, sentAtMs: nowMs };
+    const endMs = Math.min(deadlineMs, nowMs + this.#longestMs(leases));
+    const asked = {
+      leases,
+      renew,
+      waiter,
+      askedAtMs: nowMs,
+      deadlineMs: endMs,
+      to: null,
+      sentAtMs: nowMs,
+    };
     this.#asked.set(n, asked);
     this.#send(n, asked, nowMs);
     outbox.flush();
@@ -84,8 +94,10 @@ export class KeepAlives {
   /** From time to time. */
   expire(nowMs: number): void {
     if (this.#asked.size === 0) return;
+    const { leader } = this.#parts.core;
     for (const [n, asked] of this.#asked) {
-      if (asked.deadlineMs <= nowMs) {
+      const isLeaderless = leader === null && nowMs - asked.askedAtMs >= leaderlessMsMax;
+      if (asked.deadlineMs <= nowMs || isLeaderless) {
         this.#asked.delete(n);
         asked.waiter.failed(unserved('quorum'));
       } else {
@@ -99,6 +111,15 @@ export class KeepAlives {
     const all = [...this.#asked.values()];
     this.#asked.clear();
     for (const { waiter } of all) waiter.failed(unserved('stopped'));
+  }
+
+  /** A response that takes longer than the leases last is of no use, and a repeat would extend them for a dead holder. */
+  #longestMs(leases: readonly LeaseId[]): number {
+    const { state } = this.#parts.applier;
+    // A follower that lags may not know a lease yet.
+    const lengthOf = (id: LeaseId): number =>
+      state.leases.get(leaseKey(id))?.lengthMs ?? Number.POSITIVE_INFINITY;
+    return Math.max(...leases.map(lengthOf));
   }
 
   #send(n: number, asked: Asked, nowMs: number): void {

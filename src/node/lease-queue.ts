@@ -3,7 +3,7 @@ import type { LeaseId } from '../base/index.ts';
 /** Leases whose ends lie in the same so many ms are looked at together. */
 const bucketMs = 50;
 /** However late it ends, a lease is looked at after so long: it may have been given back, and is forgotten here then. */
-const lookMsMax = 60_000;
+export const lookMsMax = 60_000;
 
 /**
  * Which leases may end next. Each stands in one bucket, of the end it had when it was put there: one that

@@ -19,6 +19,8 @@ export type Timing = {
   readonly heartbeatTicks: number;
   /** An election timeout is drawn anew each time from [this, 2 * this). */
   readonly electionTimeoutTicks: number;
+  /** Leases of at least this length get a deadline in the log. Default: `limits.longLeaseMsMin`. */
+  readonly longLeaseMsMin?: number;
 };
 
 export const usualTiming: Timing = {

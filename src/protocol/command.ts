@@ -207,6 +207,7 @@ const commands = byKind({
     skip: orNull(whole),
     begin: orNull(whole),
   }),
+  checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: u32 })) }),
 });
 
 /** The origin of a command whose origin could not be read: no node has this id and boot 0. */

@@ -28,6 +28,7 @@ import {
   type Change,
   type Command,
   type CommandEnvelope,
+  deadlinesVersion,
   type Event,
   newestVersion,
   type Reply,
@@ -73,7 +74,9 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
     const why = badMutation('This cluster gives keys from `doozer finish-upgrade` on');
     return refuse(state, change, unreadable(given), { ...why, code: 'ERR_UNKNOWN_VERB' });
   }
-  const isReadable = given.by === null || behaviourVersion >= authorsVersion;
+  const isReadable =
+    (given.by === null || behaviourVersion >= authorsVersion) &&
+    (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion);
   const envelope = isReadable ? given : unreadable(given);
   const { command } = envelope;
   const isOfLater = envelope.session !== 0 || isOfSessionsVersion(command);
@@ -92,7 +95,7 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
   return finish(draft, state, change, settledBy(state, command), outcome);
 }
 
-/** As members of releases before `authorsVersion` take an envelope with an author. */
+/** How members of earlier releases decode an envelope with an author, or a command that they do not know. */
 const unreadable = ({ origin }: CommandEnvelope): CommandEnvelope => ({
   ...{ origin, session: noSession, seq: 0, ackedBelow: 0, ...byNobody },
   command: { kind: 'unreadable' },
@@ -230,6 +233,8 @@ function applyCommand(
     }
     case 'expire':
       return expire(draft, state, change, command);
+    case 'checkpoint':
+      return checkpoint(draft, state, change, command);
     case 'found':
       return found(draft, state, command) ?? applied(draft);
     case 'publish':
@@ -281,7 +286,8 @@ function grant(
   const id = leaseId(index);
   const session =
     window === 0 ? null : { window, ackedBelow: 1, replies: SavedReplies.of(), replyBytes: 0 };
-  draft.grant({ id, lengthMs, owner, files: PathMap.empty(weighLeasedFile), session });
+  const files = PathMap.empty(weighLeasedFile);
+  draft.grant({ id, lengthMs, deadline: null, owner, files, session });
   return { kind: 'granted', revision: draft.revision, lease: id };
 }
 
@@ -297,6 +303,26 @@ function expire(
     return quietly(state, 'ERR_BAD_ARGUMENT', why);
   }
   for (const id of leases) if (draft.lease(id) !== undefined) draft.end(id);
+  return applied(draft);
+}
+
+function checkpoint(
+  draft: Draft,
+  state: TreeState,
+  change: Change,
+  { leases, term }: Extract<Command, { kind: 'checkpoint' }>,
+): Reply {
+  if (term !== change.term) {
+    const why = `A checkpoint of term ${term} has no effect in term ${change.term}`;
+    return quietly(state, 'ERR_BAD_ARGUMENT', why);
+  }
+  const now = Math.max(state.clusterTime, change.time);
+  for (const { lease: id, leftMs } of leases) {
+    const lease = draft.lease(id);
+    const deadline = (now + leftMs) as ClusterTime;
+    if (lease !== undefined && deadline > (lease.deadline ?? -1))
+      draft.setDeadline(lease, deadline);
+  }
   return applied(draft);
 }
 

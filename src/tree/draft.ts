@@ -1,5 +1,6 @@
 import {
   appended,
+  type ClusterTime,
   type LeaseId,
   must,
   nextRevision,
@@ -140,6 +141,15 @@ export class Draft {
     this.#leases = this.#leases.with(leaseKey(lease.id), lease);
     this.leaseBytes += leaseUsage(lease);
     this.#changedLeases().addDigest(leaseDigest(lease));
+  }
+
+  setDeadline(old: Lease, deadline: ClusterTime): void {
+    const { id, lengthMs, owner, files, session } = old;
+    const lease = { id, lengthMs, deadline, owner, files, session };
+    const sum = this.#changedLeases();
+    sum.subtractDigest(leaseDigest(old));
+    sum.addDigest(leaseDigest(lease));
+    this.#leases = this.#leases.with(leaseKey(id), lease);
   }
 
   /** Ends a lease and deletes its files, in walk order. */

@@ -10,14 +10,16 @@ import { leaseUsage } from './usage.ts';
 
 /**
  * The state without its sessions: what their clients sent since is lost, and a request that was answered must not be taken
- * for a new one. As leases they stay, with their files.
+ * for a new one. As leases they stay, with their files. Deadlines are dropped too: a keep-alive that was acknowledged
+ * since may be lost, so every lease must last its full length once more.
  */
 export function withoutSessions(state: TreeState): TreeState {
   let { leases } = state;
   let leasesDigest = noDigest;
   let leaseBytes = 0;
   for (const [key, lease] of state.leases.entries()) {
-    const plain = lease.session === null ? lease : { ...lease, session: null };
+    const isPlain = lease.session === null && lease.deadline === null;
+    const plain = isPlain ? lease : { ...lease, deadline: null, session: null };
     if (plain !== lease) leases = leases.with(key, plain);
     leasesDigest = addDigests(leasesDigest, leaseDigest(plain));
     leaseBytes += leaseUsage(plain);

@@ -1,5 +1,5 @@
 // A lease: a promise with an end, the files that go with it, and for a session the answers it was given.
-import { fileLeaseWindow, type LeaseId, noLease } from '../base/index.ts';
+import { type ClusterTime, fileLeaseWindow, type LeaseId, noLease } from '../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import { operatorName } from './authors.ts';
 import { ByteWriter } from './bytes.ts';
@@ -12,8 +12,13 @@ import { undoBytesMax, type Weigh } from './undo.ts';
 
 export type Lease = {
   readonly id: LeaseId;
-  /** How long it lasts beyond each sign of life. When it ends is the leader's to know, and in no state. */
+  /** How long it lasts beyond each keep-alive. Only the leader knows exactly when it ends. */
   readonly lengthMs: number;
+  /**
+   * L5: no client was told that the lease lasts beyond this cluster time. `null`: none is recorded, so a new leader
+   * grants the full length.
+   */
+  readonly deadline: ClusterTime | null;
   /** The name of who opened it; empty by rules before `authorsVersion`, too. */
   readonly owner: string;
   /** T4: exactly the files whose `lease` this is. */
@@ -66,13 +71,14 @@ const scratch = new ByteWriter();
  * What of a lease stands in the digest beside its answers; it is another one's with the next call. Its files carry its
  * id in their own.
  */
-export function leaseDigest({ id, lengthMs, owner, session }: Lease): Digest {
+export function leaseDigest({ id, lengthMs, deadline, owner, session }: Lease): Digest {
   scratch.clear();
   scratch.number(id);
   scratch.number(lengthMs);
   scratch.number(session?.window ?? 0);
   scratch.number(session?.ackedBelow ?? 0);
-  if (owner !== '') scratch.text(owner);
+  if (owner !== '' || deadline !== null) scratch.text(owner);
+  if (deadline !== null) scratch.number(deadline);
   return scratch.lent(mixBytes);
 }
 

@@ -1,4 +1,4 @@
-import { type LeaseId, leaseId } from '../base/index.ts';
+import { clusterTime, type LeaseId, leaseId } from '../base/index.ts';
 import { comparePaths, type Path } from '../paths/index.ts';
 import type { ByteReader } from './bytes.ts';
 import { DigestSum, noDigest } from './digest.ts';
@@ -16,6 +16,7 @@ import { PathMapBuilder } from './path-map-builder.ts';
 import { readReply } from './replies.ts';
 import { SavedReplies, type SavedReply } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
+import { authorsVersion, deadlinesVersion } from './types.ts';
 import { leaseUsage, overheadBytes } from './usage.ts';
 
 type Read = { readonly lease: Lease; files: PathMapBuilder<true> | null };
@@ -36,8 +37,7 @@ export class LeasesReader {
     return this.#read.size;
   }
 
-  /** @param hasOwners  the snapshot says whose they are. */
-  read(reader: ByteReader, hasOwners: boolean): void {
+  read(reader: ByteReader, behaviourVersion: number): void {
     const id = leaseId(reader.number());
     const key = leaseKey(id);
     if (this.#last !== null && comparePaths(this.#last, key) >= 0) {
@@ -45,10 +45,13 @@ export class LeasesReader {
     }
     this.#last = key;
     const lengthMs = reader.number();
-    const owner = hasOwners ? reader.text() : '';
+    const owner = behaviourVersion >= authorsVersion ? reader.text() : '';
+    const stored = behaviourVersion >= deadlinesVersion ? reader.number() : 0;
+    const deadline = stored === 0 ? null : clusterTime(stored - 1);
     const window = reader.number();
     const session = window === 0 ? null : readSession(reader, id, window);
-    const lease: Lease = { id, lengthMs, owner, files: PathMap.empty(weighLeasedFile), session };
+    const files = PathMap.empty(weighLeasedFile);
+    const lease: Lease = { id, lengthMs, deadline, owner, files, session };
     this.#sum.addDigest(leaseDigest(lease));
     for (const { digest } of session?.replies ?? []) this.#sum.addDigest(digest);
     this.#read.set(id, { lease, files: null });

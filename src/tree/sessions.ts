@@ -52,9 +52,13 @@ export function remember(
   const replies = session.replies.with(added, gone);
   const { window } = session;
   assert(seq >= ackedBelow && replies.length <= window, 'S1: answers are in the window');
-  const { files, lengthMs, owner } = lease;
+  const { deadline, files, lengthMs, owner } = lease;
   const next = { window, ackedBelow, replies, replyBytes };
   // Spelled out: to spread it took a tenth of a write.
-  draft.updateSession({ id: lease.id, lengthMs, owner, files, session: next }, gone, added);
+  draft.updateSession(
+    { id: lease.id, lengthMs, deadline, owner, files, session: next },
+    gone,
+    added,
+  );
   return true;
 }

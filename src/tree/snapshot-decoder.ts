@@ -25,8 +25,9 @@ import {
   bytesOfDigest,
   eventKinds,
   hasBefore,
+  newestSnapshotFormat,
   snapshotDigest,
-  snapshotVersion,
+  snapshotFormatFor,
 } from './snapshot.ts';
 import { type TreeState, usualLimits } from './state.ts';
 import {
@@ -131,7 +132,9 @@ class Decoder {
     if (this.#digest !== null) this.#fail('something follows the digest');
     if (this.#version === null) {
       this.#version = bytes[at] ?? 0;
-      if (this.#version !== snapshotVersion) this.#fail(`format ${this.#version} is not known`);
+      if (this.#version < 1 || this.#version > newestSnapshotFormat) {
+        this.#fail(`format ${this.#version} is not known`);
+      }
     } else if (this.#length === null) {
       this.#length = wordAt(bytes, at);
       if (this.#length > recordBytesMax) this.#fail('a record is too long');
@@ -147,8 +150,9 @@ class Decoder {
     if (header === null) this.#header = this.#begin(readHeader(reader));
     else if (this.#previous === undefined) {
       this.#previous = readFlag(reader) ? reader.rest() : null;
-    } else if (this.#leases.size < header.leases) this.#leases.read(reader, hasAuthors(header));
-    else if (this.#places.size < header.files) this.#file(reader, header);
+    } else if (this.#leases.size < header.leases) {
+      this.#leases.read(reader, header.state.behaviourVersion);
+    } else if (this.#places.size < header.files) this.#file(reader, header);
     else {
       this.#digest = reader.rest();
       if (this.#digest.length !== digestBytes) reader.fail('a digest has 16 bytes');
@@ -158,6 +162,9 @@ class Decoder {
 
   #begin(header: Header): Header {
     const { behaviourVersion } = header.state;
+    if (this.#version !== snapshotFormatFor(behaviourVersion)) {
+      this.#fail(`format ${this.#version} cannot hold behaviour version ${behaviourVersion}`);
+    }
     if (!hasBefore({ behaviourVersion, lastEvent: header.lastEvent })) this.#previous = null;
     return header;
   }

@@ -5,7 +5,14 @@ import { addDigests, digestHex, digestOfBytes } from './digest.ts';
 import type { Lease } from './lease.ts';
 import { writeReply } from './replies.ts';
 import type { TreeState } from './state.ts';
-import { authorsVersion, type Digest, type Event, laterLimits, sessionsVersion } from './types.ts';
+import {
+  authorsVersion,
+  type Digest,
+  deadlinesVersion,
+  type Event,
+  laterLimits,
+  sessionsVersion,
+} from './types.ts';
 
 /**
  * The format of snapshots, by version:
@@ -27,8 +34,14 @@ import { authorsVersion, type Digest, type Event, laterLimits, sessionsVersion }
  *                 which answers are acknowledged; how many answers, each with its number, by number
  *                 (`replies.ts`). By id as text. Its files are those that name it
  *    file         path, created, changed, lease, from behaviour version 3 on its author (`authors.ts`), then its body
+ *
+ * 2: from behaviour version 4 on, so that earlier releases reject it by its first byte. As 1, but after its owner a
+ *    lease has 0, or its deadline plus 1.
  */
-export const snapshotVersion = 1;
+export const newestSnapshotFormat = 2;
+
+export const snapshotFormatFor = (behaviourVersion: number): number =>
+  behaviourVersion < deadlinesVersion ? 1 : 2;
 
 /** The event kinds by their number in a snapshot; 0 is "none yet". */
 export const eventKinds: readonly (Event['kind'] | null)[] = [null, 'set', 'delete', 'nop'];
@@ -42,11 +55,11 @@ const chunkBytes = 64 * 1024;
 export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
   const writer = new ByteWriter();
   const hasAuthors = state.behaviourVersion >= authorsVersion;
-  writer.byte(snapshotVersion);
+  writer.byte(snapshotFormatFor(state.behaviourVersion));
   writeRecord(writer, headerOf(state));
   if (hasBefore(state)) writeBefore(writer, state.lastEvent);
   for (const [, lease] of state.leases.entries()) {
-    writeLease(writer, lease, hasAuthors);
+    writeLease(writer, lease, state.behaviourVersion);
     if (writer.length >= chunkBytes) yield* chunksOf(writer);
   }
   const authors = new AuthorWriter();
@@ -81,13 +94,14 @@ function writeBefore(writer: ByteWriter, lastEvent: Event | null): void {
 
 function writeLease(
   writer: ByteWriter,
-  { id, lengthMs, owner, session }: Lease,
-  hasOwners: boolean,
+  { id, lengthMs, deadline, owner, session }: Lease,
+  behaviourVersion: number,
 ): void {
   const from = writer.begin();
   writer.number(id);
   writer.number(lengthMs);
-  if (hasOwners) writer.text(owner);
+  if (behaviourVersion >= authorsVersion) writer.text(owner);
+  if (behaviourVersion >= deadlinesVersion) writer.number(deadline === null ? 0 : deadline + 1);
   writer.number(session?.window ?? 0);
   if (session !== null) {
     writer.number(session.ackedBelow);

@@ -102,9 +102,18 @@ export type Command =
   | { readonly kind: 'revoke'; readonly lease: LeaseId }
   /**
    * Ends leases whose time is up, as the leader of `term` saw it. Void in an entry of another term:
-   * that leader's word ended with it, and the next one grants every lease its whole length.
+   * the next leader may have renewed them.
    */
   | { readonly kind: 'expire'; readonly leases: readonly LeaseId[]; readonly term: Term }
+  /**
+   * Raises the deadline of each lease to at least `leftMs` after this entry's cluster time. With no leases it only
+   * records that time. Void in an entry of another term, like `expire`. Takes no revision.
+   */
+  | {
+      readonly kind: 'checkpoint';
+      readonly term: Term;
+      readonly leases: readonly { readonly lease: LeaseId; readonly leftMs: number }[];
+    }
   /** The first command of a cluster: who it is, by which rules, and its first files. */
   | {
       readonly kind: 'found';
@@ -146,8 +155,10 @@ export type Command =
 export const sessionsVersion = 2;
 /** From this one on the tree knows who wrote what, and whose a lease is, and gives keys. */
 export const authorsVersion = 3;
+/** From this one on a lease can have a deadline. */
+export const deadlinesVersion = 4;
 /** The last that this release knows. */
-export const newestVersion = 3;
+export const newestVersion = 4;
 
 /** Bounds that `apply` uses. Replicated state, never a flag or a constant of a release. */
 export type TreeLimits = {

@@ -29,9 +29,16 @@ export type Identity = {
 
 /** Node id, cluster name, and after a byte of 1 cluster id, epoch, epoch id. */
 const format = { magic: 'dzr-node', version: 1 };
-/** The same and u32 behaviour version: for a release that knows only the other format, log and snapshots are unreadable. */
-const laterFormat = { ...format, version: 2 };
-const laterFrom = 3;
+/**
+ * The formats, newest first, each with the behaviour version from which it is written. All but version 1 end
+ * with the u32 behaviour version. Each behaviour version has its own, because an earlier release must reject a
+ * directory whose log and snapshots it would misread.
+ */
+const formats = [
+  { ...format, version: 4, from: 4 },
+  { ...format, version: 2, from: 3 },
+  { ...format, from: 0 },
+] as const;
 /** Empty: a restore has begun here, and not ended. */
 const unfinishedFormat = { ...format, version: 3 };
 
@@ -52,10 +59,13 @@ export async function isUnfinished(disk: Disk): Promise<boolean> {
 
 /** @throws ERR_DISK_CORRUPT; ERR_BAD_ARGUMENT after a restore that did not end. */
 export async function readIdentity(disk: Disk): Promise<Identity | null> {
-  const later = await readWrapped(disk, names.identity, laterFormat);
-  const isLater = typeof later !== 'string';
-  const isRead = isLater || later === unreadable;
-  const body = isRead ? later : await readWrapped(disk, names.identity, format);
+  let body: Uint8Array | string | null = null;
+  let hasBehaviourVersion = false;
+  for (const candidate of formats) {
+    body = await readWrapped(disk, names.identity, candidate);
+    hasBehaviourVersion = candidate.from > 0;
+    if (typeof body !== 'string' || body === unreadable) break;
+  }
   if (body === null) return null;
   if (typeof body === 'string') {
     if (await isUnfinished(disk)) {
@@ -72,7 +82,7 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
     nodeId: nodeId(reader.text()),
     clusterName: reader.text(),
     lineage: readLineage(reader),
-    behaviourVersion: isLater ? reader.u32() : 0,
+    behaviourVersion: hasBehaviourVersion ? reader.u32() : 0,
   };
 }
 
@@ -80,7 +90,7 @@ export function writeIdentity(disk: Disk, identity: Identity): Promise<void> {
   const { behaviourVersion, clusterName, lineage } = identity;
   if (identity.isUnfinished) return writeWrapped(disk, names.identity, unfinishedFormat, noBytes);
   const fields = [text(identity.nodeId), text(clusterName), lineageFields(lineage)];
-  const isLater = behaviourVersion >= laterFrom;
-  if (isLater) fields.push(u32(behaviourVersion));
-  return writeWrapped(disk, names.identity, isLater ? laterFormat : format, joined(fields));
+  const chosen = formats.find(({ from }) => behaviourVersion >= from) ?? format;
+  if (chosen.version > format.version) fields.push(u32(behaviourVersion));
+  return writeWrapped(disk, names.identity, chosen, joined(fields));
 }

@@ -157,6 +157,7 @@ test('thousands of leases that end together are not all looked at again and agai
   const all = Array.from({ length: 5000 }, (_, i) => ({
     id: leaseId(i + 1),
     lengthMs: 1000,
+    deadline: null,
     files: new Map(),
   }));
   let [nowMs, looks, ended] = [0, 0, 0];
@@ -172,6 +173,8 @@ test('thousands of leases that end together are not all looked at again and agai
     },
     leadingTerm: term(2),
     awakeMs: () => nowMs,
+    clusterTime: () => nowMs,
+    timing: {},
     // The log stands still: nobody is answered.
     owner: { propose: ({ leases }) => (ended += leases.length) },
   };

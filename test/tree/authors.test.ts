@@ -104,7 +104,9 @@ test('by the rules of version 2 an author is unreadable, until the version is ra
   expect(ask(driver, null, { ...raise, behaviourVersion: 2 })).toMatchObject({ kind: 'applied' });
   expect(driver.state.behaviourVersion).toBe(3);
   expect(ask(driver, 'deploy', set('/a'))).toMatchObject({ kind: 'applied' });
-  expect(ask(driver, null, { ...raise, behaviourVersion: 4 })).toMatchObject({ kind: 'refused' });
+  expect(ask(driver, null, { ...raise, behaviourVersion: newestVersion + 1 })).toMatchObject({
+    kind: 'refused',
+  });
   const other = new Driver(driver.state);
   expect(digestText(other.state)).toBe(digestText(driver.state));
 });

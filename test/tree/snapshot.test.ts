@@ -251,7 +251,7 @@ describe.each([1, 2, 3])('damage of a snapshot of behaviour version %d', (versio
   });
 
   const table: readonly [name: string, at: number, byte: number, message: RegExp][] = [
-    ['another version', 0, 2, /format 2 is not known at byte 0/],
+    ['another version', 0, 3, /format 3 is not known at byte 0/],
     ['a length from garbage', 4, 0xff, /a record is too long at byte 1/],
     ['a digest that is not the state', whole.length - 1, 0, /the digest is not that of/],
   ];

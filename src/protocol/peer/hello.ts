@@ -21,12 +21,15 @@ import { proofBytes } from './proof.ts';
  * 2: the first that was released.
  * 3: after hellos and proofs each end says what it knows of starts (`starts.ts`), and from time to time that it runs.
  * 4: as 3; who speaks it knows behaviour version 3.
+ * 5: as 4; a node that speaks it knows behaviour version 4.
  */
-export const peerProtocol = { newest: 4, oldest: 2 } as const;
+export const peerProtocol = { newest: 5, oldest: 2 } as const;
 
 /** Who speaks this version, or a later one, knows the rules of `behaviourVersion`. */
-export const peerVersionFor = (behaviourVersion: number): number =>
-  behaviourVersion < authorsVersion ? peerProtocol.oldest : 4;
+export const peerVersionFor = (behaviourVersion: number): number => {
+  if (behaviourVersion > authorsVersion) return 5;
+  return behaviourVersion >= authorsVersion ? 4 : peerProtocol.oldest;
+};
 
 const nonce: Part<Uint8Array> = {
   write: shortBytes.write,

@@ -32,6 +32,7 @@ const ruleOf = {
   grant: 'lease',
   revoke: 'lease',
   expire: 'lease',
+  checkpoint: 'lease',
   found: 'guard',
   publish: 'guard',
   raiseVersion: 'guard',

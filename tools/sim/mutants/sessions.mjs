@@ -42,7 +42,24 @@ export const sessions = [
     bug: 'a new leader does not grant leases their whole length',
     source: 'etcd#9395; consensus rule: a new leader grants every lease one full length',
     file: 'src/node/leases.js',
-    edits: [['ends.get(id) ?? sinceMs + lengthMs', 'ends.get(id) ?? sinceMs']],
+    edits: [['ends.get(id) ?? sinceMs + inheritedMs', 'ends.get(id) ?? sinceMs']],
+  },
+  {
+    id: 'renewal-beyond-deadline',
+    bug: 'a keep-alive of a long lease is acknowledged without raising its deadline',
+    source: 'invariant L5',
+    file: 'src/node/leases.js',
+    edits: [
+      ['deadline === null || deadline - time < lengthMs + marginMs', 'deadline === null'],
+      ['Math.min(leftMs, recordedMs)', 'leftMs'],
+    ],
+  },
+  {
+    id: 'new-leader-ignores-deadlines',
+    bug: 'a new leader grants long leases their full length again',
+    source: 'invariant L1',
+    file: 'src/node/leases.js',
+    edits: [['Math.min(lengthMs, deadline - sinceTime)', 'lengthMs']],
   },
   {
     id: 'renewal-is-not-kept',

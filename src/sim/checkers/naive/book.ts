@@ -39,7 +39,7 @@ const unjudged: readonly ErrorCode[] = [
 ];
 /** Refusals that leave no note. */
 const isQuiet = ({ kind }: Command): boolean =>
-  kind === 'grant' || kind === 'revoke' || kind === 'expire';
+  kind === 'grant' || kind === 'revoke' || kind === 'expire' || kind === 'checkpoint';
 
 type At = { readonly index: number; readonly term: number };
 
@@ -145,6 +145,9 @@ export class Book {
         if (command.term !== at.term) return this.#refused('ERR_BAD_ARGUMENT');
         for (const id of command.leases) if (this.leases.has(id)) this.#end(id);
         return this.#applied();
+      case 'checkpoint':
+        // Deadlines are judged by their effect, in `LeaseClock`.
+        return command.term === at.term ? this.#applied() : this.#refused('ERR_BAD_ARGUMENT');
       case 'takeKeys':
         return takeKeys(this.tree, command);
       case 'found':
