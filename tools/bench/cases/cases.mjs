@@ -12,6 +12,7 @@ import { replicaCases } from './replicas.mjs';
 import { servicesCase } from './services.mjs';
 import { snapshotCase } from './snapshot.mjs';
 import { stalledCases } from './stalled.mjs';
+import { stallsCase } from './stalls.mjs';
 import { trafficCases } from './traffic.mjs';
 import { watchCases } from './watching.mjs';
 
@@ -26,6 +27,7 @@ export const cases = [
   ...putCostCases,
   ...watchCases,
   ...stalledCases,
+  stallsCase,
   ...backupCases,
   snapshotCase,
   ...failoverCases,

@@ -9,7 +9,7 @@ const { encodeClientHello, encodeRequests, decodeReplies, decodeServerHello } = 
 ).catch(() => room('protocol'));
 
 /** The oldest that nodes speak: countEvents reads it. */
-const version = 4;
+const oldestVersion = 4;
 const eventsKind = 8;
 const binary = 2;
 const closing = 8;
@@ -17,10 +17,10 @@ const closing = 8;
 export { decodeReplies };
 
 /**
- * Resolves with { send(requests) } once the node said welcome; `onMessage` takes each message after that, and `onEnd`
+ * Resolves with { send(requests), close() } once the node said welcome; `onMessage` takes each message after that, and `onEnd`
  * the reason when the connection ends.
  */
-export function openRaw(address, onMessage, onEnd) {
+export function openRaw(address, onMessage, onEnd, version = oldestVersion) {
   const at = address.lastIndexOf(':');
   const socket = connect({ host: address.slice(0, at), port: Number(address.slice(at + 1)) });
   socket.setNoDelay(true);
@@ -48,7 +48,7 @@ export function openRaw(address, onMessage, onEnd) {
       const hello = decodeServerHello(bytes);
       if (hello.kind !== 'welcome') return failed(`refused: ${hello.code} ${hello.detail}`);
       isWelcome = true;
-      resolve({ send });
+      resolve({ send, close: () => socket.destroy() });
     };
     socket.on('data', (chunk) => {
       rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
@@ -70,12 +70,12 @@ export function openRaw(address, onMessage, onEnd) {
 /** A whole message, masked with zeros: a mask all the same, and free. */
 function frameOf(bytes) {
   const { length } = bytes;
-  const long = length > 125;
-  const frame = Buffer.alloc((long ? 8 : 6) + length);
+  const lengthBytes = length > 65_535 ? 8 : length > 125 ? 2 : 0;
+  const frame = Buffer.alloc(6 + lengthBytes + length);
   frame[0] = 128 | binary;
-  frame[1] = 128 | (long ? 126 : length);
-  if (length > 65_535) throw new Error(`a request of ${length} bytes, 65535 are allowed`);
-  if (long) frame.writeUInt16BE(length, 2);
+  frame[1] = 128 | (lengthBytes === 8 ? 127 : lengthBytes === 2 ? 126 : length);
+  if (lengthBytes === 2) frame.writeUInt16BE(length, 2);
+  if (lengthBytes === 8) frame.writeUInt32BE(length, 6);
   frame.set(bytes, frame.length - length);
   return frame;
 }

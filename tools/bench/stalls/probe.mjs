@@ -1,0 +1,170 @@
+// One node, the connections to it, and the measurement of its event loop.
+import { dirname, join } from 'node:path';
+import { madeFolder } from '../cases/large.mjs';
+import { room } from '../dist.mjs';
+import { threadSecondsOf } from '../kernel.mjs';
+import { freeAddress, isListening, pause, startNode, until } from '../nodes.mjs';
+import { output, remove, scratchFolder } from '../processes.mjs';
+import { launchOf } from '../systems/start.mjs';
+
+const inside = new URL('../programs/inside.mjs', import.meta.url).href;
+/** inside.mjs reports in bins of 100 ms. */
+const settleMs = 250;
+/** The newest version of 0.2.0, so that the case runs against that release too. */
+const protocolVersion = 10;
+const patienceMs = 120_000;
+
+export const range = (count, make) => Array.from({ length: count }, (_, i) => make(i));
+
+/** Calls `run(0)` to `run(count - 1)`, at most `width` at a time. */
+export async function inParallel(count, width, run) {
+  let next = 0;
+  await Promise.all(
+    range(width, async () => {
+      while (next < count) await run(next++);
+    }),
+  );
+}
+
+export class Probe {
+  address = '';
+  /** A client of the library, with the operator's secret if the scenario sets one. */
+  client = null;
+  #stage;
+  #scenario;
+  #figures;
+  #folder = null;
+  #data = '';
+  #node = null;
+  #connections = [];
+
+  constructor(stage, scenario, figures) {
+    this.#stage = stage;
+    this.#scenario = scenario;
+    this.#figures = figures;
+  }
+
+  async start() {
+    const { files } = this.#scenario;
+    if (files === undefined) {
+      this.#folder = scratchFolder();
+      this.address = await freeAddress();
+      this.#data = join(this.#folder, 'data');
+    } else {
+      const made = await madeFolder(this.#stage, { files, tail: 0 });
+      this.#folder = made.scratch;
+      this.address = made.address;
+      this.#data = made.copy('data');
+    }
+    await this.#launch();
+  }
+
+  async #launch() {
+    const { doozerd, nodeArgs, env } = launchOf(this.#stage.contender);
+    const { address } = this;
+    this.#node = startNode({
+      ...{ folder: this.#folder, address, data: this.#data, doozerd },
+      nodeArgs: [...nodeArgs, '--import', inside],
+      env: { ...env, BENCH_DIST: this.#stage.contender.stand.dist, ...this.#scenario.env },
+    });
+    await until('the node did not listen', () => isListening(address), { limitMs: patienceMs });
+    this.client = await this.connect(this.#scenario.env?.DOOZER_RWSECRET);
+    await this.client.get('/ctl/name');
+  }
+
+  async connect(secret) {
+    const { connect } = await room('connect');
+    const client = await connect({ addresses: [this.address], secret, openTimeoutMs: patienceMs });
+    this.#connections.push(client);
+    return client;
+  }
+
+  /** Adds a named client that has `flag` (`-read` or `-write`) for each of `patterns`, and connects as that. */
+  async connectAs(name, flag, patterns) {
+    const doozer = join(dirname(this.#stage.contender.stand.doozerd), 'doozer.js');
+    const words = [doozer, 'access', 'add', name, ...patterns.flatMap((each) => [flag, each])];
+    const env = {
+      DOOZER_URI: `doozer:?ca=${this.address}&sk=${this.#scenario.env.DOOZER_RWSECRET}`,
+    };
+    return this.connect((await output(process.execPath, words, { env })).trim());
+  }
+
+  /**
+   * Opens a connection without the library's pacing. `ask(requests)` sends them in messages of `batch` and resolves
+   * with the first reply to each; `events` counts the events of its watches.
+   */
+  async connectRaw() {
+    const { openRaw, decodeReplies } = await import('../programs/raw-native.mjs');
+    const waiting = new Map();
+    let tags = 0;
+    const receive = (bytes) => {
+      for (const reply of decodeReplies(bytes)) {
+        if (reply.kind === 'events') raw.events += reply.events.length;
+        waiting.get(reply.tag)?.resolve(reply);
+        waiting.delete(reply.tag);
+      }
+    };
+    const end = (reason) => {
+      for (const { reject } of waiting.values()) reject(new Error(reason));
+    };
+    const { send, close } = await openRaw(this.address, receive, end, protocolVersion);
+    const ask = (requests, batch = 4096) => {
+      const tagged = requests.map((request) => ({ ...defaults, ...request, tag: ++tags }));
+      for (let i = 0; i < tagged.length; i += batch) send(tagged.slice(i, i + batch));
+      return Promise.all(
+        tagged.map(
+          ({ tag }) => new Promise((resolve, reject) => waiting.set(tag, { resolve, reject })),
+        ),
+      );
+    };
+    /** Like `ask`, but a refusal is an error. */
+    const run = async (requests, batch) => {
+      const replies = await ask(requests, batch);
+      const refusal = replies.find(({ code }) => code !== undefined);
+      if (refusal !== undefined) throw new Error(`${refusal.code}: ${refusal.detail}`);
+      return replies;
+    };
+    const raw = { ask, run, close, events: 0 };
+    this.#connections.push(raw);
+    return raw;
+  }
+
+  /** Records as `key` the longest CPU time of the node's main thread in one iteration while `action` runs. */
+  async stall(key, action) {
+    await pause(settleMs);
+    await this.#node.ask();
+    const result = await action();
+    await pause(settleMs);
+    const bins = await this.#node.ask();
+    this.record(key, Math.max(...bins.map(([, , computedMs]) => computedMs)));
+    return result;
+  }
+
+  /** Returns the CPU time of the node's main thread for one call of `action`, in microseconds. */
+  async costUs(count, action) {
+    const before = threadSecondsOf(this.#node.pid).main;
+    for (let i = 0; i < count; i++) await action(i);
+    return ((threadSecondsOf(this.#node.pid).main - before) / count) * 1e6;
+  }
+
+  record(key, value) {
+    this.#figures[key] = value;
+  }
+
+  async close() {
+    await this.#node?.kill();
+    await Promise.allSettled(this.#connections.map((connection) => connection.close()));
+    if (this.#folder !== null) remove(this.#folder);
+  }
+}
+
+const defaults = {
+  ...{ session: 0, seq: 0, ackedBelow: 0, lease: 0, rev: -1, least: null },
+  ...{ body: new Uint8Array(0), compares: [], ifFalse: [], previous: false },
+};
+
+/** A transaction for `connectRaw` that sets or deletes each of `paths`. */
+export const transaction = (kind, paths, more = {}) => ({
+  kind: 'transact',
+  ifTrue: paths.map((path) => ({ ...defaults, kind, path, ...more })),
+});

@@ -1,0 +1,88 @@
+// Ten thousand watches on one connection: what they add to a write, fan-out, opening and closing.
+import { until } from '../nodes.mjs';
+import { range, transaction } from './probe.mjs';
+
+const count = 10_000;
+
+/** Resolves once every watch has read the past and is live. */
+function watchAll(raw, globOf, from) {
+  return raw.run(
+    range(count, (i) => ({ kind: 'watch', glob: globOf(i), from, credits: 1000 })),
+    1000,
+  );
+}
+
+const shapes = {
+  addedByInnerNameUs: (i) => `/jobs/*/worker-${i}/*`,
+  addedByLastNameUs: (i) => `/**/worker-${i}`,
+  addedByPrefixUs: (i) => `/jobs/worker-${i}-*`,
+  addedBySuffixUs: (i) => `/jobs/*-${i}`,
+  addedByIdenticalUs: () => '/jobs/*/worker/*',
+};
+
+export const watchScenarios = [
+  {
+    name: 'patterns',
+    figures: Object.keys(shapes),
+    run: async (probe) => {
+      const writer = await probe.connectRaw();
+      const write = (i) => writer.run([{ kind: 'set', path: `/jobs/job-x/other-${i % 10}/state` }]);
+      await probe.costUs(1000, write);
+      for (const [key, globOf] of Object.entries(shapes)) {
+        const aloneUs = await probe.costUs(300, write);
+        const raw = await probe.connectRaw();
+        const [{ revision }] = await write(0);
+        await watchAll(raw, globOf, revision);
+        probe.record(key, Math.max(0, (await probe.costUs(300, write)) - aloneUs));
+        raw.close();
+      }
+    },
+  },
+  {
+    name: 'fan-out',
+    figures: [
+      'openWatchesMs',
+      'fanOutMs',
+      'fanOutTransactionMs',
+      'fanOutLargeMs',
+      'closeWatchesMs',
+    ],
+    run: async (probe) => {
+      const [writer, raw] = [await probe.connectRaw(), await probe.connectRaw()];
+      const [{ revision }] = await writer.run([{ kind: 'nop' }]);
+      await probe.stall('openWatchesMs', () => watchAll(raw, () => '/hot/*', revision));
+      const deliver = (request, events) => async () => {
+        const expected = raw.events + events * count;
+        await writer.run([request]);
+        await until('not all events arrived', () => raw.events >= expected);
+      };
+      await probe.stall('fanOutMs', deliver({ kind: 'set', path: '/hot/a' }, 1));
+      const many = transaction(
+        'set',
+        range(128, (i) => `/hot/${i}`),
+      );
+      await probe.stall('fanOutTransactionMs', deliver(many, 128));
+      const large = { kind: 'set', path: '/hot/a', body: new Uint8Array(32 << 10) };
+      await probe.stall('fanOutLargeMs', deliver(large, 1));
+      await probe.stall('closeWatchesMs', () => raw.close());
+    },
+  },
+  {
+    name: 'expensive-watches',
+    figures: ['openExpensiveWatchesMs', 'expensiveWatchesPutMs', 'expensiveWatchesTransactionMs'],
+    // No literal tells these globs apart, and each takes its longest to match these paths.
+    run: async (probe) => {
+      const [writer, raw] = [await probe.connectRaw(), await probe.connectRaw()];
+      const [{ revision }] = await writer.run([{ kind: 'nop' }]);
+      const globOf = (i) => `/${'*a'.repeat(1800 + (i % 100))}${'?'.repeat(Math.floor(i / 100))}*`;
+      await probe.stall('openExpensiveWatchesMs', () => watchAll(raw, globOf, revision));
+      const paths = range(128, (i) => `/${'a'.repeat(4000)}${i}`);
+      await probe.stall('expensiveWatchesPutMs', () =>
+        writer.run([{ kind: 'set', path: paths[0] }]),
+      );
+      await probe.stall('expensiveWatchesTransactionMs', () =>
+        writer.run([transaction('set', paths)]),
+      );
+    },
+  },
+];
