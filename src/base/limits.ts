@@ -221,6 +221,8 @@ export const limits = {
   webTicketsMax: 1024,
   /** Members, voters and learners together. Beyond: an attach is refused. */
   membersMax: 64,
+  /** Characters in the address of a member. A host name has at most 253. Beyond: ERR_BAD_ARGUMENT. */
+  addressLengthMax: 512,
   votersMax: 15,
   /** Files in /ctl/cal. Beyond: the members do not follow them until there are fewer. */
   slotsMax: 256,

@@ -1,4 +1,12 @@
-import { ClusterError, epochText, type Lineage, type NodeId, sameLineage } from '../base/index.ts';
+import {
+  ClusterError,
+  epochText,
+  type Lineage,
+  limits,
+  type NodeId,
+  sameLineage,
+  shown,
+} from '../base/index.ts';
 import type { NodeHandle, NodeStatus } from '../node/index.ts';
 import type { NativeRequest } from '../protocol/client/index.ts';
 import { authorsVersion, newestVersion } from '../tree/index.ts';
@@ -61,6 +69,7 @@ async function join(node: NodeHandle, request: Join, version: number): Promise<v
   const status = node.status();
   checkRelease(node, version);
   checkCluster(status, request);
+  checkAddress(request.address);
   checkLeads(status, 'take a node in');
   const { membershipAt } = status.raft;
   const seen = request.membershipIndexSeen;
@@ -76,6 +85,7 @@ async function join(node: NodeHandle, request: Join, version: number): Promise<v
 
 /** @throws ERR_NOT_LEADER, ERR_MEMBERSHIP_REFUSED, ERR_OUTCOME_UNKNOWN. */
 async function change(node: NodeHandle, request: Change): Promise<void> {
+  if ('address' in request.change) checkAddress(request.change.address);
   checkLeads(node.status(), 'change the members');
   await node.changeMembership(request.change, request.ifMembershipAt);
 }
@@ -111,6 +121,18 @@ async function finishUpgrade(node: NodeHandle): Promise<void> {
     const command = { kind: 'raiseVersion', behaviourVersion: newestVersion } as const;
     node.propose(command, { applied: () => resolve(), failed: reject });
   });
+}
+
+/**
+ * The address goes into a log entry. Its length must fit the entry's format, and it must decode to the same string on
+ * every member: decoders drop a leading byte order mark, which `\s` includes.
+ */
+function checkAddress(address: string): void {
+  if (address.length <= limits.addressLengthMax && !/[\s\p{Cc}]/u.test(address)) return;
+  throw new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `Cannot use the address ${JSON.stringify(shown(address))}: use HOST:PORT, without spaces or control characters, and at most ${limits.addressLengthMax} characters long`,
+  );
 }
 
 /** Name, then lineage as far as both sides know one. A name may be used twice; a lineage never is. */
