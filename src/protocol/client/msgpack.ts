@@ -135,8 +135,9 @@ export class Unpacker {
     if (type < 0x80) return type;
     if (type >= 0xe0) return type - 0x100;
     const value = this.#number(type);
+    // Adding 0 turns the float -0 into 0.
     return Number.isSafeInteger(value)
-      ? value
+      ? value + 0
       : this.fail('a number is not whole, or beyond 2^53 - 1');
   }
 

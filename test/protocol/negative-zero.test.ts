@@ -1,0 +1,8 @@
+import { expect, test } from 'vitest';
+import { decodeRequests } from '../../src/protocol/client/index.ts';
+import { fromHex } from './support.ts';
+
+test('a number that is sent as the float -0 is read as 0', () => {
+  const [{ tag }] = decodeRequests(fromHex('91 92 12 ca80000000'));
+  expect(tag).toBe(0);
+});
