@@ -46,17 +46,21 @@ export const codec = ({ name, weight, seeds, decode, encode, canEncode = () => t
   run(bytes, random) {
     const value = unlessRejected(['ERR_BAD_FRAME'], () => decode(bytes));
     if (value === null) return false;
-    if (canEncode(value)) ensureEqual(decode(concat([encode(value)])), value, 'round trip');
+    if (canEncode(value) && hasStableText(value))
+      ensureEqual(decode(concat([encode(value)])), value, 'round trip');
     use?.(value, random);
     return true;
   },
 });
 
-/** Invalid UTF-8 decodes to U+FFFD, which takes three bytes: such a string may outgrow its length field. */
-export const hasValidText = (value) =>
-  typeof value === 'string'
-    ? value.length < 10_000 || !value.includes('\ufffd')
-    : typeof value !== 'object' ||
-      value === null ||
-      value instanceof Uint8Array ||
-      [...(value instanceof Map ? value.values() : Object.values(value))].every(hasValidText);
+/**
+ * Returns false if a string in the value is not meant to survive a round trip. Decoders drop a leading byte order
+ * mark, and invalid UTF-8 becomes U+FFFD, whose three bytes may outgrow a length field.
+ */
+export function hasStableText(value) {
+  if (typeof value === 'string') {
+    return !value.startsWith('\ufeff') && (value.length < 10_000 || !value.includes('\ufffd'));
+  }
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return true;
+  return (value instanceof Map ? [...value.values()] : Object.values(value)).every(hasStableText);
+}

@@ -1,8 +1,10 @@
 // A real single-voter node and its server, in memory and on a manual clock.
+import { ensureEqual } from './check.mjs';
 import { applyAll, checkState, entriesOf, metaOf, nodeId, silentLogger } from './history.mjs';
 import { load } from './load.mjs';
 
 const { Node, usualOptions } = await load('node/index');
+const { decodeEntry, encodeEntry } = await load('protocol/index');
 const { Server, Unfinished, Unsent } = await load('server/index');
 const { memoryLog } = await load('wal/index');
 
@@ -58,6 +60,16 @@ function recordingWire() {
   return wire;
 }
 
+/** The leader applies an entry as it holds it, and followers as they decode it. */
+function checkEntry(entry) {
+  const { membership } = decodeEntry(encodeEntry(entry));
+  ensureEqual(
+    membership?.addresses,
+    entry.membership?.addresses,
+    'all members get the same addresses',
+  );
+}
+
 const noLinks = {
   start: ignore,
   setPeers: ignore,
@@ -76,7 +88,8 @@ export async function serve(Connection, messages) {
   const logger = silentLogger;
   const clock = manualClock();
   const random = { bytes: (count) => new Uint8Array(count), seed: () => 1 };
-  const { log, recovered, snapshots } = memoryLog();
+  const { recovered, snapshots, ...memory } = memoryLog();
+  const log = { ...memory.log, save: async ({ entries }) => entries.forEach(checkEntry) };
   const node = new Node(
     { ...usualOptions, id: nodeId, clusterName: 'test', historyRevisions: 100 },
     {

@@ -1,7 +1,7 @@
 // Mutations of bytes, of strings, and of decoded values.
 
-/** Large enough to expose quadratic work. */
-export const inputBytesMax = 64 * 1024;
+/** Large enough to expose quadratic work, and to overflow a 16-bit length. */
+const inputBytesMax = 80 * 1024;
 
 const edgeBytes = [0, 1, 2, 0x2f, 0x3f, 0x40, 0x7f, 0x80, 0xc0, 0xdc, 0xdd, 0xfe, 0xff];
 const edgeNumbers = [0, 1, 2, 3, -1, -2, 127, 128, 255, 256, 1000, 65_535, 65_536].concat(
@@ -112,7 +112,12 @@ function copy(value) {
 function mutateField(value, random, others) {
   if (random.oneIn(4)) return copy(random.pick(others));
   if (typeof value === 'boolean') return !value;
-  if (typeof value === 'string') return mutateText(value, random);
+  if (typeof value === 'string') {
+    if (random.oneIn(100)) return value.padEnd(70_000, 'a');
+    return random.oneIn(20)
+      ? random.pick(commonWords).repeat(3) + value
+      : mutateText(value, random);
+  }
   if (value instanceof Uint8Array) return mutateBytes(value, random);
   if (Array.isArray(value) && value.length > 0) {
     const repeats = random.oneIn(20) ? random.size(300) : random.below(3);

@@ -14,7 +14,7 @@ import { cpuMs } from './supervisor.mjs';
 
 const { url, seed, first, cases = Infinity, seconds = Infinity, progress } = workerData;
 
-// Linear budgets. Inputs reach 64 KiB, where quadratic work takes seconds.
+// Linear budgets. Inputs reach 80 KiB, where quadratic work takes seconds.
 const cpuBudgetMs = (size) => 100 + size / 200;
 const memoryBudget = (size) => 64 * 1024 * 1024 + size * 1000;
 /** Compilation and garbage collection can exceed a budget once, but not in every attempt. */

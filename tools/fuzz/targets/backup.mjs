@@ -1,10 +1,10 @@
 // Backups. Objects are mutated before they are compressed, checksummed and encrypted, and the store is then restored.
 import { createHash } from 'node:crypto';
 import { ensureEqual, unlessRejected } from '../check.mjs';
-import { codec, codecGenerator, hasValidText } from '../codec.mjs';
+import { codec, codecGenerator } from '../codec.mjs';
 import { applyAll, entriesOf, lineage, metaOf, snapshotOf } from '../history.mjs';
 import { load } from '../load.mjs';
-import { concat, encodeText, mutateBytes } from '../mutate.mjs';
+import { concat, encodeText, mutateBytes, textGenerator } from '../mutate.mjs';
 import { generateSnapshot } from '../snapshots.mjs';
 
 const backup = await load('backup/index');
@@ -119,7 +119,6 @@ export const parsers = [
       name: Name,
       ...codecOf(Name),
       seeds: objects.filter((it) => it.Name === Name).map(({ body }) => body),
-      canEncode: hasValidText,
     }),
   ),
   {
@@ -144,6 +143,20 @@ export const parsers = [
       );
       if (opened !== null && !isResealed) ensureEqual(concat([opened]), body, 'damage is detected');
       return opened !== null;
+    },
+  },
+  {
+    name: 'marker',
+    generate: textGenerator(
+      [
+        '{"format":1,"keyFingerprint":null,"holdsClaims":true}',
+        '{"format":1,"keyFingerprint":"k"}',
+      ],
+      ['null', '2', '"k"', '[]', '{"toString":1}'],
+    ),
+    async run(text) {
+      const store = { name: 'memory', read: async () => encodeText(text) };
+      return unlessRejected(['ERR_STORE_REFUSED'], () => backup.checkStore({ store, key: null }));
     },
   },
   { name: 'restore', weight: 3, generate: generateStore, run: restore },

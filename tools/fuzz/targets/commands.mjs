@@ -1,18 +1,13 @@
 // Commands in log entries. Replicas relay them from clients, so whatever passes the leader's check must be safe to apply.
 import { ensureEqual } from '../check.mjs';
-import { codecGenerator, golden, hasValidText } from '../codec.mjs';
+import { hasStableText } from '../codec.mjs';
 import { applyAll, checkState, entriesOf } from '../history.mjs';
 import { load } from '../load.mjs';
+import { generateCommand as generate } from '../requests.mjs';
 
 const { decodeEnvelope, encodeEnvelope } = await load('protocol/index');
 const { checkRelayed } = await load('server/relay');
 const tree = await load('tree/index');
-
-const generate = codecGenerator({
-  seeds: [...golden(/^command$/), ...entriesOf().flatMap(({ bytes }) => bytes ?? [])],
-  decode: decodeEnvelope,
-  encode: encodeEnvelope,
-});
 
 const states = [];
 for (let version = tree.sessionsVersion; version <= tree.newestVersion; version++) {
@@ -37,7 +32,7 @@ export const parsers = [
     run(bytes) {
       const envelope = decodeEnvelope(bytes);
       if (envelope.command.kind === 'unreadable') return false;
-      if (hasValidText(envelope)) {
+      if (hasStableText(envelope)) {
         const again = decodeEnvelope(encodeEnvelope(envelope));
         ensureEqual(canonical(again), canonical(envelope), 'round trip');
       }

@@ -1,45 +1,21 @@
 // The native protocol: its codecs, and whole sessions against a node.
-import { codec, codecGenerator, golden } from '../codec.mjs';
-import { applyAll, entriesOf, leaseId, sessionId } from '../history.mjs';
+import { codec, golden } from '../codec.mjs';
+import { applyAll, entriesOf } from '../history.mjs';
 import { serve } from '../live-node.mjs';
 import { load } from '../load.mjs';
 import { concat } from '../mutate.mjs';
+import { generateCommand, generateRequests, requests } from '../requests.mjs';
 
 const client = await load('protocol/client/index');
-const { decodeEnvelope, encodeEnvelope } = await load('protocol/index');
 const { NativeConnection } = await load('server/index');
 const { decodeReply, encodeReply } = await load('tree/index');
-
-const requests = {
-  seeds: golden(/^requests$/),
-  decode: client.decodeRequests,
-  encode: client.encodeRequests,
-};
-
-/** Golden requests name leases and sessions that the node does not have. */
-const adapt = (request) => ({
-  ...request,
-  ...(request.lease > 0 && { lease: leaseId }),
-  ...(request.session > 0 && { session: sessionId, seq: 8, ackedBelow: 2 }),
-  ...(request.clusterName !== undefined && { clusterName: 'test' }),
-  ...(request.epochId !== undefined && { epochId: '' }),
-});
-const adapted = requests.seeds.map((bytes) =>
-  concat([client.encodeRequests(client.decodeRequests(bytes).map(adapt))]),
-);
-const generateRequests = codecGenerator({ ...requests, seeds: [...requests.seeds, ...adapted] });
-const generateCommand = codecGenerator({
-  seeds: [...golden(/^command$/), ...entriesOf().flatMap(({ bytes }) => bytes ?? [])],
-  decode: decodeEnvelope,
-  encode: encodeEnvelope,
-});
 
 function generateSession(random) {
   const { newest, oldest } = client.nativeProtocol;
   const version = random.oneIn(2) ? newest : oldest + random.below(newest - oldest);
   const hello = client.encodeClientHello({ version, clusterName: null, secret: '', client: '' });
   const messages = [concat([hello])];
-  for (let tag = random.size(16); tag > 0; tag--) {
+  for (let tag = 1 + random.below(64); tag > 0; tag--) {
     const bytes = random.oneIn(5)
       ? concat([client.encodeRequests([{ kind: 'relay', tag, command: generateCommand(random) }])])
       : generateRequests(random);
@@ -106,6 +82,7 @@ export const parsers = [
   }),
   {
     name: 'session',
+    weight: 2,
     generate: generateSession,
     async run({ messages }) {
       const { isClosed, sent } = await serve(NativeConnection, messages);

@@ -1,6 +1,6 @@
 // The peer protocol. Decoded Raft messages are also stepped into a follower.
 import { unlessRejected } from '../check.mjs';
-import { codec, golden, hasValidText } from '../codec.mjs';
+import { codec, golden } from '../codec.mjs';
 import { load } from '../load.mjs';
 
 const { firstMembership, prng } = await load('base/index');
@@ -42,7 +42,6 @@ const peerCodec = (name, Name, more) =>
     seeds: golden(new RegExp(`^${name}$`)),
     decode: protocol[`decode${Name}`],
     encode: protocol[`encode${Name}`],
-    canEncode: hasValidText,
     ...more,
   });
 
