@@ -1,23 +1,38 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as library from '../../src/connect/index.ts';
 
+export type Release = {
+  readonly version: string;
+  /** Also the name of its directory in test/released. */
+  readonly commit: string;
+  /** The latest behaviour version that it knows. */
+  readonly behaviourVersion: number;
+};
+
+/** All releases, oldest first. */
+export const releases: readonly Release[] = [
+  { version: '0.1.0', commit: 'f57724b', behaviourVersion: 2 },
+  { version: '0.2.0', commit: 'aa046db', behaviourVersion: 3 },
+];
+
 /**
- * Installs the released package below `folder`, and says where it is. What it depends on is what is installed at `top`,
- * this project: no registry is asked.
+ * Installs the package of `release` as a dependency of the project in `folder` and returns its path. It uses the
+ * dependencies installed in `top`, this repository, so no registry is needed.
  */
-export function installRelease(top: string, folder: string): string {
-  const archive = join(top, 'test', 'released', 'f57724b', 'doozer-0.1.0.tgz');
-  const release = join(folder, 'node_modules', 'doozer');
-  mkdirSync(release, { recursive: true });
-  execFileSync('tar', ['-xzf', archive, '--strip-components=1', '-C', release]);
-  symlinkSync(join(top, 'node_modules'), join(release, 'node_modules'));
-  return release;
+export function installRelease(top: string, folder: string, { commit, version }: Release): string {
+  const archive = join(top, 'test', 'released', commit, `doozer-${version}.tgz`);
+  const installed = join(folder, 'node_modules', 'doozer');
+  mkdirSync(installed, { recursive: true });
+  execFileSync('tar', ['-xzf', archive, '--strip-components=1', '-C', installed]);
+  symlinkSync(join(top, 'node_modules'), join(installed, 'node_modules'));
+  return installed;
 }
 
-/** What a program gets that imports `doozer` of that release. */
-export function releasedLibrary(release: string): Promise<typeof library> {
-  return import(pathToFileURL(join(release, 'dist', 'src', 'connect', 'index.js')).href);
+/** Imports the client library of the package in `installed`. */
+export function releasedLibrary(installed: string): Promise<typeof library> {
+  const { exports } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'));
+  return import(pathToFileURL(join(installed, exports['.'].default)).href);
 }

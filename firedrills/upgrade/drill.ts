@@ -1,7 +1,9 @@
+import { join } from 'node:path';
+import { newestVersion } from '../../src/tree/index.ts';
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { type Scratch, top } from '../support/processes.ts';
-import { installRelease, releasedLibrary } from '../support/released.ts';
+import { installRelease, type Release, releasedLibrary, releases } from '../support/released.ts';
 import type { Story } from '../support/story.ts';
 import { expect, until } from '../support/wait.ts';
 
@@ -10,7 +12,20 @@ export async function drill(
   story: Story,
   words: readonly string[],
 ): Promise<void> {
-  const released = installRelease(top, scratch.folder);
+  for (const release of releases) {
+    story.tell(`upgrading from ${release.version}`);
+    await upgradeFrom(release, scratch, story, words);
+    await Promise.all(scratch.nodes.map((node) => node.kill()));
+  }
+}
+
+async function upgradeFrom(
+  release: Release,
+  scratch: Scratch,
+  story: Story,
+  words: readonly string[],
+): Promise<void> {
+  const released = installRelease(top, join(scratch.folder, release.version), release);
   await runChecked(scratch, story, words, {
     name: 'upgrade',
     voters: 3,
@@ -20,7 +35,7 @@ export async function drill(
     faults: async (campaign) => {
       const program = await startProgram(released, campaign.addresses);
       await roll(campaign, released);
-      await finish(campaign);
+      await finish(campaign, release);
       const count = await program.stop();
       story.figure(`${count} requests of the released library, none failed`);
       noneFailed(campaign);
@@ -38,11 +53,13 @@ async function roll(campaign: Campaign, released: string): Promise<void> {
 }
 
 /** From here on nobody goes back: what cannot know the new rules is kept out. */
-async function finish(campaign: Campaign): Promise<void> {
+async function finish(campaign: Campaign, release: Release): Promise<void> {
   const doozer = (...words: string[]) => campaign.cluster.doozer(campaign.places, words);
   await until('doozer status to say what is left to do', 10_000, async () => {
     const { stdout } = await doozer('-json', 'status');
-    return JSON.parse(stdout).upgradeWaits === true ? true : null;
+    return JSON.parse(stdout).upgradeWaits === release.behaviourVersion < newestVersion
+      ? true
+      : null;
   });
   const { status, stderr } = await doozer('finish-upgrade');
   expect(status === 0, `doozer finish-upgrade succeeds (${stderr.trim()})`);
