@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { releases } from '../../firedrills/support/released.ts';
+import { connect } from '../../src/connect/index.ts';
 import { eventually, Sandbox } from './support.ts';
 
 let sandbox;
@@ -138,9 +139,9 @@ describe('the formats that 0.2.0 added', () => {
       `doozerd -replica -c full -a 127.0.0.1:15150 -l ${address} -w false -data replica`,
     );
     await eventually(async () => {
-      const uri = `doozer:?ca=${address}&sk=${secret}`;
-      const { out } = await sandbox.run('current', `doozer -a ${uri} get -local /config/key-1`);
-      expect(out).toBe('value 1');
+      const own = await connect({ addresses: [address], onlyThese: true, secret });
+      const file = await own.get('/config/key-1', { local: true }).finally(() => own.close());
+      expect(file.text()).toBe('value 1');
     });
     const client = await open('full', 15150, 'full');
     const replica = await sandbox.client(address);
@@ -188,7 +189,8 @@ describe('the formats that 0.2.0 added', () => {
     const isCompared = (path) => isStable(path) && !/^\/ctl\/(keys\/|epoch )/.test(path);
     const client = await open('full', port, 'restored');
     await expectFiles(client, expected, isCompared);
-    expect(await client.list('/ctl/keys').toArray()).toHaveLength(6);
+    const spaces = sandbox.lines('expected-full-keys.txt').map((line) => JSON.parse(line).space);
+    expect(await client.list('/ctl/keys').toArray()).toEqual(['HELD', ...spaces]);
   });
 
   it.each([

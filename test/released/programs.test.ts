@@ -60,13 +60,17 @@ const commonCommands = [
   ['add /a/b', 1, 'Error: REV_MISMATCH\n', 'two'],
   ['txn', 0, 'set /a/c N\ncount /a/n N N\n', 'exists /a/b\nthen\nset /a/c "four"\ncount /a/n 1\n'],
   ['find /a', 0, '/a\n/a/b\n/a/c\n/a/n\n'],
-  ['-json get /a/c', 0, '{"path":"/a/c","revision":N,"created":N,"lease":N,"body":"four"}\n'],
 ];
 const event = '"path":"/a/b","revision":N,"event":"set","body":"one"';
+const file = '"path":"/a/c","revision":N,"created":N,"lease":N,"body":"four"';
 const writer = '"by":{"name":"","address":"N.N.N.N","time":"N-N-NTN:N:NZ"}';
-const commandsOf010 = [['-json -r 1 wait /a/b', 0, `{${event}}\n`]];
+const commandsOf010 = [
+  ['-json -r 1 wait /a/b', 0, `{${event}}\n`],
+  ['-json get /a/c', 0, `{${file}}\n`],
+];
 const commandsOf020 = [
   ['-json -r 1 wait /a/b', 0, `{${event},${writer}}\n`],
+  ['-json get /a/c', 0, `{${file},${writer}}\n`],
   ['keys -form short -n 2 invoices', 0, 'N\nN\n'],
   ['route -tag blue shop.example/api api', 0, ''],
   ['-json route', 0, '{"host":"shop.example","path":"/api","service":"api","tag":"blue"}\n'],
