@@ -72,13 +72,13 @@ const commandsOf020 = [
   ['-json -r 1 wait /a/b', 0, `{${event},${writer}}\n`],
   ['-json get /a/c', 0, `{${file},${writer}}\n`],
   ['keys -form short -n 2 invoices', 0, 'N\nN\n'],
-  ['route -tag blue shop.example/api api', 0, ''],
+  ['add /service/api/a', 0, 'N\n', '{"address":"127.0.0.1:15160","static":true,"tags":["blue"]}'],
+  ['route -tag blue shop.example/api api', 0, 'shop.example/api  api (blue)\n'],
+  ['services -weight 10 api a', 0, 'api a has weight N\n'],
   ['-json route', 0, '{"host":"shop.example","path":"/api","service":"api","tag":"blue"}\n'],
-  ['add /service/api/a', 0, 'N\n', '{"address":"127.0.0.1:15160","static":true}'],
-  ['services -weight 10 api a', 0, ''],
   ['get /service/api/a.weight', 0, 'N'],
   ['del -recursive /a', 0, ''],
-  ['find /a', 0, ''],
+  ['-json del -recursive /route', 0, '{"path":"/route","deleted":N,"changed":N}\n'],
 ];
 
 /** Fields of `doozer -json status` that scripts may read. */
@@ -112,7 +112,12 @@ describe.each(
     const commands = [...commonCommands, ...(version === '0.1.0' ? commandsOf010 : commandsOf020)];
     for (const [line, status, expected, input] of commands) {
       const { code, err, out } = await doozer(line, input);
-      expect([line, code, `${out}${err}`.replace(/\d+/g, 'N')]).toEqual([line, status, expected]);
+      // Notes for people on standard error may be reworded.
+      expect([line, code, (code === 0 ? out : err).replace(/\d+/g, 'N')]).toEqual([
+        line,
+        status,
+        expected,
+      ]);
     }
     const { members, ...cluster } = JSON.parse((await doozer('-json status')).out);
     expect(Object.keys(cluster)).toEqual(expect.arrayContaining(statusFields.split(' ')));
