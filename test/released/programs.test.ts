@@ -77,8 +77,8 @@ const commandsOf020 = [
   ['services -weight 10 api a', 0, 'api a has weight N\n'],
   ['-json route', 0, '{"host":"shop.example","path":"/api","service":"api","tag":"blue"}\n'],
   ['get /service/api/a.weight', 0, 'N'],
-  ['del -recursive /a', 0, ''],
-  ['-json del -recursive /route', 0, '{"path":"/route","deleted":N,"changed":N}\n'],
+  ['del -recursive -yes /a', 0, ''],
+  ['-json del -recursive -yes /route', 0, '{"path":"/route","deleted":N,"changed":[]}\n'],
 ];
 
 /** Fields of `doozer -json status` that scripts may read. */
