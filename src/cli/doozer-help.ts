@@ -211,6 +211,12 @@ export const doozerFlagTable: readonly Flag[] = [
     verbs: ['gateway'],
   },
   {
+    name: 'implicit',
+    value: 'clients',
+    text: 'clients that may use NAME.localhost and NAME.service.DOMAIN: private (default), loopback, none, all, or an address or network; may be repeated',
+    verbs: ['gateway'],
+  },
+  {
     name: 'dns',
     value: 'addr',
     text: 'answer DNS there over UDP and TCP, HOST:PORT; may be repeated',

@@ -3,6 +3,7 @@ import type { Registry } from 'prom-client';
 import { type InternalErrors, isOwnHost, limits } from '../base/index.ts';
 import { addressOf, listenOn, plain } from '../platform/index.ts';
 import { listedJson } from '../services/index.ts';
+import { hopName } from './proxy/head.ts';
 import type { Table } from './table.ts';
 
 /** The gateway's own port: how it is, and what it knows. */
@@ -38,6 +39,10 @@ export class AdminPort {
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume();
     const { headers, method = '', url = '' } = request;
+    // Any client that may register an instance can register this port. Every release of the gateway sets this header.
+    if (headers['cdn-loop']?.includes(hopName)) {
+      return plain(response, 403, 'The admin port does not accept requests through a gateway.\n');
+    }
     // Else any web page could read it, by a name of its own that leads here.
     if (!isOwnHost(headers.host ?? '')) {
       return plain(response, 403, 'Ask for it by address, or as localhost.\n');

@@ -10,8 +10,12 @@ export type Directory = {
   readonly usable: (service: string, tag: string | null) => readonly Endpoint[] | null;
   /** IP:PORT of one instance, whatever its state. `null`: there is none. */
   readonly address: (service: string, instance: string) => string | null;
-  /** Where a request for this host, as `routeHost` gives it, and path, as `routePath` does, goes. `null`: nowhere. */
-  readonly route: (host: string, path: string) => Route | null;
+  /**
+   * Returns the route for a host (from `routeHost`) and path (from `routePath`), or `null`. `allowsImplicit` is called
+   * only for an implicit service name. If it returns false, there is no route: the default route might lead to
+   * another gateway that would serve the name.
+   */
+  readonly route: (host: string, path: string, allowsImplicit: () => boolean) => Route | null;
   /** Calls back after each change, until the function that it returns is called. What only lapses is not told. */
   readonly onChange: (call: () => void) => () => void;
 };

@@ -8,6 +8,7 @@ import { DnsServer } from './dns.ts';
 import { follow } from './follow.ts';
 import { type Metric, registryOf } from './metrics.ts';
 import { bridgeOutages } from './outage.ts';
+import { implicitPolicy } from './proxy/implicit.ts';
 import { proxyMetrics } from './proxy/metrics.ts';
 import { HttpProxy } from './proxy/proxy.ts';
 import { trustIn } from './proxy/trust.ts';
@@ -26,6 +27,8 @@ export type GatewayOptions = {
   } | null;
   /** Proxies, by address or network, that are believed who their client is. */
   readonly trusted: readonly string[];
+  /** Clients that may use implicit service names: the values of `-implicit`. Default: private addresses. */
+  readonly implicit?: readonly string[];
   /** HOST:PORT where it answers DNS. */
   readonly dns: readonly string[];
   /** Where the table is kept. */
@@ -56,8 +59,16 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const errors = new InternalErrors({ clock, logger });
   const table = new Table({ clock, logger, errors, domain });
   const isTrusted = trustIn(options.trusted);
+  const allowsImplicit = implicitPolicy(options.implicit);
   const certificates = options.tls && clientCertificates(options.tls, clock, logger);
-  const proxy = new HttpProxy({ directory: table, clock, logger, errors, isTrusted });
+  const proxy = new HttpProxy({
+    directory: table,
+    clock,
+    logger,
+    errors,
+    isTrusted,
+    allowsImplicit,
+  });
   const dns = new DnsServer({ directory: table, domain, logger, errors });
   const metrics = [...gatewayMetrics(table, dns, errors), ...proxyMetrics(proxy)];
   const admin = new AdminPort(table, registryOf(metrics), errors);

@@ -86,11 +86,11 @@ export class Table implements Directory {
   }
 
   /** Its own routes, else the service it is named after, else the routes of every other host. */
-  route(host: string, path: string): Route | null {
+  route(host: string, path: string, allowsImplicit: () => boolean): Route | null {
     const own = this.#hosts.get(host);
     if (own !== undefined) return routeIn(own.routes, path);
     const service = serviceOfHost(host, this.#parts.domain);
-    if (service !== null) return { service, tag: null };
+    if (service !== null) return allowsImplicit() ? { service, tag: null } : null;
     const others = this.#hosts.get(anyHost);
     return others === undefined ? null : routeIn(others.routes, path);
   }

@@ -15,7 +15,7 @@ afterAll(async () => {
   await town.end();
 });
 
-async function started(address: string) {
+async function started(address: string, options = {}) {
   const lines: string[] = [];
   const gateway = await startGateway({
     cluster: { addresses: [address] },
@@ -28,6 +28,7 @@ async function started(address: string) {
     domain: 'doozer',
     logForm: 'json',
     logger: noting(lines),
+    ...options,
   });
   gateways.add(gateway);
   const [http = '', dns = '', admin = ''] = gateway.places;
@@ -95,4 +96,20 @@ test('names are answered as the cluster has them, and go on to be while it is aw
   await expect
     .poll(() => ask(second.dns, 'db.service.doozer'), { timeout: 20_000 })
     .toBe('NOERROR A 10.0.0.7');
+});
+
+test('the admin port rejects requests through the gateway, and -implicit none hides services', async () => {
+  const node = await town.start('1');
+  const client = await town.client(node);
+  const usual = await started(node.address);
+  const strict = await started(node.address, { implicit: ['none'] });
+  await client.set('/service/spy/a', JSON.stringify({ address: usual.admin, static: true }));
+  await client.set('/route/spy.local', '{"/":"spy"}');
+  const rejected = /^403 .* through a gateway/;
+  const poll = (gateway, host) =>
+    expect.poll(() => get(gateway.http, '/services', host), { timeout: 30_000 });
+  await poll(usual, 'spy.localhost').toMatch(rejected);
+  await poll(strict, 'spy.local').toMatch(rejected);
+  expect(await get(strict.http, '/services', 'spy.localhost')).toMatch(/^404 /);
+  expect(await get(usual.admin, '/services')).toMatch(/^200 .*"spy"/);
 });

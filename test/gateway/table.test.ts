@@ -12,9 +12,12 @@ test('a host leads by its own routes, else to the service it is named after, els
   });
   expect(table.route('shop.example', '/x')).toEqual({ service: 'shop', tag: null });
   expect(table.route('shop.example', '/api/1')).toEqual({ service: 'api', tag: 'blue' });
-  expect(table.route('web.localhost', '/')).toEqual({ service: 'web', tag: null });
-  expect(table.route('web.service.doozer', '/')).toEqual({ service: 'web', tag: null });
-  expect(table.route('a.web.service.doozer', '/')).toEqual({ service: 'other', tag: null });
+  expect(table.route('web.localhost', '/', () => true)).toEqual({ service: 'web', tag: null });
+  expect(table.route('web.service.doozer', '/', () => true)).toEqual({ service: 'web', tag: null });
+  expect(table.route('a.web.service.doozer', '/', () => true)).toEqual({
+    service: 'other',
+    tag: null,
+  });
 });
 
 test('routes that cannot be read are told, and lead nowhere', () => {

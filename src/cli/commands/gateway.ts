@@ -12,7 +12,11 @@ export const gateway: Verb = {
   args: [],
   summary: 'route HTTP requests and DNS queries to services by name',
   help: `Follows which instances of services there are, and answers also while the cluster does not. It runs until SIGTERM or
-SIGINT; as many as wanted may run.`,
+SIGINT; as many as wanted may run.
+
+NAME.localhost and NAME.service.DOMAIN reach the service NAME without a route, by default only for clients with loopback or
+private addresses. In a forwarded request the proxy and every address in its headers must be allowed. Behind a
+TCP load balancer or NAT, where all clients look private, use -implicit none.`,
   run: async ({ connectOptions, flags, terminal }) => {
     const { startGateway } = await import('../../gateway/index.ts');
     const admin = lastGiven(flags, 'admin') ?? '127.0.0.1:8047';
@@ -21,6 +25,7 @@ SIGINT; as many as wanted may run.`,
       http: allGiven(flags, 'l'),
       tls: tlsGiven(flags),
       trusted: allGiven(flags, 'trust'),
+      implicit: allGiven(flags, 'implicit'),
       dns: allGiven(flags, 'dns'),
       tableFile: lastGiven(flags, 'table') ?? usualTable(terminal.env),
       admin,

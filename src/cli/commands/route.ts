@@ -37,7 +37,7 @@ wins; "/api" takes /api and /api/x, and not /apix. The host "-" stands for every
   doozer route -remove shop.example/api
 
 It holds at once, for requests that come from then on. NAME.localhost and NAME.service.doozer lead to the service NAME without
-a route. Without arguments prints all routes: host, path, service and tag. With -json each is {"host", "path", "service", "tag"}.`,
+a route, for private clients. Without arguments prints all routes: host, path, service and tag. With -json each is {"host", "path", "service", "tag"}.`,
   run: async (context, [place, service]) => {
     if (place === undefined) return print(context);
     const { host, prefix } = placeOf(place);

@@ -17,6 +17,7 @@ import { noName, RequestCounts } from './counts.ts';
 import { Exchange, type Join, type Upgrade } from './exchange.ts';
 import { isRefusal, type Refusal, readHead } from './head.ts';
 import type { Origin } from './headers.ts';
+import { type ImplicitPolicy, implicitPolicy } from './implicit.ts';
 import { object, type ParserError } from './objections.ts';
 import { endWith, hangUp, refuse } from './refuse.ts';
 import { type ProxiedService, ProxiedServices } from './services.ts';
@@ -33,6 +34,8 @@ export type ProxyParts = {
   readonly errors?: InternalErrors;
   /** Whether the address is that of a proxy, which is believed who its client is. */
   readonly isTrusted?: (address: string) => boolean;
+  /** Which requests may use implicit service names. Default: those from private addresses. */
+  readonly allowsImplicit?: ImplicitPolicy;
   /** Others than the usual, for tests. */
   readonly times?: Partial<ProxyTimes>;
   readonly random?: () => number;
@@ -51,6 +54,7 @@ export class HttpProxy {
   readonly #parts: ProxyParts;
   readonly #times: ProxyTimes;
   readonly #errors: InternalErrors;
+  readonly #allowsImplicit: ImplicitPolicy;
   readonly #services: ProxiedServices;
   readonly #servers = new Set<Server>();
   /** Of clients that left HTTP. */
@@ -67,6 +71,7 @@ export class HttpProxy {
   constructor(parts: ProxyParts) {
     this.#parts = parts;
     this.#errors = parts.errors ?? new InternalErrors(parts);
+    this.#allowsImplicit = parts.allowsImplicit ?? implicitPolicy();
     this.#times = proxyTimes(parts.times);
     const { clock, directory, logger, random = Math.random } = parts;
     this.#services = new ProxiedServices({ clock, directory, logger, random, times: this.#times });
@@ -221,10 +226,12 @@ export class HttpProxy {
     const { clock, directory } = this.#parts;
     const go = (): void => {
       if (!directory.isKnown) return no(notKnown);
-      const route = directory.route(head.host, head.path);
+      const origin = this.#originOf(request.socket);
+      const route = directory.route(head.host, head.path, () =>
+        this.#allowsImplicit(origin.address, request.headers),
+      );
       if (route === null) return no(noRoute);
       service = this.#services.take(route);
-      const origin = this.#originOf(request.socket);
       const times = this.#times;
       new Exchange({
         clock,

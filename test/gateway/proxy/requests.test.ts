@@ -180,8 +180,9 @@ it('believes a proxy that was named, and no other', async () => {
     response.end([headers['x-forwarded-for'], headers['x-forwarded-proto']].join());
   });
   directory.serve('web', [own]);
+  directory.routes('shop.example', { '/': 'web' });
   const headers = { 'x-forwarded-for': '6.6.6.6', 'x-forwarded-proto': 'https' };
-  expect((await ask(port, 'web.localhost', { headers })).body).toBe('6.6.6.6, 127.0.0.1,https');
+  expect((await ask(port, 'shop.example', { headers })).body).toBe('6.6.6.6, 127.0.0.1,https');
   const isTrusted = trustIn(['10.0.0.0/8', 'fd00::/8']);
   expect(['10.9.9.9', 'fd00::1', '11.0.0.1', '::1', ''].map(isTrusted)).toEqual([
     ...[true, true, false, false, false],

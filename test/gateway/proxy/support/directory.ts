@@ -24,11 +24,11 @@ export class MadeUpDirectory implements Directory {
 
   readonly address = () => null;
 
-  readonly route = (host: string, path: string) => {
+  readonly route = (host: string, path: string, allowsImplicit: () => boolean) => {
     const routes = this.#routes.get(host);
     if (routes !== undefined) return routeIn(routes, path);
     const service = serviceOfHost(host, 'doozer');
-    if (service !== null) return { service, tag: null };
+    if (service !== null) return allowsImplicit() ? { service, tag: null } : null;
     const others = this.#routes.get(anyHost);
     return others === undefined ? null : routeIn(others, path);
   };
