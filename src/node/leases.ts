@@ -119,11 +119,11 @@ export class Leases {
           return waiter.failed(leaderChanged());
         }
         if (asked === null && renew) this.#renew(leadership, leases, askedMs);
+        const ends = this.#toRecord(leadership, leases, renew);
         const respond = (error: ClusterError | null): void => {
           if (error !== null) waiter.failed(unrecorded(error));
-          else waiter.left(leases.map((id) => this.#left(leadership, id, askedMs)));
+          else waiter.left(leases.map((id) => this.#left(leadership, id, askedMs, ends.get(id))));
         };
-        const ends = this.#toRecord(leadership, leases, renew);
         if (ends.size === 0) respond(null);
         else leadership.recorder.record(ends, 'urgent', respond);
       },
@@ -256,15 +256,20 @@ export class Leases {
     return ends;
   }
 
-  /** How long the lease lasts from `askedMs` on, under this leader and any later one; 0: it is gone. */
-  #left(leadership: Leadership, id: LeaseId, askedMs: number): number {
+  /**
+   * How long the lease lasts from `askedMs` on, under this leader and any later one; 0: it is gone.
+   *
+   * @param recordedEndMs  the end that was committed for this very request.
+   */
+  #left(leadership: Leadership, id: LeaseId, askedMs: number, recordedEndMs?: number): number {
     const lease = this.#live(leadership, id);
     if (lease === undefined) return 0;
     // A keep-alive that arrived later may have moved the end, but it is not confirmed yet.
     const leftMs = Math.min(lease.lengthMs, endOf(leadership, lease) - askedMs);
+    let recordedMs = leftMs;
+    if (recordedEndMs !== undefined) recordedMs = recordedEndMs - askedMs;
     // From now, not from `askedMs`: a successor may have started to count right after the barrier.
-    const recordedMs =
-      lease.deadline === null ? leftMs : lease.deadline - this.#parts.clusterTime();
+    else if (lease.deadline !== null) recordedMs = lease.deadline - this.#parts.clusterTime();
     return Math.max(1, Math.floor(Math.min(leftMs, recordedMs)));
   }
 

@@ -1,34 +1,54 @@
 import { limits } from '../base/index.ts';
+import type { Lease } from '../tree/index.ts';
 import type { Cluster } from './cluster.ts';
 import type { Machine } from './machine.ts';
 import { Violation } from './witness.ts';
 
-/** By the slowest clock a lease lasts so much longer; a node may have kept a sign of life for a while, and a
- * write has to end it. */
+/** By the slowest clock a lease lasts so much longer. */
 const slowestRate = 0.8;
-const endedWithinMs = 1000 + limits.leaseLengthMsMin;
+/** An entry has to end it. */
+const endedWithinMs = 1000;
+/** How long each leader stays while leases with deadlines remain: less than the shortest lease. */
+const tenureMs = 700;
+/** The least that a tenure takes off a deadline, with a slow clock and the time since the last entry lost. */
+const progressMs = 250;
 
 /**
- * Whoever held leases went away: they end within their length, and once more that long for each leader
- * that took office since.
+ * Checks that leases expire once their holders are gone. Those with deadlines expire although the leader keeps
+ * changing. The others end within their length, and once more that long for each leader that took office since.
  */
 export async function leasesGone(cluster: Cluster, core: readonly Machine[]): Promise<void> {
   const { world, checkers } = cluster;
   const { counts } = checkers;
-  const { elections } = counts;
-  const { nowMs } = world;
-  const left = (): number[] => {
+  const sleep = (ms: number): Promise<void> => new Promise((resolve) => world.after(ms, resolve));
+  const left = (): Lease[] => {
     // Of whoever has come furthest: one of the core may have been removed, and learns nothing more.
     const nodes = core.flatMap(({ node }) => node ?? []);
     const [furthest] = nodes.sort((a, b) => b.status().appliedIndex - a.status().appliedIndex);
-    const view = furthest?.view();
-    const lengths: number[] = [];
-    for (const [, { session, lengthMs }] of view?.leases.entries() ?? []) {
-      if (session === null) lengths.push(lengthMs);
-    }
-    return lengths;
+    const all = [...(furthest?.view().leases.entries() ?? [])].map(([, lease]) => lease);
+    return all.filter(({ session }) => session === null);
   };
-  const longestMs = Math.max(...left(), 0) / slowestRate + endedWithinMs;
+  const lengthMs = Math.max(0, ...left().map((lease) => lease.lengthMs));
+  // A follower may still repeat a keep-alive.
+  const repeatedMs = Math.min(lengthMs, limits.requestTimeoutMs);
+  const longestMs = (lengthMs + repeatedMs) / slowestRate + endedWithinMs;
+
+  const hasDeadlines = (): boolean => left().some(({ deadline }) => deadline !== null);
+  for (let changes = 0; hasDeadlines(); changes++) {
+    if (changes > longestMs / progressMs) {
+      throw new Violation('lease', `leases with deadlines outlive ${changes} leader changes`);
+    }
+    await sleep(tenureMs);
+    if (!hasDeadlines()) break;
+    // A failed transfer only gives this leader more time.
+    void cluster
+      .leader()
+      ?.node?.transferLeadership(null)
+      .catch(() => {});
+  }
+
+  const { elections } = counts;
+  const { nowMs } = world;
   while (left().length > 0) {
     const withinMs = longestMs * (1 + counts.elections - elections);
     if (world.nowMs > nowMs + withinMs) {
@@ -37,6 +57,6 @@ export async function leasesGone(cluster: Cluster, core: readonly Machine[]): Pr
         `${left().length} leases of clients that left outlive ${withinMs} ms`,
       );
     }
-    await new Promise<void>((resolve) => world.after(25, resolve));
+    await sleep(25);
   }
 }

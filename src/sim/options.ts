@@ -16,7 +16,7 @@ const smallSegments = {
 const largeSegments = { ...smallSegments, segmentBytes: 2 ** 21, firstSegmentBytes: 2 ** 21 };
 
 /** With a backup all are told where the first of them are. */
-export function optionsOf({ shape, steps, loss }: Plan): LifeOptions {
+export function optionsOf({ seed, shape, steps, loss }: Plan): LifeOptions {
   return {
     clusterName: 'sim',
     attach: [],
@@ -29,7 +29,8 @@ export function optionsOf({ shape, steps, loss }: Plan): LifeOptions {
     minVoters: shape.minVoters,
     secrets: { rw: '', ro: '' },
     version: 'sim',
-    timing: shape.timing,
+    // Runs last seconds, so in half of them every lease counts as long.
+    timing: seed % 2 === 0 ? shape.timing : { ...shape.timing, longLeaseMsMin: 1000 },
     promoteAfterMs: 200,
     wal: steps.some(({ kind }) => kind === 'overrule') ? largeSegments : smallSegments,
     // A run has too few entries for the usual number.

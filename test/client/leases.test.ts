@@ -1,5 +1,5 @@
 // A lease, as its holder sees it: counted from what it sent, by its own clock.
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { Fate } from './fake-node.ts';
 import { begin, codeOf, outcomeOf, World } from './world.ts';
 
@@ -187,5 +187,30 @@ describe('a lease', () => {
     await expect(client.grant(999)).rejects.toThrow(/1000 to 86400000, not 999/);
     await expect(client.grant(86_400_001)).rejects.toThrow(RangeError);
     await expect(client.revoke(0)).rejects.toThrow(RangeError);
+  });
+});
+
+describe('keep-alives', () => {
+  it('use a response that arrives after the request was repeated', async () => {
+    const { client, world } = begin(2);
+    const lease = await client.grant(6000);
+    world.fates('keepAlive', 'slow', ...Array<Fate>(9).fill('mute'));
+    await world.clock.advance(4900);
+    expect(world.of('keepAlive')).toHaveLength(2);
+    for (const node of world.nodes) node.answerLate();
+    await world.clock.advance(0);
+    // The first one was sent at 2,000.
+    expect(lease.leftMs()).toBe(2000 + 6000 - 4900);
+  });
+
+  it('do not scan the other leases when one is granted or released', async () => {
+    const { client, world } = begin();
+    const first = await client.grant(9000);
+    const after = vi.spyOn(world.clock, 'after');
+    await world.clock.advance(10);
+    for (let i = 0; i < 20; i++) await (await client.grant(9000)).release();
+    // A scan ends with a new timer for the first lease.
+    expect(after.mock.calls.filter(([ms]) => ms === 2990)).toEqual([]);
+    expect(first.isLost).toBe(false);
   });
 });

@@ -326,3 +326,56 @@ describe('tryLock', () => {
     expect(cluster.paths('/l')).toEqual(['/l/0000000000000000']);
   });
 });
+
+describe('a long queue', () => {
+  /** Entries of other clients, `gap` revisions apart. */
+  function fill(count: number, gap = 1): string[] {
+    return Array.from({ length: count }, () => {
+      for (let i = 1; i < gap; i++) cluster.nop();
+      const path = `/l/${String(cluster.revision + 1).padStart(16, '0')}`;
+      cluster.set(path);
+      return path;
+    });
+  }
+
+  it.each([
+    [2500, 1, 0],
+    [999, 1, 0],
+    [40, 37, 0],
+    [300, 1, 2000],
+  ])('of %i entries, %i apart, then %i other writes: a waiter reads little', async (...shape) => {
+    const [count, gap, writes] = shape;
+    const paths = fill(count, gap);
+    for (let i = 0; i < writes; i++) cluster.nop();
+    await waiter();
+    await settle();
+    expect(world.of('watch').at(-1)?.glob).toBe(paths.at(-1));
+    const read = world.of('walk').reduce((sum, { limit }) => sum + limit, 0);
+    expect(read).toBeLessThanOrEqual(200);
+    expect(world.of('walk').every(({ offset }) => offset === 0)).toBe(true);
+  });
+
+  it('is not passed when the entries before a waiter leave from the back', async () => {
+    const paths = fill(25, 3);
+    const { outcome, held } = await waiter();
+    for (const path of paths.reverse()) {
+      expect(outcome.of()).toBe('pending');
+      expect(world.of('watch').at(-1)?.glob).toBe(path);
+      cluster.delete(path);
+      await settle();
+    }
+    expect(held().isLost).toBe(false);
+  });
+
+  it('ignores unrelated files that fill the first page', async () => {
+    for (let i = 0; i < 30; i++) cluster.set(`/l/0.${i}`);
+    const first = await waiter();
+    const second = await waiter();
+    expect(second.outcome.of()).toBe('pending');
+    expect(await world.client().tryLock('/l')).toBe(null);
+    expect((await world.client().leader('/l'))?.token).toBe(first.held().token);
+    await first.held().release();
+    await settle();
+    expect(second.held().isLost).toBe(false);
+  });
+});

@@ -7,10 +7,12 @@ import { Driver } from '../tree/driver.ts';
 
 test('a new epoch keeps files and leases, ends sessions, and renews no lease of before', () => {
   const driver = new Driver();
-  driver.found({ '/ctl/ns/local/AAAAAAAAAAAAAAAA': 'a:1' }, {}, 2);
+  driver.found({ '/ctl/ns/local/AAAAAAAAAAAAAAAA': 'a:1' }, {}, 4);
   driver.members({ voters: ['A'] });
   const { lease } = driver.command({ kind: 'grant', lengthMs: 5000, window: 8 }).reply;
   driver.command({ kind: 'set', path: pathOf('/lock'), body: new Uint8Array(1), guard: -1, lease });
+  driver.command({ kind: 'checkpoint', term: 1, leases: [{ lease, leftMs: 10 }] });
+  expect(driver.state.leases.get(leaseKey(lease))?.deadline).not.toBe(null);
   const before = driver.state;
   const lineage = { clusterId: clusterId(idOf('C')), epoch: 2, epochId: 'X' };
   const after = nextEpoch(before, {
@@ -21,7 +23,12 @@ test('a new epoch keeps files and leases, ends sessions, and renews no lease of 
   });
   checkTree(after);
   expect(fileAt(after, pathOf('/lock'))).not.toBe(null);
-  expect(after.leases.get(leaseKey(lease))).toMatchObject({ session: null, lengthMs: 5000 });
+  // A later keep-alive may be lost with the old epoch.
+  expect(after.leases.get(leaseKey(lease))).toMatchObject({
+    deadline: null,
+    session: null,
+    lengthMs: 5000,
+  });
   expect(fileAt(after, pathOf('/ctl/ns/local/AAAAAAAAAAAAAAAA'))).toBe(null);
   expect(isOfEarlierEpoch(before, lease)).toBe(false);
   expect(isOfEarlierEpoch(after, lease)).toBe(true);

@@ -19,9 +19,15 @@ const released: PeerHello = {
 
 test('a release that does not know the rules of a cluster is no peer there, and both say so', () => {
   expect(refusalOf(helloAt(2), released)).toBeNull();
-  const why = 'version: peer speaks 2 to 3, this node 4 to 4; the older one needs the release';
+  const why = 'version: peer speaks 2 to 3, this node 4 to 5; the older one needs the release';
   expect(refusalOf(helloAt(3), released)).toContain(why);
-  expect(refusalOf(released, helloAt(3))).toContain('peer speaks 4 to 4, this node 2 to 3');
+  expect(refusalOf(released, helloAt(3))).toContain('peer speaks 4 to 5, this node 2 to 3');
+});
+
+test('a node of 0.2.0 is a peer until behaviour version 4', () => {
+  const previous = { ...released, version: 4, oldestVersion: 4 };
+  expect(refusalOf(helloAt(3), previous)).toBeNull();
+  expect(refusalOf(helloAt(4), previous)).toContain('peer speaks 4 to 4, this node 5 to 5');
 });
 
 test('a link with such a peer ends when the rules are raised', () => {

@@ -148,9 +148,33 @@ test('a sign of life waits for its leader, and gives up in time', async () => {
   await cluster.kill('A');
   await cluster.kill('C');
   const asked = cluster.keepAlive('B', [lease]);
-  // No longer than the shortest lease: its holder may be gone, and the leader would count from then on.
+  // Without a leader it fails early, so that the client can try another node.
   await cluster.until(() => asked.calls > 0, 'it gives up', 2000);
   expect(asked.error?.code).toBe('ERR_NO_LEADER');
+});
+
+describe('behind a leader whose barrier is slow', () => {
+  /** Delays each read barrier of the node by `ms`, as a slow disk does. */
+  function slowDown(cluster: Cluster, letter: string, ms: number): void {
+    const node = cluster.node(letter);
+    const read = node.read.bind(node);
+    node.read = (waiter) => void cluster.clock.after(ms, () => read(waiter));
+  }
+
+  test('a follower waits for the response to a keep-alive', async () => {
+    const cluster = await Cluster.of('ABC');
+    const lease = await grant(cluster, 'B');
+    slowDown(cluster, 'A', 1500);
+    expect(await keep(cluster, 'B', lease)).toBeGreaterThan(lengthMs - 2);
+  });
+
+  test('a keep-alive that arrived in time saves its lease', async () => {
+    const cluster = await Cluster.found();
+    const lease = await grant(cluster, 'A');
+    slowDown(cluster, 'A', 900);
+    await cluster.run(lengthMs - 500);
+    expect(await keep(cluster, 'A', lease)).toBeGreaterThan(lengthMs - 2);
+  });
 });
 
 test('thousands of leases that end together are not all looked at again and again', () => {

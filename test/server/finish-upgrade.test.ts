@@ -33,7 +33,7 @@ test('the version is raised once all members know it, and from then on authors a
   expect(talk.node.state.behaviourVersion).toBe(2);
   talk.node.behind = [];
   expect(await finish(talk)).toMatch(/members/);
-  expect(talk.node.state).toMatchObject({ behaviourVersion: 3, revision });
+  expect(talk.node.state).toMatchObject({ behaviourVersion: 4, revision });
   expect(talk.server.health().upgradeWaits).toBe(false);
   // Again it does nothing, whoever is there.
   talk.node.behind = [{ id: otherId, isThere: false }];

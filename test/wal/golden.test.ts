@@ -66,6 +66,18 @@ describe('version 1 on disk', () => {
     expect((await open(disk)).identity).toEqual({ ...identity, lineage, behaviourVersion: 3 });
   });
 
+  test('the identity from behaviour version 4 on, which 0.2.0 rejects', async () => {
+    const { disk, wal } = await written();
+    await wal.updateIdentity({ behaviourVersion: 4 });
+    expect(lines(disk.peek('node'))).toMatchInlineSnapshot(`
+      "647a722d6e6f646504000000390000005044cc360000000010004e4f44454141
+      41414141414141414141040074657374011000434c5553544552414141414141
+      41414101000000000000000000040000"
+    `);
+    await wal.stop();
+    expect((await open(disk)).identity).toEqual({ ...identity, lineage, behaviourVersion: 4 });
+  });
+
   test('what stands for the identity while a restore makes the folder', async () => {
     const { disk, wal } = await written();
     // Once somebody has asked for its buffer, Node's crc32 no longer takes an empty array as it is.
