@@ -79,7 +79,8 @@ export async function checkFolder(disk: Disk): Promise<FolderReport> {
   const identity = await tried(() => readIdentity(disk));
   const rejoin = await tried(() => readRejoinNote(disk));
   const known = identity !== null || problems.length > 0;
-  if (!known && rejoin === null) problems.push(await withoutIdentity(disk));
+  if (!known && rejoin === null)
+    await tried(async () => problems.push(await withoutIdentity(disk)));
   const hardState = identity && (await tried(() => readHardState(disk, identity.nodeId)));
   if (hardState?.damage) problems.push({ ...hardState.damage, ...oneSlot });
   const state = hardState?.newest.state ?? null;

@@ -1,17 +1,16 @@
 import {
   ClusterError,
-  clusterId,
   joined,
   type Lineage,
   type NodeId,
   noBytes,
-  nodeId,
+  parseClusterId,
 } from '../base/index.ts';
 import type { Disk } from '../ports/index.ts';
 import { Reader } from '../protocol/index.ts';
-import { corrupt } from './corrupt.ts';
+import { corrupt, decodeVerified } from './corrupt.ts';
 import { readWrapped, writeWrapped } from './envelope.ts';
-import { flag, text, u32, whole } from './fields.ts';
+import { flag, readNodeId, text, u32, whole } from './fields.ts';
 import { names } from './layout.ts';
 import { unreadable } from './unreadable.ts';
 
@@ -49,7 +48,11 @@ export const lineageFields = (lineage: Lineage | null): Uint8Array =>
 
 export const readLineage = (reader: Reader): Lineage | null =>
   reader.flag()
-    ? { clusterId: clusterId(reader.text()), epoch: reader.whole(), epochId: reader.text() }
+    ? {
+        clusterId: parseClusterId(reader.text()) ?? reader.fail('a cluster id is malformed'),
+        epoch: reader.whole(),
+        epochId: reader.text(),
+      }
     : null;
 
 export async function isUnfinished(disk: Disk): Promise<boolean> {
@@ -78,12 +81,12 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
     throw corrupt({ file: names.identity, offset: 0, expected, found: body });
   }
   const reader = new Reader(body, names.identity);
-  return {
-    nodeId: nodeId(reader.text()),
+  return decodeVerified(names.identity, () => ({
+    nodeId: readNodeId(reader),
     clusterName: reader.text(),
     lineage: readLineage(reader),
     behaviourVersion: hasBehaviourVersion ? reader.u32() : 0,
-  };
+  }));
 }
 
 export function writeIdentity(disk: Disk, identity: Identity): Promise<void> {

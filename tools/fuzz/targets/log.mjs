@@ -136,7 +136,8 @@ export const parsers = [
     generate,
     async run({ files }) {
       const disk = memoryDisk(files);
-      await checkFolder(disk);
+      // This error reports an interrupted restore.
+      await unlessRejected(['ERR_BAD_ARGUMENT'], () => checkFolder(disk));
       const errors = ['ERR_DISK_CORRUPT', 'ERR_DISK_FAILED', 'ERR_BAD_ARGUMENT'];
       const log = await unlessRejected(errors, () => start(disk));
       if (log === null) return false;
