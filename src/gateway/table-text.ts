@@ -47,11 +47,9 @@ export function readTable(text: string): SavedTable | string {
   if (is.version !== version)
     return `it is of version ${JSON.stringify(is.version)}, this program writes ${version}`;
   if (is.crc32 !== crc32(rest)) return 'it is damaged';
-  const { cluster, confirmedAtMs, ...files } = parsed(rest) as Pick<
-    SavedTable,
-    'cluster' | 'confirmedAtMs'
-  > &
-    Readonly<Record<'services' | 'lapsing' | 'routes', readonly FileLine[]>>;
+  const table = parsed(rest);
+  if (!isStoredTable(table)) return 'its checksum is correct, but its contents are malformed';
+  const { cluster, confirmedAtMs, ...files } = table;
   return {
     cluster,
     confirmedAtMs,
@@ -60,6 +58,29 @@ export function readTable(text: string): SavedTable | string {
     routes: files.routes.map(fileOf),
   };
 }
+
+type StoredTable = Pick<SavedTable, 'cluster' | 'confirmedAtMs'> &
+  Readonly<Record<'services' | 'lapsing' | 'routes', readonly FileLine[]>>;
+
+function isStoredTable(value: unknown): value is StoredTable {
+  const { cluster, confirmedAtMs, lapsing, routes, services } = fieldsOf(value);
+  const { epoch, id, name } = fieldsOf(cluster);
+  return (
+    [name, id, epoch].every((field) => typeof field === 'string') &&
+    typeof confirmedAtMs === 'number' &&
+    Number.isFinite(confirmedAtMs) &&
+    [services, lapsing, routes].every((lines) => Array.isArray(lines) && lines.every(isFileLine))
+  );
+}
+
+const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
+  (value ?? {}) as Record<string, unknown>;
+
+const isFileLine = (line: unknown): boolean =>
+  Array.isArray(line) &&
+  typeof line[0] === 'string' &&
+  typeof line[1] === 'string' &&
+  [line[2], line[3]].every((field) => field === null || typeof field === 'number');
 
 function parsed(text: string): unknown {
   try {
