@@ -69,6 +69,8 @@ export class Cluster {
     'pauses',
     'partitions',
     'resets',
+    'throttles',
+    'slowLinkChecks',
     'attaches',
     'diskErrors',
     'diskFull',

@@ -51,6 +51,8 @@ export const floors: Readonly<Record<string, number>> = {
   pauses: 100,
   partitions: 100,
   resets: 100,
+  throttles: 100,
+  slowLinkChecks: 30,
   attaches: 50,
   diskErrors: 50,
   diskFull: 10,

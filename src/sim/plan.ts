@@ -36,6 +36,7 @@ const groups = [
 export type StepKind =
   | NamesOf<(typeof groups)[number]>
   | 'move'
+  | 'throttle'
   | 'overrule'
   | 'oldCopy'
   | 'oldCopies'
@@ -119,6 +120,7 @@ export function drawPlan(
     ...drawSteps(chance, shape),
     ...drawMoves(seed, shape),
     ...drawOverrule(seed, shape),
+    ...drawThrottles(seed, shape),
   ];
   const workloads = [
     ...drawWorkloads(chance, shape),
@@ -224,6 +226,13 @@ function drawMoves(seed: number, { lengthMs }: Shape): Step[] {
   return Array.from({ length: 1 + below(2) }, () =>
     stepAt(chance, below(lengthMs), 'move', below(800)),
   );
+}
+
+/** A machine's links have little bandwidth for a while, in some of the runs. From a generator of its own. */
+function drawThrottles(seed: number, { lengthMs }: Shape): Step[] {
+  const chance = prng(seed ^ 0x510e11);
+  const { below } = chance;
+  return below(5) > 0 ? [] : [stepAt(chance, below(lengthMs), 'throttle', 200 + below(2500))];
 }
 
 /** In some of the runs that have a bad disk and the time for three elections. From a generator of its own. */

@@ -13,6 +13,7 @@ import type { Left, Plan } from './plan.ts';
 import { Process } from './process.ts';
 import { replicaAddresses } from './replica-plan.ts';
 import { SimReplicas } from './replicas.ts';
+import { checkSlowLink } from './slow-links.ts';
 import { stayAlive } from './stay-alive.ts';
 import { carryOut } from './steps.ts';
 import { TotalLoss } from './total-loss.ts';
@@ -46,6 +47,7 @@ const runMsMax = 300_000;
 const actionsMax = 3_000_000;
 const drainWithinMs = 30_000;
 const agesEveryMs = 53;
+const slowLinkEveryRuns = 13;
 /**
  * Of two that run on one folder one gives way only when the other's link cannot be a dead one any more, and the other one
  * takes part only when the same is true of the first.
@@ -163,6 +165,8 @@ export class Run {
     const isDrained = isAlive && (await this.#drained(core));
     this.#cluster.observe();
     this.#finish(isDrained);
+    const checksSlowLink = this.#plan.seed % slowLinkEveryRuns === 3;
+    if (checksSlowLink && isDrained && this.#isWhole) await checkSlowLink(this.#cluster, core);
     this.#over = true;
   }
 

@@ -12,6 +12,7 @@ import { shapeOf } from './net/shapes.ts';
 import { copyFolders } from './old-copies.ts';
 import { overrule } from './overrule.ts';
 import type { Step, StepKind } from './plan.ts';
+import { throttle } from './slow-links.ts';
 import { spoil, spoilDisk, spoilTail } from './spoil.ts';
 
 type Act = (cluster: Cluster, machine: Machine, step: Step) => void;
@@ -150,6 +151,7 @@ const acts: Readonly<Record<StepKind, Act>> = {
     cluster.happened.resets++;
     cluster.net.resetClients(address);
   },
+  throttle,
   cutOff,
   lastHolder,
   overrule,

@@ -1,4 +1,4 @@
-import { assert } from '../../base/index.ts';
+import { assert, type Direction, TransferMeter } from '../../base/index.ts';
 import type { LinkWire } from '../../links/index.ts';
 import type { Wire } from '../../server/index.ts';
 import type { Process } from '../process.ts';
@@ -28,6 +28,8 @@ export type EndEvents = {
   readonly message: (bytes: Uint8Array) => void;
   /** Called once, last, also when nobody took the connection; not when the process ends. */
   readonly closed: (code: number, reason: string) => void;
+  /** A slow message made progress. */
+  readonly progress?: (direction: Direction) => void;
   /** Everything that waited has left. */
   readonly drained?: () => void;
 };
@@ -54,6 +56,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   /** What comes here when nobody is here any more is not even answered with a reset. */
   isMute = false;
   readonly #parts: EndParts;
+  readonly #meter = new TransferMeter(() => this.#parts.process.localMs);
   #lane: Lane | null = null;
   #other: End | null = null;
   #state: 'opening' | 'open' | 'closing' | 'closed' = 'opening';
@@ -96,6 +99,10 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
 
   get #isGone(): boolean {
     return this.isClosed || this.#parts.process.state === 'ended';
+  }
+
+  get #isBacklogged(): boolean {
+    return this.#lane?.isBacklogged === true;
   }
 
   /** Bytes the kernel has not taken. */
@@ -216,7 +223,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   answersSigns(): boolean {
     const other = this.#other;
     if (other === null || !this.way.open || !other.way.open) return false;
-    if (!other.#isGone) return other.#parts.process.state === 'runs';
+    if (!other.#isGone) return other.#parts.process.state === 'runs' && !other.#isBacklogged;
     if (!other.isMute) this.resetComes();
     return false;
   }
@@ -250,8 +257,19 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
       default:
         if (this.#state === 'closing') return;
         if (parcel.kind === 'frame') this.#parts.network.counts.delivered++;
+        this.#meter.received(0, true);
         this.events.message(parcel.bytes);
     }
+  }
+
+  /** Reports progress at both ends, as `observeProgress` does for a WebSocket. */
+  takeChunk(bytes: number): void {
+    const other = this.#other;
+    if (!this.isOpen || other === null || !this.#meter.received(bytes, false)) return;
+    if (!this.#isBacklogged) {
+      this.way.carry(() => void other.arrived(() => other.events.progress?.('outbound')));
+    }
+    this.events.progress?.('inbound');
   }
 
   #drain(): void {

@@ -19,12 +19,16 @@ export const connect = (
     const end = net.call(process, address, kind);
     const timer = process.after(timeoutMs, () => end.cut('no answer'));
     let message = (_: Uint8Array): void => {};
+    let progress = (): void => {};
     let closed = (reason: string): void =>
       failed(new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason}`));
     const socket: Socket = {
       send: (bytes) => end.send(bytes),
       onMessage: (handler) => {
         message = handler;
+      },
+      onProgress: (handler) => {
+        progress = handler;
       },
       onClose: (handler) => {
         closed = handler;
@@ -41,6 +45,7 @@ export const connect = (
         opened(socket);
       },
       message: (bytes) => message(bytes),
+      progress: () => progress(),
       closed: (_, reason) => {
         timer.cancel();
         closed(reason);

@@ -14,10 +14,15 @@ export type Receiver = {
   /** False: it waits, and the receiver calls `Lane.goOn` when it reads again. */
   readonly reads: () => boolean;
   readonly take: (parcel: Parcel) => void;
+  /** A part of the next parcel has arrived, on a way with limited bandwidth. */
+  readonly takeChunk: (bytes: number) => void;
 };
 
 /** `null`: it was lost or evicted. */
 type Place = { parcel: Parcel | null };
+
+/** With limited bandwidth a parcel arrives in chunks of this size. */
+const chunkBytes = 4096;
 
 const sizeOf = (parcel: Parcel): number => ('bytes' in parcel ? parcel.bytes.length : 0);
 
@@ -35,6 +40,8 @@ export class Lane {
   /** At the machine, and not taken by the process. */
   readonly #arrived: Place[] = [];
   #lastAtMs = 0;
+  /** When the last byte of the last parcel leaves the sender. */
+  #sentAtMs = 0;
   /** Taken while the receiver did not read. */
   #owed = 0;
   /** Not taken yet. */
@@ -49,11 +56,27 @@ export class Lane {
 
   put(parcel: Parcel): void {
     const { world } = this.#network;
-    this.#lastAtMs = Math.max(this.#lastAtMs, world.nowMs + this.#network.delayMs());
-    this.#underWay.push({ parcel });
-    this.bytes += sizeOf(parcel);
+    const place = { parcel };
+    const size = sizeOf(parcel);
+    const delayMs = this.#network.delayMs();
+    const msPerByte = 1000 / this.#way.bytesPerSecond;
+    const startMs = Math.max(this.#sentAtMs, world.nowMs);
+    for (let sent = chunkBytes; msPerByte > 0 && sent < size; sent += chunkBytes) {
+      world.at(startMs + sent * msPerByte + delayMs, () => this.#arriveChunk(place));
+    }
+    this.#sentAtMs = startMs + size * msPerByte;
+    this.#lastAtMs = Math.max(this.#lastAtMs, this.#sentAtMs + delayMs);
+    this.#underWay.push(place);
+    this.bytes += size;
+    this.#way.sentBytes += size;
     if (parcel.kind === 'frame') this.#evict();
     world.at(this.#lastAtMs, this.#arrive);
+  }
+
+  /** A ping or pong that is sent now would wait behind more than a chunk of data. */
+  get isBacklogged(): boolean {
+    const chunkMs = (1000 * chunkBytes) / this.#way.bytesPerSecond;
+    return this.#sentAtMs > this.#network.world.nowMs + chunkMs;
   }
 
   /** Only frames are on their way, or nothing: they may be overtaken. */
@@ -86,6 +109,11 @@ export class Lane {
     this.#arrived.pop();
     this.#forget(next);
   };
+
+  #arriveChunk(place: Place): void {
+    if (this.#underWay[0] !== place || place.parcel === null || !this.#way.open) return;
+    if (this.#to.reads()) this.#to.arrived(() => this.#to.takeChunk(chunkBytes));
+  }
 
   readonly #take = (): void => {
     if (this.#to.reads()) this.#takeNext();

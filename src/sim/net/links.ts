@@ -64,6 +64,7 @@ function linkOver(
   end.events = {
     opened: () => link.opened(),
     message: (bytes) => link.received(bytes),
+    progress: (direction) => link.progressed(direction),
     closed: (code, reason) => link.closed(code, reason),
   };
   return link;

@@ -59,6 +59,8 @@ export class Way {
   /** Frames between nodes that would arrive while it is blocked are lost; else they come late. */
   drops = false;
   clogUntilMs = 0;
+  /** Of all messages that were sent this way. */
+  sentBytes = 0;
   #held: (() => void)[] = [];
 
   constructor(network: Network, from: string, to: string) {
@@ -70,6 +72,12 @@ export class Way {
   /** Something can arrive now. */
   get open(): boolean {
     return !this.blocked && this.clogUntilMs <= this.#network.world.nowMs;
+  }
+
+  /** The bandwidth of each connection on this way; `Infinity` if it is not limited. */
+  get bytesPerSecond(): number {
+    const network = this.#network;
+    return Math.min(network.bandwidthAt(this.from), network.bandwidthAt(this.to));
   }
 
   /** What was held is sent again, in its order, after a moment. */
@@ -136,6 +144,7 @@ export class Network {
     'refusedDials',
   ]);
   readonly #ways = new Map<string, Way>();
+  readonly #bandwidths = new Map<string, number>();
 
   constructor(world: World) {
     this.world = world;
@@ -191,8 +200,19 @@ export class Network {
     };
   }
 
-  /** Opens every way; clogs end when they end. */
+  /** Limits each connection to or from `address`, in each direction. Returns a function that lifts the limit. */
+  throttle(address: string, bytesPerSecond: number): () => void {
+    this.#bandwidths.set(address, bytesPerSecond);
+    return () => void this.#bandwidths.delete(address);
+  }
+
+  bandwidthAt(address: string): number {
+    return this.#bandwidths.get(address) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Opens every way and lifts bandwidth limits; clogs end when they end. */
   healAll(): void {
+    this.#bandwidths.clear();
     for (const way of this.#ways.values()) way.unblock();
   }
 
