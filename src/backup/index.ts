@@ -1,4 +1,4 @@
-export { logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
+export { clustersIn, logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
 export {
   type Extent,
   epochName,
@@ -10,6 +10,7 @@ export {
   storedClusters,
 } from './clusters.ts';
 export { Copier } from './copier.ts';
+export { encryptObject, unencryptedObjects } from './encrypt.ts';
 export { claimEpoch, replacedBy, restoreCommand } from './epochs.ts';
 export { filesIn, type StoredFile } from './files.ts';
 export { type BackupKey, keyOf } from './key.ts';

@@ -15,7 +15,7 @@ import type { BackupKey } from './key.ts';
 
 const magic = utf8('dzr-copy');
 const version = 1;
-const headBytes = 16;
+export const headBytes = 16;
 const bodyAt = 48;
 
 /** The object `name` with `body` in it. */
@@ -45,6 +45,8 @@ export function unseal(name: string, bytes: Uint8Array, key: BackupKey | null): 
   const [found = 0, isHidden = 0] = head.subarray(8);
   if (found > version) throw corrupt(name, 'it is damaged, or a later release wrote it');
   if (isHidden === 0) {
+    // Only the key proves who wrote an object: anyone can compute a checksum.
+    if (key !== null) throw corrupt(name, notEncrypted);
     if (!sameBytes(bytes.subarray(headBytes, bodyAt), sumOf(head, name, body))) {
       throw corrupt(name, 'its checksum is that of other bytes');
     }
@@ -63,6 +65,13 @@ export function unseal(name: string, bytes: Uint8Array, key: BackupKey | null): 
     throw corrupt(name, `key ${key.fingerprint} does not open it: other bytes, or another key`);
   }
 }
+
+const notEncrypted =
+  'it is not encrypted, although a key was given; if it predates the key, run: doozer backup encrypt -backup-key FILE STORE';
+
+/** Whether `bytes` start with the header of an unencrypted object. */
+export const isUnencrypted = (bytes: Uint8Array): boolean =>
+  sameBytes(bytes.subarray(0, 8), magic) && bytes[9] === 0;
 
 function unpacked(name: string, packed: Uint8Array): Uint8Array {
   try {

@@ -339,8 +339,8 @@ export const doozerFlagTable: readonly Flag[] = [
   {
     name: 'yes',
     value: null,
-    text: 'do not ask for confirmation',
-    verbs: ['del'],
+    text: 'do not ask for confirmation; backup: encrypt the objects instead of listing them',
+    verbs: ['backup', 'del'],
   },
   {
     name: 'force',

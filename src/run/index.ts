@@ -2,6 +2,7 @@ export type { Cluster, Turn } from './cluster.ts';
 export type { RunView } from './control.ts';
 export { isKept, keep, order, viewOf } from './control.ts';
 export { RunFolder, runNames, stateFolder } from './folder.ts';
+export { keptDataPrefixes } from './keep/holders.ts';
 export type { KeptPlace } from './keep/keeping.ts';
 export { Keeping } from './keep/keeping.ts';
 export type { LastStart } from './keep/kept.ts';

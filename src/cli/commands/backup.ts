@@ -1,4 +1,5 @@
 import type { Action } from '../backup/action.ts';
+import { encrypt } from '../backup/encrypt.ts';
 import { get, put } from '../backup/files.ts';
 import { backupStatus } from '../backup/status.ts';
 import { init, list } from '../backup/store.ts';
@@ -11,6 +12,7 @@ const actions: Readonly<Record<string, Action>> = {
   list,
   get,
   put,
+  encrypt,
 };
 
 const names = Object.keys(actions);
@@ -19,7 +21,7 @@ export const backup: Verb = {
   name: 'backup',
   args: ['action', '[store]', '[glob]'],
   hasActions: true,
-  usage: 'init STORE | status | list STORE | get STORE GLOB | put',
+  usage: 'init STORE | status | list STORE | get STORE GLOB | put | encrypt STORE',
   words: { action: names },
   summary: 'see how the backup is, and bring files back',
   help: `A store is a folder or s3://BUCKET/PREFIX. What was encrypted needs -backup-key FILE.
@@ -34,6 +36,8 @@ export const backup: Verb = {
   put             reads what "get -json" printed, and writes the files that are missing now into the cluster of -a. Those
                   that are there stay as they are ("kept"), and so do locks and what else went with a lease, and /ctl
                   ("left")
+  encrypt STORE   lists the unencrypted objects in an encrypted store, also one of "doozer run -keep". They are rejected
+                  when a key is given. With -yes, encrypts them in place. Status 1: some remain
 
   doozer backup get -json -at '2026-12-01 10:00' /mnt/nas/doozer '/config/**' | doozer backup put
 
@@ -42,7 +46,8 @@ With -json:
           "keyFingerprint", "problems"}, each problem with "at" and "what"
   list    for each epoch {"cluster", "clusterId", "epoch", "state", "from", "to", "bytes"}
   get     for each file {"path", "revision", "created", "lease", "body" or, where it is no UTF-8, "bodyBase64"}
-  put     for each file {"path", "outcome", "revision"}`,
+  put     for each file {"path", "outcome", "revision"}
+  encrypt for each object {"name", "outcome"}`,
   run: async (context, [name = '', ...args]) => {
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
     if (action === undefined) {

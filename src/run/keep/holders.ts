@@ -49,12 +49,29 @@ export async function checkStore({ sealing, store }: Source, run: string | null)
       `${store.name} holds a folder of "${about.run}"; "${run}" needs a store of its own`,
     );
   }
-  if (about.keyFingerprint !== keyFingerprint) {
-    const key =
-      about.keyFingerprint === null ? 'without a key' : `with key ${about.keyFingerprint}`;
-    throw wrong(`${store.name} was begun ${key}: -backup-key has to be the same`);
-  }
+  checkKey(store, about, keyFingerprint);
   return about.id;
+}
+
+function checkKey(store: ObjectStore, about: About, keyFingerprint: string | null): void {
+  if (about.keyFingerprint === keyFingerprint) return;
+  const key = about.keyFingerprint === null ? 'without a key' : `with key ${about.keyFingerprint}`;
+  throw wrong(`${store.name} was begun ${key}: -backup-key has to be the same`);
+}
+
+/**
+ * Returns the prefixes of the objects that a key encrypts, or `null` if this is not the store of a kept folder.
+ *
+ * @throws ERR_BAD_ARGUMENT if the store does not use this key.
+ */
+export async function keptDataPrefixes(
+  store: ObjectStore,
+  keyFingerprint: string | null,
+): Promise<readonly string[] | null> {
+  const bytes = await store.read(aboutName);
+  if (bytes === null) return null;
+  checkKey(store, parseAbout(store, bytes), keyFingerprint);
+  return [packsFolder, savesFolder];
 }
 
 /** The newest state: who started last, and from which save on the next one goes on. `null`: there is none yet. */

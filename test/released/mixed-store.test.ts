@@ -1,0 +1,58 @@
+// 0.2.0 accepted unencrypted objects in an encrypted store. They are now rejected until an operator encrypts them.
+import { rmSync, writeFileSync } from 'node:fs';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { eventually, Sandbox } from './support.ts';
+
+const key = '-backup-key store-encrypted.key';
+const rejection = /it is not encrypted, .* doozer backup encrypt/;
+let sandbox;
+beforeEach(() => {
+  sandbox = new Sandbox().unpack('0.2.0');
+});
+afterEach(() => sandbox.remove());
+
+const encrypt = (args) => sandbox.run('current', `doozer backup encrypt ${args}`);
+
+async function migrate(store) {
+  const listed = await encrypt(`${key} ${store}`);
+  expect(listed).toMatchObject({ code: 1, out: expect.stringMatching(/^(unencrypted \S+\n)+$/) });
+  const out = listed.out.replaceAll('unencrypted', 'encrypted');
+  expect(await encrypt(`${key} -yes ${store}`)).toMatchObject({ code: 0, out });
+  expect(await encrypt(`${key} ${store}`)).toMatchObject({ code: 0, out: '' });
+}
+
+it('a backup that got its key later is readable only after `backup encrypt`', async () => {
+  const refused = (reason) => ({ code: 2, out: '', err: expect.stringMatching(reason) });
+  expect(await encrypt(`${key} -yes store-plain`)).toMatchObject(refused(/is not encrypted/));
+  rmSync(sandbox.path('store-plain/doozer-backup'));
+  await sandbox.run('0.2.0', `doozer backup init ${key} store-plain`);
+  const read = (version) =>
+    sandbox.run(version, `doozer backup get ${key} store-plain /store-plain/moment`);
+  expect(await read('0.2.0')).toMatchObject({ out: 'late' });
+  expect(await read('current')).toMatchObject(refused(rejection));
+
+  writeFileSync(sandbox.path('other.key'), 'x'.repeat(32));
+  expect(await encrypt('-backup-key other.key -yes store-plain')).toMatchObject(
+    refused(/is encrypted with key/),
+  );
+  await migrate('store-plain');
+  for (const version of ['current', '0.2.0']) {
+    expect(await read(version)).toMatchObject({ code: 0, out: 'late' });
+  }
+});
+
+it('a kept folder that got its key later is loaded only after `backup encrypt`', async () => {
+  writeFileSync(sandbox.path('keep-plain/doozer-run'), sandbox.read('keep-encrypted/doozer-run'));
+  const line = `doozer run -local -state state -keep kept=keep-plain ${key} shop --`.split(' ');
+  const program = 'console.log("program started"); setInterval(() => {}, 1000)';
+  const start = () => sandbox.start('current', [...line, process.execPath, '-e', program]);
+  const before = start();
+  await eventually(() => expect(before.output).toMatch(rejection));
+  await before.stop();
+  expect(before.output).not.toMatch(/^program started/m);
+
+  await migrate('keep-plain');
+  const after = start();
+  await eventually(() => expect(after.output).toMatch(/^program started/m));
+  expect(sandbox.read('kept/sub/run.sh')).toMatch(/^#!/);
+});
