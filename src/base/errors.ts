@@ -45,6 +45,7 @@ export const errorCodes = {
   ERR_INTERNAL: { effect: 'none', retry: 'never' },
   ERR_DISK_FAILED: { effect: 'unknown', retry: 'never' },
   ERR_DISK_FULL: { effect: 'none', retry: 'never' },
+  ERR_QUOTA_EXCEEDED: { effect: 'none', retry: 'never' },
   ERR_DISK_CORRUPT: { effect: 'none', retry: 'never' },
   ERR_LOCKED: { effect: 'none', retry: 'never' },
   ERR_ADDRESS_IN_USE: { effect: 'none', retry: 'never' },

@@ -87,10 +87,13 @@ export {
   soleMembership,
   votersOf,
 } from './membership.ts';
+export type { MemoryBudget, MemoryLimits } from './memory-budget.ts';
+export { memoryBudget, unlimitedBudget } from './memory-budget.ts';
 export type { Prng } from './prng.ts';
 export { prng } from './prng.ts';
 export { Ring } from './ring.ts';
 export { lineForShell } from './shell-line.ts';
+export { bytesText } from './sizes.ts';
 export { blanks, decodeText, oddityOf, programName, shown, trimmed } from './text.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';

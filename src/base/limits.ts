@@ -82,6 +82,13 @@ export const limits = {
   unfinishedBytesMax: 256 * mib,
   /** Waiting WAITs and watches on one connection. Beyond: refused as overloaded. */
   watchersPerConnectionMax: 10_000,
+  /** The same on all connections of a node; fewer with little memory. Beyond: refused as overloaded. */
+  watchersMax: 1_000_000,
+  /** The share of the memory quota at which the alarm `memory-low` is raised, in percent. */
+  quotaAlarmPercent: 80,
+  /** The range of `-quota`. */
+  quotaBytesMin: mib,
+  quotaBytesMax: 1024 * 1024 * mib,
   /**
    * A watch whose files are quiet is told how far it has come: looked at so often, and told when so many
    * revisions have passed since it was told anything, or at every so many looks if any has.

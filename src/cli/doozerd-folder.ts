@@ -1,9 +1,8 @@
 // `doozerd check` and `doozerd new-epoch`: a data folder without a node on it.
-import { ClusterError, epochText, lineForShell } from '../base/index.ts';
+import { bytesText, ClusterError, epochText, lineForShell } from '../base/index.ts';
 import type { Answering, EpochPlan, FolderReport } from '../daemon/index.ts';
 import { Complaint } from './complaint.ts';
 import { heldLines } from './held-keys.ts';
-import { bytesText } from './operators/table.ts';
 import { showing } from './progress.ts';
 import type { Terminal } from './terminal.ts';
 import { tlsVariables, variable } from './variables.ts';

@@ -58,6 +58,7 @@ const statuses: { readonly [Code in ErrorCode]?: number } = {
   ERR_UNKNOWN_VERB: 501,
   ERR_SUPERSEDED: 503,
   ERR_DISK_FULL: 507,
+  ERR_QUOTA_EXCEEDED: 507,
 };
 
 /** 504 alone means that a write may have been done. */

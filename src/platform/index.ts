@@ -15,6 +15,7 @@ export {
 export { LogOutput } from './log-output.ts';
 export type { LogForm, ProcessLogger } from './logger.ts';
 export { pinoLogger } from './logger.ts';
+export { memoryLimits } from './memory.ts';
 export { openFilesMax, setOpenFilesAlarms } from './open-files.ts';
 export { addressesForOthers, ownHosts } from './own-hosts.ts';
 export { plain } from './plain.ts';

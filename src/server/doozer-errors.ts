@@ -36,6 +36,7 @@ const table = {
   ERR_INTERNAL: { name: 'OTHER', detail: 'internal error' },
   ERR_DISK_FAILED: { name: 'OTHER', detail: 'outcome unknown' },
   ERR_DISK_FULL: { name: 'OTHER', detail: 'disk full' },
+  ERR_QUOTA_EXCEEDED: { name: 'OTHER', detail: 'memory quota exceeded' },
   ERR_DISK_CORRUPT: { name: 'OTHER', detail: 'disk' },
   ERR_LOCKED: { name: 'OTHER', detail: 'locked' },
   ERR_SUPERSEDED: { name: 'OTHER', detail: 'superseded' },

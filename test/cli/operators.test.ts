@@ -1,11 +1,12 @@
 // What an operator types, against a real cluster of three in this process.
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { logIndex } from '../../src/base/index.ts';
+import { bytesText, logIndex } from '../../src/base/index.ts';
 import { backupStatusOf } from '../../src/cli/backup/status.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { clusterStatusOf } from '../../src/cli/operators/cluster-status.ts';
 import { checkQuorum, isSilent, memberNamed } from '../../src/cli/operators/members.ts';
-import { bytesText, columns, spanText } from '../../src/cli/operators/table.ts';
+import { columns, spanText } from '../../src/cli/operators/table.ts';
 import { wrapped } from '../../src/cli/operators/wrapped.ts';
 import type { Health } from '../../src/client/index.ts';
 import type { Daemon } from '../../src/daemon/index.ts';

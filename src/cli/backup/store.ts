@@ -1,6 +1,8 @@
 // A store as a whole: marked once, and what is in it.
+
 import type { StoredCluster, StoredEpoch, Vault } from '../../backup/index.ts';
-import { bytesText, columns } from '../operators/table.ts';
+import { bytesText } from '../../base/index.ts';
+import { columns } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
 import { type Action, vaultAt } from './action.ts';
 

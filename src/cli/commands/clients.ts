@@ -1,5 +1,5 @@
 import { isIP, SocketAddress } from 'node:net';
-import { plainAddress, shown } from '../../base/index.ts';
+import { bytesText, plainAddress, shown } from '../../base/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { isOn } from '../go-flags.ts';
 import {
@@ -9,7 +9,7 @@ import {
   connectionsOf,
   groupsOf,
 } from '../operators/connections.ts';
-import { bytesText, columns, spanText } from '../operators/table.ts';
+import { columns, spanText } from '../operators/table.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 /** A machine, or one connection from it. */

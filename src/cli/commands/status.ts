@@ -1,3 +1,4 @@
+import { bytesText } from '../../base/index.ts';
 import {
   type ClusterStatus,
   clusterStatusOf,
@@ -8,7 +9,7 @@ import {
 import { oldSecretsOfClients, oldSecretText } from '../operators/old-secrets.ts';
 import type { ReplicaStatus } from '../operators/replicas.ts';
 import { survey } from '../operators/survey.ts';
-import { bytesText, columns, spanText } from '../operators/table.ts';
+import { columns, spanText } from '../operators/table.ts';
 import { titled, wrapped } from '../operators/wrapped.ts';
 import type { Verb } from '../verb.ts';
 

@@ -14,21 +14,6 @@ export function columns(rows: readonly (readonly string[])[]): string {
   return rows.map((row) => `${line(row)}\n`).join('');
 }
 
-const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const;
-
-/** Bytes for people: three digits and a unit. */
-export function bytesText(bytes: number | null): string {
-  if (bytes === null) return '-';
-  let value = bytes;
-  let unit = 0;
-  while (value >= 1024 && unit < units.length - 1) {
-    value /= 1024;
-    unit++;
-  }
-  const digits = unit === 0 || value >= 100 ? 0 : 1;
-  return `${value.toFixed(digits)} ${units[unit] ?? ''}`;
-}
-
 /** A time that passed, for people: its largest unit, or the two largest. Between clocks that differ it may seem to come. */
 export function spanText(ms: number | null): string {
   if (ms === null) return '-';

@@ -1,0 +1,101 @@
+import { limits } from './limits.ts';
+
+const kib = 1024;
+const mib = 1024 * kib;
+
+/** The memory that one node may use. */
+export type MemoryLimits = {
+  /** The limit of V8's old generation. */
+  readonly heapBytes: number;
+  /** The limit of the whole process, including buffers outside the heap. */
+  readonly processBytes: number;
+};
+
+/** The bounds of everything that grows in a node's memory. docs/memory.md explains each. */
+export type MemoryBudget = {
+  /** The cluster rejects writes that add data once the tree's estimated usage reaches this. */
+  readonly quotaBytes: number;
+  /** A replica stops reading the log once its tree is this large. */
+  readonly replicaBytes: number;
+  /** The current tree and a snapshot that is being received, together. */
+  readonly twoTreesBytes: number;
+  readonly historyBytes: number;
+  readonly historyEventBytes: number;
+  readonly snapshotEveryBytes: number;
+  readonly logKeptBytes: number;
+  /** Writes without an outcome; and, separately, reads that wait for the leader. */
+  readonly pendingRequests: number;
+  readonly proposalBytes: number;
+  readonly uncommittedBytes: number;
+  readonly arrivedBytes: number;
+  readonly unsentBytes: number;
+  readonly unfinishedBytes: number;
+  readonly watches: number;
+  readonly connections: number;
+};
+
+export type BudgetOptions = {
+  /** Replaces the default quota. */
+  readonly quotaBytes?: number | undefined;
+  /** The node has no data directory, so its snapshots occupy memory too. */
+  readonly isDiskless?: boolean;
+};
+
+/** An idle node's heap; and its resident size plus the garbage that V8 accumulates before it collects buffers. */
+const idleHeapBytes = 24 * mib;
+const idleProcessBytes = 192 * mib;
+
+/** Approximate heap of one pending write, one watch and one connection. */
+const proposalCost = 2 * kib;
+const watchCost = kib;
+const connectionCost = 12 * kib;
+
+/** Divides a node's memory among its consumers. Each share is capped by its entry in `limits`. */
+export function memoryBudget(
+  { heapBytes, processBytes }: MemoryLimits,
+  { quotaBytes, isDiskless = false }: BudgetOptions = {},
+): MemoryBudget {
+  const heap = Math.max(heapBytes - idleHeapBytes, 8 * mib);
+  const buffers = Math.max(processBytes - idleProcessBytes, 16 * mib);
+  const both = Math.min(heap, buffers);
+  // A node holds two trees while it receives a snapshot. At most three quarters of a tree's estimate is heap.
+  const defaultQuota = roundDown(Math.min(0.4 * heap, buffers / (isDiskless ? 6 : 4)));
+  const quota = quotaBytes ?? defaultQuota;
+  const share = (bytes: number, most: number, least = 0): number =>
+    Math.floor(Math.min(most, Math.max(least, bytes)));
+  const writeBytes = 4 * limits.valueBytesMax;
+  return {
+    quotaBytes: quota,
+    replicaBytes: 2 * Math.max(quota, defaultQuota),
+    twoTreesBytes: Math.max(3 * quota, 0.75 * buffers),
+    historyBytes: share(Math.min(heap / 8, buffers / 12), limits.historyBytesMax, writeBytes),
+    historyEventBytes: share(both / 32, limits.historyEventBytesMax),
+    snapshotEveryBytes: share(both / 16, limits.snapshotEveryBytes, 2 * mib),
+    logKeptBytes: share(both / 128, limits.logKeptBytes),
+    pendingRequests: share(both / 8 / proposalCost, limits.proposalsMax),
+    proposalBytes: share(buffers / 32, limits.proposalBytesMax, writeBytes),
+    uncommittedBytes: share(
+      Math.min(heap / 8, buffers / 32),
+      limits.uncommittedBytesMax,
+      writeBytes,
+    ),
+    arrivedBytes: share(buffers / 32, limits.arrivedBytesMax, writeBytes),
+    unsentBytes: share(buffers / 32, limits.unsentTogetherBytesMax, writeBytes),
+    unfinishedBytes: share(buffers / 16, limits.unfinishedBytesMax, 2 * limits.frameBytesMax),
+    watches: share(both / 4 / watchCost, limits.watchersMax),
+    connections: share(both / 4 / connectionCost, limits.connectionsMax),
+  };
+}
+
+/** Keeps four significant bits, so that machines whose sizes differ slightly get the same quota. */
+function roundDown(bytes: number): number {
+  if (!Number.isFinite(bytes)) return bytes;
+  const step = 2 ** (Math.floor(Math.log2(bytes)) - 3);
+  return Math.floor(bytes / step) * step;
+}
+
+/** The budget of a node whose memory is not limited: no quota, and the bounds of `limits`. */
+export const unlimitedBudget: MemoryBudget = memoryBudget({
+  heapBytes: Number.POSITIVE_INFINITY,
+  processBytes: Number.POSITIVE_INFINITY,
+});
