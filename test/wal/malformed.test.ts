@@ -72,7 +72,7 @@ test('a ring slot with an impossible index is ignored', async () => {
 
 test('a check reports a malformed segment in a directory without an identity', async () => {
   const disk = await damaged(segment, 'envelope', 0, 26);
-  for (const name of ['node', 'rejoin', 'state']) await disk.remove(name);
+  for (const name of ['node', 'rejoin', 'state', 'snapshots']) await disk.remove(name);
   expect(await checkFolder(disk)).toMatchObject({
     verdict: 'unusable',
     problems: [{ file: segment }],
