@@ -15,7 +15,30 @@ export type PlacesParts = {
 export type Full = 'node' | 'address';
 
 /** Connections that are open. `others` take no client's place: peers, and who is in the reserve or on the way out. */
-type Tally = { all: number; others: number };
+type Tally = {
+  all: number;
+  others: number;
+  /** Those in the reserve that are neither admitted clients nor peers, oldest first, by `endsOf`. */
+  readonly evictable: Map<string, Evictable>;
+};
+
+type Evictable = { readonly socket: Socket; readonly forget: () => void; isRefused: boolean };
+
+const newTally = (): Tally => ({ all: 0, others: 0, evictable: new Map() });
+
+/** Identifies a connection: with TLS, the socket that is accepted is not the one that is served. */
+const endsOf = ({ localAddress, localPort, remoteAddress, remotePort }: Socket): string =>
+  `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
+
+function markEvictable(socket: Socket, tallies: readonly Tally[]): void {
+  const ends = endsOf(socket);
+  const forget = (): void => {
+    for (const { evictable } of tallies) evictable.delete(ends);
+  };
+  const entry = { socket, forget, isRefused: false };
+  for (const { evictable } of tallies) evictable.set(ends, entry);
+  socket.once('close', forget);
+}
 
 const clientsIn = ({ all, others }: Tally): number => all - others;
 
@@ -37,7 +60,7 @@ export class Places {
   /** Connections that were turned away. */
   readonly refused: Record<Full, number> = { node: 0, address: 0 };
   readonly #parts: PlacesParts;
-  readonly #here: Tally = { all: 0, others: 0 };
+  readonly #here = newTally();
   readonly #byAddress = new Map<string, Tally>();
   #operators = 0;
   /** Runs while the alarm of an address stands. */
@@ -54,22 +77,26 @@ export class Places {
     this.perAddressMax = parts.perAddressMax ?? this.clientsMax;
   }
 
-  /** Counts a connection until it closes. False: there is no place for it, whoever it is. */
+  /**
+   * Counts a connection until it closes. False: there is no place for it, whoever it is. If the reserve is full, its
+   * oldest idle connection is closed instead, so that a peer still gets in and a client learns why it does not.
+   */
   enter(socket: Socket): boolean {
     const address = addressOf(socket);
-    const there = this.#byAddress.get(address) ?? { all: 0, others: 0 };
+    const there = this.#byAddress.get(address) ?? newTally();
     const reserve = this.allMax - this.clientsMax;
-    if (this.#here.all >= this.allMax) {
+    if (this.#here.all >= this.allMax && !this.#evictOldest(this.#here, 'node')) {
       this.refuse(socket, 'node');
       return false;
     }
     // Peers may be there, too, and those who are on the way out.
-    if (there.all >= this.perAddressMax + reserve) {
+    if (there.all >= this.perAddressMax + reserve && !this.#evictOldest(there, 'address')) {
       this.refuse(socket, 'address');
       return false;
     }
     this.#byAddress.set(address, there);
     for (const tally of [this.#here, there]) tally.all += 1;
+    if (this.fullFor(socket) !== null) markEvictable(socket, [this.#here, there]);
     socket.once('close', () => {
       for (const tally of [this.#here, there]) tally.all -= 1;
       if (there.all === 0) this.#byAddress.delete(address);
@@ -80,6 +107,26 @@ export class Places {
 
   /** This one takes no client's place: it is a peer's, say. */
   release(socket: Socket): void {
+    this.#protect(socket);
+    this.#countAsOther(socket);
+  }
+
+  #evictOldest({ evictable }: Tally, full: Full): boolean {
+    const [oldest] = evictable.values();
+    if (oldest === undefined) return false;
+    oldest.forget();
+    if (!oldest.isRefused) this.refuse(oldest.socket, full);
+    oldest.socket.destroy();
+    return true;
+  }
+
+  /** This connection is not evicted from now on. */
+  #protect(socket: Socket): void {
+    if (this.#here.evictable.size === 0) return;
+    this.#here.evictable.get(endsOf(socket))?.forget();
+  }
+
+  #countAsOther(socket: Socket): void {
     const there = this.#byAddress.get(addressOf(socket));
     const tallies = there === undefined ? [this.#here] : [this.#here, there];
     for (const tally of tallies) tally.others += 1;
@@ -102,11 +149,15 @@ export class Places {
    */
   refusal(socket: Socket): string | null {
     const full = this.fullFor(socket);
-    if (full === null) return null;
+    if (full === null) {
+      this.#protect(socket);
+      return null;
+    }
     // Or of many that come at once none could stay.
-    this.release(socket);
+    this.#countAsOther(socket);
     const isLocal = socket.remoteAddress === socket.localAddress;
     if (isLocal && this.#operators < limits.connectionsOperators) {
+      this.#protect(socket);
       this.#operators += 1;
       socket.once('close', () => {
         this.#operators -= 1;
@@ -114,6 +165,8 @@ export class Places {
       return null;
     }
     this.refuse(socket, full);
+    const evictable = this.#here.evictable.get(endsOf(socket));
+    if (evictable !== undefined) evictable.isRefused = true;
     if (full === 'node') return `This node has ${this.clientsMax} connections and takes no more`;
     return `This node has ${this.perAddressMax} connections from ${addressOf(socket)} and takes no more from there`;
   }

@@ -7,11 +7,21 @@ import { encodeDoozerRequest } from '../../src/protocol/doozer/index.ts';
 import { request } from '../server/support/doozer.ts';
 import { realClock, Served } from './support/served.ts';
 
-const from = (remoteAddress: string): Socket =>
-  Object.assign(new EventEmitter(), {
+let nextPort = 1024;
+
+function from(remoteAddress: string): Socket {
+  const socket = Object.assign(new EventEmitter(), {
     remoteAddress,
+    remotePort: nextPort++,
     localAddress: '10.0.0.1',
-  }) as unknown as Socket;
+    destroyed: false,
+    destroy: () => {
+      socket.destroyed = true;
+      socket.emit('close');
+    },
+  });
+  return socket as unknown as Socket;
+}
 
 /** Connections that come one after the other, and why each may not stay. */
 const enter = (places: Places, ...addresses: string[]) =>
@@ -52,10 +62,41 @@ test('of many that come at once as many stay as may', () => {
   expect(staying).toEqual(sockets.slice(3));
 });
 
-test('beyond the reserve nobody from there is even listened to, and the others still are', () => {
+test('a full reserve evicts its oldest idle connection, but no client or peer', () => {
+  const places = new Places({ connectionsMax: 1 });
+  const sockets = Array.from({ length: places.allMax }, () => from('10.0.0.7'));
+  for (const socket of sockets) places.enter(socket);
+  places.release(sockets[1]);
+  expect(enter(places, '10.0.0.8')).toEqual(['This node has 1 connections and takes no more']);
+  expect(sockets.filter(({ destroyed }) => destroyed)).toEqual([sockets[2]]);
+  expect(places.refused.node).toBe(2);
+});
+
+test('a reserve that is full of peers takes no connection', () => {
+  const places = new Places({ connectionsMax: 1 });
+  for (let i = 0; i < places.allMax; i++) {
+    const socket = from('10.0.0.7');
+    places.enter(socket);
+    if (i > 0) places.release(socket);
+  }
+  expect(enter(places, '10.0.0.8')).toEqual(['closed']);
+});
+
+test('a client gets the reason while idle connections fill the reserve', async () => {
+  const places = new Places({ openFilesMax: 16 });
+  const served = await Served.open({ places });
+  for (let i = 0; i < places.allMax + 3; i++) await served.dial('127.0.0.2');
+  const client = await served.dial('127.0.0.3');
+  client.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
+  await client.until(() => client.closed);
+  expect(client.bytes.toString()).toContain('takes no more');
+});
+
+test('beyond the reserve of an address its refused connections make room for new ones', () => {
   const places = new Places({ perAddressMax: 1 });
   const all = enter(places, ...Array<string>(limits.connectionsReserve + 2).fill('10.0.0.7'));
-  expect(all.slice(-2)).toEqual([expect.stringContaining('from 10.0.0.7'), 'closed']);
+  expect(all.at(-1)).toContain('from 10.0.0.7');
+  expect(places.refused.address).toBe(limits.connectionsReserve + 1);
   expect(enter(places, '10.0.0.8')).toEqual([null]);
 });
 
