@@ -145,12 +145,18 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
       forMs: view.uncommittedMs,
     };
   }
+  // Voters that move notify only current members: the spares that answer may have been removed.
+  const spares = view.members.filter((member) => member.part !== 'voter' && isHeard(member));
+  const moved =
+    missing.length === voters.length && spares.length > 0
+      ? `if the voters have moved, restart ${addressesOf(spares)} with the new address of one: \`-a HOST:PORT\`; otherwise `
+      : '';
   return {
     name: 'no-leader',
     cause: `nobody leads: ${cause}`,
     next:
       count < needed
-        ? `${next}; if their folders are lost for good: docs/troubleshooting.md, "Loss of the quorum"`
+        ? `${moved}${next}; if their folders are lost for good: docs/troubleshooting.md, "Loss of the quorum"`
         : 'an election takes a second, look again: `doozer status`',
     forMs: null,
   };
@@ -182,7 +188,7 @@ function laggingVoters(voters: readonly JudgedMember[]): readonly Judged[] {
       cause: `voter ${named(behind)} ${isAre(behind.length)} there and ${behind.length === 1 ? 'lacks' : 'lack'} what is committed: ${why}`,
       next: isFed
         ? 'wait; if it does not end, look at the network'
-        : `at ${addressesOf(behind)}: \`systemctl restart doozerd\``,
+        : `wait if the lag shrinks; else at ${addressesOf(behind)}: \`systemctl restart doozerd\``,
       forMs: Math.max(...behind.map(({ behindMs }) => behindMs ?? 0)),
     },
   ];

@@ -81,6 +81,7 @@ export class ProcessHost implements Host {
   readonly uptimeMs = () => this.#parts.clock.now() - this.#startedAtMs;
   readonly disk = () => this.#disk;
   readonly syncMs = () => this.saves.latelyMs();
+  readonly sustainedSyncMs = () => this.saves.sustainedMs();
   readonly clockMs = () => Date.now();
   readonly backup = () => this.backupHealth;
   readonly logLevel = () => this.#parts.logger.level;

@@ -4,11 +4,17 @@ import type { Clock, LogStore } from '../ports/index.ts';
 /** "Lately" is the present piece of this length and the one before. */
 const pieceMs = 10_000;
 
+/** A disk counts as slow by the third slowest of its last eight saves, if those are recent. */
+const sampleCount = 8;
+const slowCount = 3;
+const sampleAgeMsMax = 60_000;
+
 /** How long it takes to make the log durable. */
 export class SaveTimes {
   /** All saves since the start. */
   readonly seconds = new Histogram(secondsBounds);
   readonly #clock: Clock;
+  readonly #samples: { readonly endedMs: number; readonly ms: number }[] = [];
   #beganMs: number | null = null;
   #pieceAtMs: number;
   #now = { count: 0, ms: 0 };
@@ -29,6 +35,8 @@ export class SaveTimes {
     }
     const ms = this.#clock.now() - beganMs;
     this.seconds.note(ms / 1000);
+    this.#samples.push({ endedMs: beganMs + ms, ms });
+    if (this.#samples.length > sampleCount) this.#samples.shift();
     this.#turn();
     this.#now.count += 1;
     this.#now.ms += ms;
@@ -41,6 +49,17 @@ export class SaveTimes {
     const meanMs = count === 0 ? null : (this.#now.ms + this.#before.ms) / count;
     if (this.#beganMs === null) return meanMs;
     return Math.max(meanMs ?? 0, this.#clock.now() - this.#beganMs);
+  }
+
+  /**
+   * A duration that several recent saves reached, or that the save in progress has. Unlike a mean, it is neither
+   * raised by one slow save on an idle node nor hidden by thousands of fast saves before the disk slowed down.
+   */
+  sustainedMs(): number {
+    const nowMs = this.#clock.now();
+    const recent = this.#samples.filter(({ endedMs }) => nowMs - endedMs < sampleAgeMsMax);
+    const slowest = recent.map(({ ms }) => ms).sort((a, b) => b - a);
+    return Math.max(slowest[slowCount - 1] ?? 0, nowMs - (this.#beganMs ?? nowMs));
   }
 
   #turn(): void {

@@ -12,6 +12,8 @@ export type Host = {
   readonly disk: () => { readonly freeBytes: number | null; readonly dataBytes: number | null };
   /** What it took lately to make the log durable, in the mean; `null`: nothing was saved. */
   readonly syncMs: () => number | null;
+  /** A duration that several recent saves of the log reached, or that the save in progress has; 0: none. */
+  readonly sustainedSyncMs: () => number;
   /** What the machine's clock shows, since 1970: for people, nothing is decided by it. */
   readonly clockMs: () => number;
   /** `null`: nothing is copied from here. */

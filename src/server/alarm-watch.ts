@@ -138,10 +138,19 @@ function troublesText({ peers }: NodeStatus): string {
   return troubles.slice(0, troublesShown).join('');
 }
 
+/** Members that move notify only current members, so a node that was removed meanwhile cannot find them. */
+function movedAdvice({ peers }: NodeStatus): string {
+  const reachesNoPeer = peers.length > 0 && peers.every(({ trouble }) => trouble !== null);
+  return reachesNoPeer
+    ? 'if the cluster has moved, restart this node with the new address of a voter: `-a HOST:PORT`. Otherwise '
+    : '';
+}
+
 function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
   const { raft, diskFull, isOlderCopy, replica, waitsFor } = status;
   const { suspect, leader } = raft;
-  const syncMs = host.syncMs() ?? 0;
+  const syncMs = host.sustainedSyncMs();
+  const startVoters = `${movedAdvice(status)}start the voters that are missing: \`doozer status\` names them`;
   return [
     ...(diskFull
       ? concern(
@@ -153,7 +162,7 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
     ...(syncMs >= limits.slowSyncMs
       ? concern(
           'disk-slow',
-          `it takes more than ${limits.slowSyncMs} ms to make the log durable`,
+          `syncs of the log repeatedly take ${limits.slowSyncMs} ms or more`,
           'see what else writes to the disk of the data folder: `iostat -x 5`; if this node leads: `doozer transfer`',
           slowMs,
         )
@@ -176,7 +185,7 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
       ? concern(
           'start-unconfirmed',
           `this node has just started, and waits until a majority has confirmed that its data folder is the newest; not heard: ${waitsFor.join(', ')}${troublesText(status)}`,
-          'start the voters that are missing: `doozer status` names them',
+          startVoters,
           leaderlessMs,
         )
       : []),
@@ -196,7 +205,7 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
       ? concern(
           'no-leader',
           `this node knows of no leader: there is no majority of voters, or it is cut off${troublesText(status)}`,
-          'start the voters that are missing: `doozer status` names them. If their folders are lost: docs/troubleshooting.md, "Loss of the quorum"',
+          `${startVoters}. If their folders are lost: docs/troubleshooting.md, "Loss of the quorum"`,
           leaderlessMs,
         )
       : []),

@@ -108,3 +108,11 @@ test('what to do next is a command to copy, in backquotes', () => {
     "`doozerd -c '~prod' -l HOST:8046 -a 10.0.0.1:8046 -backup '/mnt/our backup' -backup-key FILE`",
   );
 });
+
+test('a spare that reaches no voter is first advised to attach at their new address', () => {
+  const members = [member(1, { silentMs: null }), member(2, { part: 'spare' })];
+  const view = { clusterName: 'prod', leaderAddress: null, members, emptySlots: [], alarms: [] };
+  expect(judge({ ...view, uncommittedMs: null }).alarms[0].next).toMatch(
+    /^if the voters have moved, restart 10\.0\.0\.2:8046 with the new address of one: `-a /,
+  );
+});

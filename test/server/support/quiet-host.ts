@@ -7,6 +7,7 @@ export const quietHost = (): Host => ({
   uptimeMs: () => 61_000,
   disk: () => ({ freeBytes: 5e9, dataBytes: 1e6 }),
   syncMs: () => 5,
+  sustainedSyncMs: () => 5,
   backup: () => null,
   clockMs: () => 4000,
   logLevel: () => 'info',
