@@ -94,7 +94,15 @@ export { prng } from './prng.ts';
 export { Ring } from './ring.ts';
 export { lineForShell } from './shell-line.ts';
 export { bytesText } from './sizes.ts';
-export { blanks, decodeText, oddityOf, programName, shown, trimmed } from './text.ts';
+export {
+  blanks,
+  decodeText,
+  escapeControls,
+  oddityOf,
+  programName,
+  shown,
+  trimmed,
+} from './text.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';
 export { wakefulNow } from './wakeful-now.ts';

@@ -61,3 +61,15 @@ export const programName = (text: string): string =>
   Array.from(text.slice(0, limits.programNameMax), (one) =>
     /[\p{C}\p{Zl}\p{Zp}]/u.test(one) ? '?' : one,
   ).join('');
+
+/** Control characters, line and paragraph separators, and the characters that reorder text. */
+const controls = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
+
+/**
+ * Replaces the characters that a terminal would interpret with `\uXXXX`, except those in `kept`. The result of
+ * `JSON.stringify` stays valid JSON with the same value.
+ */
+export const escapeControls = (text: string, kept = ''): string =>
+  text.replace(controls, (one) =>
+    kept.includes(one) ? one : `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );

@@ -13,6 +13,7 @@ import {
   verbHelp,
 } from './doozer-help.ts';
 import { errorJson, errorText, lineOf, statusAfter } from './errors.ts';
+import { escaping } from './escaping.ts';
 import { isOn, lastGiven, type ParsedFlags, parseGoFlags } from './go-flags.ts';
 import { nearest } from './nearest.ts';
 import { numberFlags, numberOf } from './numbers.ts';
@@ -41,7 +42,8 @@ export async function runDoozer(argv: readonly string[]): Promise<void> {
 }
 
 /** The same in any terminal; resolves with the exit status. */
-export async function doozer(argv: readonly string[], terminal: Terminal): Promise<number> {
+export async function doozer(argv: readonly string[], raw: Terminal): Promise<number> {
+  const terminal = escaping(raw);
   try {
     return await dispatch(argv, terminal);
   } catch (error) {

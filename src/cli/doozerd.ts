@@ -9,6 +9,7 @@ import { doozerdFlags, doozerdUsage } from './doozerd-help.ts';
 import { badFlag, daemonOptions } from './doozerd-options.ts';
 import { runRestore } from './doozerd-restore.ts';
 import { oneLine } from './errors.ts';
+import { escaping } from './escaping.ts';
 import { isOn, parseGoFlags } from './go-flags.ts';
 import { nearest } from './nearest.ts';
 import { hideSecrets, nameProcess } from './process-name.ts';
@@ -39,9 +40,10 @@ export async function runDoozerd(argv: readonly string[]): Promise<void> {
 /** Reads the command line and, if it is in order, calls `run`; resolves with the exit status. */
 export async function doozerd(
   argv: readonly string[],
-  terminal: Terminal,
+  raw: Terminal,
   run: (options: DaemonOptions) => Promise<void>,
 ): Promise<number> {
+  const terminal = escaping(raw);
   try {
     // Only ever started by a node.
     if (argv[0] === 'copier') {

@@ -1,4 +1,4 @@
-import { utf8 } from '../base/index.ts';
+import { escapeControls, utf8 } from '../base/index.ts';
 import { exactText } from './output.ts';
 
 /*
@@ -57,9 +57,12 @@ export function unquote(line: string, start: number): Unquoted {
 /** The other way. Bytes that are no text are written one by one. */
 export function quote(bytes: Uint8Array): string {
   const text = exactText(bytes);
-  const escaped = text === null ? /["\\\u0000-\u001f\u007f-\u00ff]/g : /["\\\u0000-\u001f\u007f]/g;
+  const escaped = (one: string): string => {
+    if (text === null) return hexOf(one.charCodeAt(0));
+    return escapeControls(one) === one ? one : Array.from(utf8(one), hexOf).join('');
+  };
   const plain = text ?? Buffer.from(bytes).toString('latin1');
-  return `"${plain.replaceAll(escaped, (one) => names[one] ?? hexOf(one.charCodeAt(0)))}"`;
+  return `"${plain.replaceAll(/["\\]|[^ -~]/g, (one) => names[one] ?? escaped(one))}"`;
 }
 
 const hexOf = (byte: number): string => `\\x${byte.toString(16).padStart(2, '0')}`;

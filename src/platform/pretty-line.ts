@@ -1,3 +1,5 @@
+import { escapeControls } from '../base/index.ts';
+
 const colours: Readonly<Record<string, string>> = {
   error: '\u001b[31m',
   info: '\u001b[32m',
@@ -18,7 +20,7 @@ export function prettyLine(json: string): string {
   const rest = Object.entries(node === undefined ? fields : { ...fields, node });
   const facts = rest.map(([name, value]) => ` ${name}=${shown(value)}`).join('');
   const head = `${colours[word] ?? ''}${word.padEnd(5)}${plain}`;
-  return `${clock} ${head} ${shownText(msg)}${facts}\n`;
+  return `${clock} ${head} ${escapeControls(shownText(msg) + facts)}\n`;
 }
 
 function parsed(json: string): Readonly<Record<string, unknown>> | null {
@@ -30,7 +32,6 @@ function parsed(json: string): Readonly<Record<string, unknown>> | null {
   }
 }
 
-/** Values are kept from steering the terminal: JSON has no control characters. */
 const shown = (value: unknown): string =>
   typeof value === 'string' && /^[!-~]+$/.test(value) ? value : JSON.stringify(value);
 

@@ -1,5 +1,5 @@
 import { domainToASCII } from 'node:url';
-import { ClusterError, limits, shown, utf8 } from '../../base/index.ts';
+import { ClusterError, escapeControls, limits, shown, utf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { nameOf, parsePath } from '../../paths/index.ts';
 import {
@@ -64,7 +64,7 @@ a route, for private clients. Without arguments prints all routes: host, path, s
 };
 
 const leadsTo = ({ service, tag }: Route): string =>
-  tag === null ? service : `${service} (${tag})`;
+  tag === null ? service : `${service} (${escapeControls(tag)})`;
 const jsonOf = (to: Route | null) => ({ service: to?.service ?? null, tag: to?.tag ?? null });
 
 /** `shop.example/api` as a host and a path. */

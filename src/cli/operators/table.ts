@@ -1,5 +1,9 @@
+import { escapeControls } from '../../base/index.ts';
+
 /** Rows as columns that stand below each other, two blanks apart; the last one is not filled up. */
-export function columns(rows: readonly (readonly string[])[]): string {
+export function columns(cells: readonly (readonly string[])[]): string {
+  // A line feed in stored text would look like another row.
+  const rows = cells.map((row) => row.map((cell) => escapeControls(cell)));
   const widths: number[] = [];
   for (const row of rows) {
     row.forEach((cell, i) => {
