@@ -320,6 +320,8 @@ export const limits = {
   /** How long a lease may be. */
   leaseLengthMsMin: 1000,
   leaseLengthMsMax: 86_400_000,
+  /** A lease of at least this length has a deadline in the log. Below: each new leader grants it the full length. */
+  longLeaseMsMin: 60_000,
   /** Leases of one sign of life. Beyond: refused. */
   keepAliveLeasesMax: 1024,
   /** Signs of life that one node has handed to the leader. Beyond: refused as overloaded. */

@@ -106,16 +106,21 @@ export class KeepAlives {
   #round(): void {
     this.#timer = null;
     const nowMs = this.#parts.clock.now();
-    const due: Kept[] = [];
+    // The response for long leases waits for a commit, which short ones must not wait for.
+    const short: Kept[] = [];
+    const long: Kept[] = [];
     let nextMs = Number.POSITIVE_INFINITY;
     for (const kept of this.#kept.values()) {
       if (kept.renewal !== null) continue;
-      if (kept.dueMs - kept.lease.lengthMs / 12 <= nowMs) due.push(kept);
-      else nextMs = Math.min(nextMs, kept.dueMs);
+      const { lengthMs } = kept.lease;
+      if (kept.dueMs - lengthMs / 12 > nowMs) nextMs = Math.min(nextMs, kept.dueMs);
+      else (lengthMs < limits.longLeaseMsMin ? short : long).push(kept);
     }
     this.#wakeAt(nextMs);
-    for (let i = 0; i < due.length; i += limits.keepAliveLeasesMax) {
-      void this.#renew(due.slice(i, i + limits.keepAliveLeasesMax));
+    for (const due of [short, long]) {
+      for (let i = 0; i < due.length; i += limits.keepAliveLeasesMax) {
+        void this.#renew(due.slice(i, i + limits.keepAliveLeasesMax));
+      }
     }
   }
 

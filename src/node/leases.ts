@@ -175,7 +175,7 @@ export class Leases {
   }
 
   get #longMs(): number {
-    return this.#parts.timing.longLeaseMsMin ?? 60_000;
+    return this.#parts.timing.longLeaseMsMin ?? limits.longLeaseMsMin;
   }
 
   /** Whether the lease has a deadline or is to get one. */
