@@ -43,6 +43,10 @@ export const limits = {
   inboxMessagesMax: 65_536,
   /** Requests in flight on one client connection. Beyond: the connection is not read. */
   requestsPerConnectionMax: 4096,
+  /** Time spent on the requests of one connection in a row. Beyond: the rest waits for the next iteration of the event loop. */
+  requestSliceMs: 4,
+  /** Items of one list in a request that are decoded. Beyond: only counted, since the request is too large anyway. */
+  requestItemsMax: 4096,
   /** Unsent answer bytes on one client connection. Beyond: the connection is not read; twice: closed. */
   unsentBytesMax: 16 * mib,
   /**
@@ -181,6 +185,8 @@ export const limits = {
   httpWaitMsMax: 300_000,
   /** A transaction as JSON. Beyond: refused. */
   httpJsonBytesMax: 2 * mib,
+  /** Values in it, counted before it is parsed. Beyond: refused. */
+  httpJsonValuesMax: 16_384,
   /** Who was refused, or told that the node stops, may take so long to close its connection. Beyond: it is cut. */
   farewellMs: 1000,
   /** How long a port that stops waits for answers on their way. Beyond: its connections are cut. */
