@@ -81,6 +81,11 @@ const flags: readonly (readonly [name: string, value: string | null, text: strin
     'how much old log stays for backups and others that read it, such as 512M; 0: none. Never more than a tenth of the free disk',
   ],
   [
+    'quota',
+    'size',
+    'reject writes that add data once the data uses this much memory, such as 2G (default: derived from the heap limit and the memory of the container or machine)',
+  ],
+  [
     'backup',
     'store',
     'copy what is committed to this folder or s3://BUCKET/PREFIX, all the time; marked once by "doozer backup init"',

@@ -64,7 +64,10 @@ export function daemonOptions(
     silenceMs: silenceMsOf(flags),
     ...historyOf(flags),
     dataFolder: dataFolderOf(lastGiven(flags, 'data'), clusterName, listen),
-    wal: { readableBytes: bytesOf(flags, 'log-kept', limits.logReadableBytesMax) },
+    wal: {
+      readableBytes: bytesIn('log-kept', textOf(flags, 'log-kept'), limits.logReadableBytesMax),
+    },
+    ...quotaOf(flags),
     minVoters: countOf(flags, 'min-voters', limits.votersMax),
     clientsPerAddress: countOf(flags, 'clients-per-ip', limits.connectionsMax),
     secrets: secretsOf(env),
@@ -191,8 +194,7 @@ function countIn(name: string, text: string, most: number): number {
 }
 
 /** As people type sizes: a unit is 1024 times the one before, with "i" and "B" or without. */
-function bytesOf(flags: ParsedFlags, name: 'log-kept', most: number): number {
-  const text = textOf(flags, name);
+function bytesIn(name: string, text: string, most: number): number {
   const [, number, unit = ''] = /^([0-9]+(?:\.[0-9]+)?) ?(?:([KMGT])i?)?B?$/i.exec(text) ?? [];
   if (number === undefined) {
     throw badFlag(
@@ -202,6 +204,14 @@ function bytesOf(flags: ParsedFlags, name: 'log-kept', most: number): number {
   const bytes = Math.round(Number(number) * 1024 ** ' KMGT'.indexOf(unit.toUpperCase() || ' '));
   if (bytes <= most) return bytes;
   throw refuse(`-${name} ${text}: must be at most ${most / 1024 ** 4}T`);
+}
+
+function quotaOf(flags: ParsedFlags): Pick<DaemonOptions, 'quotaBytes'> {
+  const text = lastGiven(flags, 'quota');
+  if (text === null) return {};
+  const quotaBytes = bytesIn('quota', text, limits.quotaBytesMax);
+  if (quotaBytes >= limits.quotaBytesMin) return { quotaBytes };
+  throw refuse(`-quota ${text}: must be at least 1M; a size without a unit counts bytes`);
 }
 
 function clusterNameOf(text: string): string {

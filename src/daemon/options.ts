@@ -1,5 +1,5 @@
 import type { KeepRule } from '../backup/index.ts';
-import type { LogLevel, NodeId } from '../base/index.ts';
+import type { LogLevel, MemoryLimits, NodeId } from '../base/index.ts';
 import type { BrowserRules } from '../http/index.ts';
 import type { LifeOptions } from '../life/index.ts';
 import type { LogForm } from '../platform/index.ts';
@@ -18,6 +18,10 @@ export type DaemonOptions = LifeOptions & {
   readonly browsers?: Pick<BrowserRules, 'origins' | 'hosts'>;
   /** How many connections clients at one address may have; absent: as many as this node takes. */
   readonly clientsPerAddress?: number;
+  /** The memory quota; absent: derived from `memoryLimits`. */
+  readonly quotaBytes?: number;
+  /** The memory that this node may use; absent: all of this process. */
+  readonly memoryLimits?: MemoryLimits;
   /** `null`: plain TCP. Else TLS on every port and to every other node. */
   readonly tls: DaemonTls | null;
   /** Absent: nothing is copied. */

@@ -25,6 +25,7 @@ import {
 import { type CopierNews, CopierProcess } from './copier-process.ts';
 import { oddName, refuseFolderOfFolders } from './folder.ts';
 import { ProcessHost } from './host.ts';
+import { type BudgetedOptions, withMemoryBudget } from './memory.ts';
 import type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
 import { openVault } from './vault.ts';
 import { type RealWorld, realWorld } from './world.ts';
@@ -65,12 +66,14 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const host = new ProcessHost({ clock: systemClock(), logger, dataFolder });
   const tls = openTls(options.tls, address, logger, host);
   setOpenFilesAlarms(host.alarms);
+  const budgeted = withMemoryBudget(options, logger);
   const places = new Places({
+    connectionsMax: budgeted.memory.connections,
     openFilesMax: openFilesMax(),
     alarms: host.alarms,
     perAddressMax: options.clientsPerAddress,
   });
-  const daemon = new RunningDaemon(options, { logger, host, places, tls }, listen, address);
+  const daemon = new RunningDaemon(budgeted, { logger, host, places, tls }, listen, address);
   await daemon.start();
   return daemon;
 }
@@ -131,7 +134,7 @@ class RunningDaemon implements Daemon {
   readonly address: string;
   /** Numeric, and free a moment ago. */
   readonly #listen: string;
-  readonly #options: DaemonOptions;
+  readonly #options: BudgetedOptions;
   readonly #logger: ProcessLogger;
   readonly #host: ProcessHost;
   readonly #places: Places;
@@ -150,7 +153,7 @@ class RunningDaemon implements Daemon {
   readonly done: Promise<void>;
 
   constructor(
-    options: DaemonOptions,
+    options: BudgetedOptions,
     { logger, host, places, tls }: OfProcess,
     listen: string,
     address: string,
@@ -263,7 +266,14 @@ class RunningDaemon implements Daemon {
     const copier = this.#copier;
     const { backup } = this.#options;
     this.#world = {
-      ...realWorld(this.#listen, this.#host, this.#places, this.#tls, this.#browsers),
+      ...realWorld(
+        this.#listen,
+        this.#host,
+        this.#places,
+        this.#tls,
+        this.#browsers,
+        this.#options.memory,
+      ),
       ...(backup &&
         copier && {
           backup: {

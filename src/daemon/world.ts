@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { type HistogramView, prng } from '../base/index.ts';
+import { type HistogramView, type MemoryBudget, prng } from '../base/index.ts';
 import { type ConnectOptions, connect } from '../connect/index.ts';
 import type { BrowserRules } from '../http/index.ts';
 import type { ClientWanted, LifeWorld } from '../life/index.ts';
@@ -24,6 +24,7 @@ export function realWorld(
   places: Places,
   tls: ListenerTls | null,
   browsers: BrowserRules,
+  memory: MemoryBudget,
 ): RealWorld {
   const clock = systemClock();
   const random = systemRandom();
@@ -56,6 +57,8 @@ export function realWorld(
         logger,
         places,
         browsers,
+        unsentTogetherBytesMax: memory.unsentBytes,
+        unfinishedBytesMax: memory.unfinishedBytes,
         meters: { links, saveSeconds, ofProcess: true },
         // Peers come in by the same port as clients.
         peers: (...upgrade) => transport?.handleUpgrade(...upgrade) ?? null,

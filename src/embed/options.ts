@@ -57,6 +57,7 @@ const kinds: Kinds<StartNodeOptions> = {
   clientsPerAddress: [1, limits.connectionsMax],
   pulseMs: [10, timerMsMax],
   logKeptBytes: [0, limits.logReadableBytesMax],
+  quotaBytes: [limits.quotaBytesMin, limits.quotaBytesMax],
   backup: 'object',
   log: 'function',
   logLevel: 'text',
@@ -113,6 +114,7 @@ export function ordersOf(options: StartNodeOptions): NodeOrders {
     ...historyOf(options),
     dataFolder: data === undefined ? null : pathOf('data', data),
     wal: { readableBytes: options.logKeptBytes ?? limits.logReadableBytes },
+    ...(options.quotaBytes !== undefined && { quotaBytes: options.quotaBytes }),
     minVoters: options.minVoters ?? 2,
     clientsPerAddress: options.clientsPerAddress ?? limits.connectionsMax,
     secrets: {

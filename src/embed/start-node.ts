@@ -1,5 +1,6 @@
 import { MessageChannel } from 'node:worker_threads';
 import { limits } from '../base/index.ts';
+import { memoryLimits } from '../platform/index.ts';
 import type { NodeOrders } from './messages.ts';
 import { ordersOf } from './options.ts';
 import { NodeThread } from './thread.ts';
@@ -42,7 +43,15 @@ export async function startedIn(
   const all = [first, ...more];
   const logged = logLevel === undefined ? 'nowhere' : 'standard error';
   const logTo = log === undefined ? logged : 'program';
-  thread.run({ orders, logTo, ports: all.map(({ port }) => port) });
+  // Read here, since the thread does not see the program's options. Its nodes share one heap, and leave half of
+  // the process's memory to the program.
+  const { heapBytes, processBytes } = memoryLimits();
+  const share = { heapBytes: heapBytes / count, processBytes: processBytes / 2 / count };
+  thread.run({
+    orders: { ...orders, memoryLimits: share },
+    logTo,
+    ports: all.map(({ port }) => port),
+  });
   try {
     await Promise.all(all.map(({ node }) => node.ready(timeoutMs, signal)));
     return [first.node, ...more.map(({ node }) => node)];

@@ -53,6 +53,11 @@ export type StartNodeOptions = {
   readonly pulseMs?: number;
   /** How much old log stays for backups and others that read it. Default 1 GiB. (-log-kept) */
   readonly logKeptBytes?: number;
+  /**
+   * Writes that add data are rejected once the data uses this much memory. Default: derived from the heap limit and
+   * from half the memory of the container or machine. (-quota)
+   */
+  readonly quotaBytes?: number;
   /** Copies what is committed, all the time, in a process of its own. (-backup) */
   readonly backup?: NodeBackup;
   /** Gets what the node logs. Default: nothing is logged. */

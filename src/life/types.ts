@@ -26,6 +26,7 @@ type PassedOn = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
       | 'historySeconds'
       | 'snapshotEveryBytes'
       | 'logKeptBytes'
+      | 'memory'
       | 'packedEntries'
       | 'timing'
     >

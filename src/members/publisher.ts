@@ -11,6 +11,8 @@ export type PublisherParts = {
   readonly address: string;
   readonly hostname: string;
   readonly version: string;
+  /** This node's memory quota; absent or infinite: it has none. */
+  readonly quotaBytes?: number | undefined;
 };
 
 type NamedBody = { readonly name: string; readonly body: Uint8Array };
@@ -21,7 +23,7 @@ const firstLookMs = 100;
 const laterLookMs = 1000;
 
 /**
- * Publishes this node's own files under /ctl/node/ID: addr, hostname and version once it is a
+ * Publishes this node's own files under /ctl/node/ID: addr, hostname, version and quota once it is a
  * member, `writable` while it votes, and at each pulse `applied`, as doozerd did, if something else than such words
  * was committed since its last one: so a cluster without work stands still.
  */
@@ -103,12 +105,13 @@ export class NodeFilePublisher {
 
   /** Of the files that shall be there, those that are not, or say something else. */
   #missing(status: NodeStatus): NamedBody[] {
-    const { address, hostname, version, node } = this.#parts;
+    const { address, hostname, version, node, quotaBytes } = this.#parts;
     const wanted: NamedBody[] = [
       { name: 'addr', body: utf8(address) },
       { name: 'hostname', body: utf8(hostname) },
       { name: 'version', body: utf8(version) },
     ];
+    if (Number.isFinite(quotaBytes)) wanted.push({ name: 'quota', body: utf8(String(quotaBytes)) });
     if (isVoter(status.raft.membership, status.id)) {
       wanted.push({ name: 'writable', body: utf8('true') });
     }

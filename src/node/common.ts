@@ -1,4 +1,11 @@
-import type { BootNumber, ClusterTime, Membership, NodeId, Term } from '../base/index.ts';
+import type {
+  BootNumber,
+  ClusterTime,
+  Membership,
+  MemoryBudget,
+  NodeId,
+  Term,
+} from '../base/index.ts';
 import type { Clock, Logger, LogStore, PeerLinks } from '../ports/index.ts';
 import type { Input, Position, Raft } from '../raft/index.ts';
 import type { Command } from '../tree/index.ts';
@@ -33,6 +40,7 @@ export type Common = {
   readonly id: NodeId;
   readonly boot: BootNumber;
   readonly options: NodeOptions;
+  readonly memory: MemoryBudget;
   readonly owner: Owner;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -3,10 +3,12 @@ import {
   base32Of,
   type ClusterTime,
   limits,
+  type MemoryBudget,
   type NodeId,
   type Prng,
   prng,
   type Term,
+  unlimitedBudget,
 } from '../base/index.ts';
 import type { Clock, Logger, LogStore, PeerLinks, SnapshotStore } from '../ports/index.ts';
 import { Raft } from '../raft/index.ts';
@@ -28,6 +30,7 @@ import { type NodeOptions, type NodeParts, type Timing, usualTiming } from './op
 import { Outbox } from './outbox.ts';
 import { Peers } from './peers.ts';
 import { Quarantine } from './quarantine.ts';
+import { Quota } from './quota.ts';
 import { raftOptionsOf } from './raft-options.ts';
 import { Reads } from './reads.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
@@ -42,6 +45,7 @@ export class Components implements Common {
   readonly id: NodeId;
   readonly boot: BootNumber;
   readonly options: NodeOptions;
+  readonly memory: MemoryBudget;
   readonly owner: Owner;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -59,7 +63,7 @@ export class Components implements Common {
   readonly peers: Peers;
   readonly outbox: Outbox;
   readonly starts: Starts;
-  readonly reads = new Reads(limits.readsMax);
+  readonly reads: Reads;
   readonly changes = new MembershipChanges(limits.changesMax);
   readonly writes: Writes;
   readonly applier: Applier;
@@ -75,6 +79,7 @@ export class Components implements Common {
   readonly feed: Feed = new Feed(this);
   readonly openStates: OpenStates = new OpenStates(this);
   readonly diskRoom: DiskRoom;
+  readonly quota: Quota;
 
   /** Does not keep `parts` whole: what is forgotten or written over later would stay in memory. */
   constructor(options: NodeOptions, parts: NodeParts, owner: Owner) {
@@ -83,6 +88,8 @@ export class Components implements Common {
     this.id = options.id;
     this.boot = boot;
     this.options = options;
+    this.memory = options.memory ?? unlimitedBudget;
+    this.reads = new Reads(this.memory.pendingRequests);
     this.owner = owner;
     this.clock = clock;
     this.logger = parts.logger;
@@ -103,6 +110,7 @@ export class Components implements Common {
     this.applier = new Applier(this, parts.state, snapshot);
     this.revisions = new RevisionWaiters((revision) => this.applier.viewAt(revision));
     this.diskRoom = new DiskRoom(this);
+    this.quota = new Quota(this);
   }
 
   /** The term in which this node leads, once it has applied something of its own in it. */

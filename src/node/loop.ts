@@ -237,6 +237,7 @@ export class Loop {
     revisions.reached(state.revision);
     feed.progressed();
     this.#notifications.stateChanged(state);
+    snapshotWriter.applied();
     if (snapshotWriter.due) snapshotWriter.write();
   }
 

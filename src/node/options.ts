@@ -1,4 +1,4 @@
-import { type Lineage, limits, type NodeId } from '../base/index.ts';
+import { type Lineage, limits, type MemoryBudget, type NodeId } from '../base/index.ts';
 import type {
   Clock,
   Logger,
@@ -46,6 +46,8 @@ export type NodeOptions = {
   /** Applied entries that share one buffer; absent: the usual. */
   readonly packedEntries?: number;
   readonly requestTimeoutMs: number;
+  /** Default: `unlimitedBudget`. */
+  readonly memory?: MemoryBudget;
   /** It was given addresses of other nodes. */
   readonly isToldOfOthers?: boolean;
   /** Other than the usual, where links are slow, or time is made up. */

@@ -16,6 +16,8 @@ type Pending = {
   readonly n: number;
   readonly bytes: Uint8Array;
   readonly waiter: ProposalWaiter;
+  /** Its share of the memory quota. */
+  readonly reserved: number;
   readonly proposedMs: number;
   readonly deadlineMs: number;
   /** The term it was handed to, and to that term's leader alone; `null` while it waits here. */
@@ -59,6 +61,7 @@ export class Proposals {
   #unsent = 0;
   #unsentFrom: number;
   #bytes = 0;
+  #reserved = 0;
   /** By number. The oldest may have its outcome. */
   readonly #batches: Ring<Span>;
   readonly #counters: Counters;
@@ -90,6 +93,11 @@ export class Proposals {
     return this.#size;
   }
 
+  /** Bytes of the memory quota that commands without an outcome have reserved. */
+  get reserved(): number {
+    return this.#reserved;
+  }
+
   get hasUnsent(): boolean {
     return this.#unsent > 0;
   }
@@ -104,14 +112,21 @@ export class Proposals {
   }
 
   /** `bytes` carry `nextN` as their number. */
-  add(bytes: Uint8Array, waiter: ProposalWaiter, deadlineMs: number, proposedMs = 0): void {
+  add(
+    bytes: Uint8Array,
+    waiter: ProposalWaiter,
+    deadlineMs: number,
+    proposedMs = 0,
+    reserved = 0,
+  ): void {
     assert(!this.full, 'N3: proposals stay within their bound');
     const n = this.nextN;
-    const pending = { n, bytes, waiter, proposedMs, deadlineMs, sentIn: null, batch: 0 };
+    const pending = { n, bytes, waiter, reserved, proposedMs, deadlineMs, sentIn: null, batch: 0 };
     this.#pending.push(pending);
     this.#size++;
     this.#unsent++;
     this.#bytes += bytes.length;
+    this.#reserved += reserved;
   }
 
   /**
@@ -225,13 +240,14 @@ export class Proposals {
     }
   }
 
-  #forget({ n, bytes, sentIn }: Pending): void {
+  #forget({ n, bytes, reserved, sentIn }: Pending): void {
     const pending = this.#pending;
     if (pending.at(n) === null) return;
     pending.clear(n);
     this.#size--;
     if (sentIn === null) this.#unsent--;
     this.#bytes -= bytes.length;
+    this.#reserved -= reserved;
     while (pending.first < pending.end && pending.at(pending.first) === null) pending.shift();
   }
 

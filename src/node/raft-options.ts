@@ -1,11 +1,11 @@
-import { limits, type Prng } from '../base/index.ts';
+import { limits, type Prng, unlimitedBudget } from '../base/index.ts';
 import type { Recovered } from '../ports/index.ts';
 import type { RaftOptions } from '../raft/index.ts';
 import type { NodeOptions, Timing } from './options.ts';
 
 /** The core's options: the usual limits and what recovery found. */
 export const raftOptionsOf = (
-  { id, packedEntries = limits.packedEntries }: NodeOptions,
+  { id, memory = unlimitedBudget, packedEntries = limits.packedEntries }: NodeOptions,
   prng: Prng,
   recovered: Recovered,
   timing: Timing,
@@ -21,7 +21,7 @@ export const raftOptionsOf = (
   appendEntriesMax: limits.appendEntriesMax,
   inFlightBytesMax: limits.inFlightBytesMax,
   inFlightMessagesMax: limits.inFlightMessagesMax,
-  uncommittedBytesMax: limits.uncommittedBytesMax,
+  uncommittedBytesMax: memory.uncommittedBytes,
   membersMax: limits.membersMax,
   votersMax: limits.votersMax,
 });

@@ -1,10 +1,11 @@
 import {
   ClusterError,
   type LeaseId,
-  limits,
+  type MemoryBudget,
   type NodeId,
   noSession,
   type Revision,
+  unlimitedBudget,
 } from '../base/index.ts';
 import type { Clock } from '../ports/index.ts';
 import { encodeEnvelope, nilOrigin } from '../protocol/index.ts';
@@ -16,6 +17,7 @@ import {
   type InSession,
   leaseKey,
   type Reply,
+  treeUsage,
 } from '../tree/index.ts';
 import { CaughtUp } from './age.ts';
 import { Node } from './node.ts';
@@ -52,6 +54,7 @@ export class Replica extends Node {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #upstream: Upstream;
+  readonly memory: MemoryBudget;
   readonly #fresh = new CaughtUp();
   #freshAtMs = Number.NEGATIVE_INFINITY;
   #source: SourceNews | null = null;
@@ -60,12 +63,14 @@ export class Replica extends Node {
   #reads = 0;
   /** Writes that the cluster has not answered. */
   #relayed = 0;
+  #relayedBytes = 0;
 
   constructor(options: NodeOptions, parts: NodeParts, upstream: Upstream) {
     super(options, parts);
     this.#clock = parts.clock;
     this.#timeoutMs = options.requestTimeoutMs;
     this.#upstream = upstream;
+    this.memory = options.memory ?? unlimitedBudget;
   }
 
   /** `null`: nobody feeds it now. */
@@ -86,13 +91,19 @@ export class Replica extends Node {
     by: Author | null = null,
   ): void {
     if (!this.serves()) return waiter.failed(diverged());
-    if (this.#relayed >= limits.proposalsMax) {
-      return waiter.failed(overloaded('proposals', limits.proposalsMax));
+    if (this.#relayed >= this.memory.pendingRequests) {
+      return waiter.failed(overloaded('proposals', this.memory.pendingRequests));
     }
-    this.#relayed += 1;
+    if (this.#relayedBytes >= this.memory.proposalBytes) {
+      return waiter.failed(overloaded('bytes of writes', this.memory.proposalBytes));
+    }
     const envelope = { origin: nilOrigin, ...inSession, by, wallSeconds: 0, command };
-    const answered = this.#upstream.relay(encodeEnvelope(envelope)).finally(() => {
+    const bytes = encodeEnvelope(envelope);
+    this.#relayed += 1;
+    this.#relayedBytes += bytes.length;
+    const answered = this.#upstream.relay(bytes).finally(() => {
       this.#relayed -= 1;
+      this.#relayedBytes -= bytes.length;
     });
     answered.then(readAnswer).then(
       // It is done, whether or not this node has heard of it.
@@ -104,8 +115,8 @@ export class Replica extends Node {
 
   override read(waiter: ViewWaiter): void {
     if (!this.serves()) return waiter.failed(diverged());
-    if (this.#reads >= limits.readsMax) {
-      return waiter.failed(overloaded('reads', limits.readsMax));
+    if (this.#reads >= this.memory.pendingRequests) {
+      return waiter.failed(overloaded('reads', this.memory.pendingRequests));
     }
     this.#reads += 1;
     this.#readers.push(waiter);
@@ -130,8 +141,11 @@ export class Replica extends Node {
     const status = super.status();
     const { lineage, raft } = status;
     const source = this.#source;
+    const { replicaBytes: quotaBytes } = this.memory;
+    const memory = { usedBytes: treeUsage(this.view()), quotaBytes, limitedBy: this.id };
     return {
       ...status,
+      memory: Number.isFinite(quotaBytes) ? memory : null,
       life: status.life === 'joining' && lineage !== null ? 'ready' : status.life,
       raft: { ...raft, leader: source?.leader ?? null },
       replica: { source: source?.address ?? null, via: source?.via ?? [] },

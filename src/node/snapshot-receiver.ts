@@ -11,7 +11,7 @@ import {
 import type { SnapshotSink, SnapshotStore } from '../ports/index.ts';
 import type { NodeMessage } from '../protocol/index.ts';
 import type { Input, Message, Position, SnapshotMeta } from '../raft/index.ts';
-import { snapshotDecoder, type TreeState } from '../tree/index.ts';
+import { snapshotDecoder, type TreeState, treeUsage } from '../tree/index.ts';
 import type { Common } from './common.ts';
 
 type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
@@ -21,7 +21,11 @@ type SnapshotPiece = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
 export type Received = { readonly meta: SnapshotMeta; readonly state: TreeState };
 
 export type SnapshotReceiverParts = Common & {
-  readonly applier: { readonly isFrozen: boolean; readonly applied: Position };
+  readonly applier: {
+    readonly isFrozen: boolean;
+    readonly applied: Position;
+    readonly state: TreeState;
+  };
   readonly snapshotStore: SnapshotStore;
   readonly snapshotWriter: { readonly busy: boolean; readonly installed: () => void };
 };
@@ -54,6 +58,8 @@ export class SnapshotReceiver {
   #active = false;
   #newsAtMs = 0;
   #stopped = false;
+  /** The index of the latest snapshot that did not fit into memory. */
+  #tooLarge: LogIndex | null = null;
   /** Pieces are taken one after the other. */
   #chain: Promise<void> = Promise.resolve();
 
@@ -64,6 +70,11 @@ export class SnapshotReceiver {
   /** One is on its way, or whole and still waited for: the store has room for no other. */
   get active(): boolean {
     return this.#active || this.#received !== null;
+  }
+
+  /** This node cannot catch up, because the snapshot that it needs does not fit into its memory. */
+  get isTooLarge(): boolean {
+    return this.#tooLarge !== null && this.#parts.applier.applied.index < this.#tooLarge;
   }
 
   piece(from: NodeId, piece: SnapshotPiece): void {
@@ -190,6 +201,10 @@ export class SnapshotReceiver {
     await transfer.sink.write(bytes);
     try {
       transfer.decoder.push(bytes);
+      if (!this.#fits(transfer)) {
+        await this.#abort();
+        return false;
+      }
       transfer.position += bytes.length;
       if (transfer.position < transfer.size) return true;
       const state = transfer.decoder.finish();
@@ -208,6 +223,15 @@ export class SnapshotReceiver {
     }
   }
 
+  #fits({ decoder, meta: { index } }: Transfer): boolean {
+    const { applier, logger, memory } = this.#parts;
+    const freeBytes = Math.max(0, memory.twoTreesBytes - treeUsage(applier.state));
+    if (decoder.usage() <= freeBytes) return true;
+    this.#tooLarge = index;
+    logger.error({ index, freeBytes }, 'snapshot rejected: it does not fit into memory');
+    return false;
+  }
+
   #holds(index: LogIndex, term: Term): boolean {
     const meta = this.#received?.meta;
     return meta !== undefined && meta.index === index && meta.term === term;
@@ -221,7 +245,7 @@ export class SnapshotReceiver {
 
   /** The first piece of another snapshot, or from another sender, takes the place of the present one. */
   async #begin(from: NodeId, { position, meta, size }: SnapshotPiece): Promise<Transfer | null> {
-    if (position !== 0 || meta === null) return null;
+    if (position !== 0 || meta === null || meta.index === this.#tooLarge) return null;
     await this.#abort();
     if (this.#parts.snapshotWriter.busy || this.#isAwaited) return null;
     this.#received = null;
@@ -235,6 +259,7 @@ export class SnapshotReceiver {
     await transfer.sink.finish();
     this.#transfer = null;
     this.#active = false;
+    this.#tooLarge = null;
     this.#received = { meta: transfer.meta, state };
   }
 

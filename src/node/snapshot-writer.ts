@@ -2,7 +2,7 @@ import { isDiskFull, type LogIndex, limits, noIndex } from '../base/index.ts';
 import type { Clock, SnapshotSink, SnapshotStore } from '../ports/index.ts';
 import { encodedEntryLength } from '../protocol/index.ts';
 import type { Entry, SnapshotMeta } from '../raft/index.ts';
-import { encodeSnapshot, type TreeState } from '../tree/index.ts';
+import { encodeSnapshot, type TreeState, treeUsage } from '../tree/index.ts';
 import type { Applier } from './applier.ts';
 import type { Common } from './common.ts';
 import { SlicePause } from './slice-pause.ts';
@@ -36,6 +36,9 @@ const marksPerSnapshot = 256;
  */
 const pinnedSnapshotsMax = 4;
 
+/** A tree that has shrunk to half, and by at least this much, is written at once. */
+const shrunkBytesMin = 2 * 1024 * 1024;
+
 /** Of one snapshot on a full disk: as it is, without old log segments, without the reserve. */
 const triesMax = 3;
 
@@ -56,6 +59,8 @@ export class SnapshotWriter {
   #retryAtMs = 0;
   /** A snapshot that cannot be read is written again no sooner. */
   #againAtMs = 0;
+  /** The largest size of the tree since the latest snapshot was started. */
+  #peakUsage = 0;
   #isCancelled = false;
   /** Somebody cannot go on without the one that is being written. */
   #isAwaited = false;
@@ -83,6 +88,7 @@ export class SnapshotWriter {
 
   /** A leader's snapshot took the place of all that was committed here. */
   installed(): void {
+    this.#peakUsage = 0;
     this.#coveredBytes = this.#bytes;
   }
 
@@ -96,8 +102,19 @@ export class SnapshotWriter {
     return this.#bytesThrough(this.#parts.applier.applied.index) - this.#coveredBytes;
   }
 
+  /** Call after entries were applied. */
+  applied(): void {
+    this.#peakUsage = Math.max(this.#peakUsage, treeUsage(this.#parts.applier.state));
+  }
+
+  /**
+   * A snapshot is due when the log has grown enough, or when the tree has shrunk: a restart, a new
+   * member and a replica would otherwise need memory for the deleted data.
+   */
   get due(): boolean {
-    if (this.coverableBytes < this.#parts.options.snapshotEveryBytes) return false;
+    const usage = treeUsage(this.#parts.applier.state);
+    const hasShrunk = this.#peakUsage - usage >= Math.max(usage, shrunkBytesMin);
+    if (!hasShrunk && this.coverableBytes < this.#parts.options.snapshotEveryBytes) return false;
     return this.#mayWrite && !this.#isWaiting;
   }
 
@@ -121,6 +138,7 @@ export class SnapshotWriter {
     const meta = applier.meta();
     if (this.busy || (meta.index <= this.#index && this.#heal === noIndex)) return;
     this.#index = meta.index;
+    this.#peakUsage = treeUsage(applier.state);
     this.#running = this.#write(applier.state, meta, this.#heal)
       .catch(owner.failed)
       .finally(() => {

@@ -38,6 +38,8 @@ export function statusOf(life: NodeLife, parts: Components): NodeStatus {
     sinceChangeMs: liveness.sinceChangeMs(nowMs),
     digests: { diverged: parts.quarantine.divergence, outvoted, dispute },
     diskFull: parts.diskRoom.isFull,
+    memory: parts.quota.status(),
+    isSnapshotTooLarge: parts.snapshotReceiver.isTooLarge,
     waitsFor: starts.waitsFor,
     isOlderCopy: starts.isOlderCopy,
     replica: null,

@@ -87,12 +87,25 @@ export type NodeStatus = {
   readonly digests: Judgement;
   /** Its disk has no room: sets are refused while it leads. */
   readonly diskFull: boolean;
+  /** `null`: no quota applies. */
+  readonly memory: MemoryStatus | null;
+  /** It rejected the latest snapshot, which does not fit into its memory. */
+  readonly isSnapshotTooLarge: boolean;
   /** It takes no part yet: these members are still to say whether its data folder is the newest. `null`: it does. */
   readonly waitsFor: readonly NodeId[] | null;
   /** Others know later starts of this node than its data folder does. It takes no part until it has a new id. */
   readonly isOlderCopy: boolean;
   /** `null`: it is a member, or wants to be one. */
   readonly replica: ReplicaStatus | null;
+};
+
+export type MemoryStatus = {
+  /** The estimated size of the tree. */
+  readonly usedBytes: number;
+  /** The smallest quota of all members; on a replica, the size at which it stops reading the log. */
+  readonly quotaBytes: number;
+  /** The node whose quota that is. */
+  readonly limitedBy: NodeId;
 };
 
 /** Of a node that is no member and reads the log as anybody may. */

@@ -21,6 +21,7 @@ import type { Common } from './common.ts';
 import { type Forward, Forwards, type Open } from './forwards.ts';
 import { GroupCommit } from './group-commit.ts';
 import { type Batch, Proposals } from './proposals.ts';
+import { mayGrow, type Quota } from './quota.ts';
 import { diskFull, diverged, grows, outcomeError, overloaded, unserved } from './refusals.ts';
 import type { ProposalWaiter } from './types.ts';
 
@@ -28,6 +29,7 @@ export type WritesParts = Common & {
   readonly chance: Prng;
   readonly applier: { readonly state: TreeState };
   readonly wallMs: (() => number) | null;
+  readonly quota: Quota;
   /** While this node leads and its disk has no room, it takes nothing that grows. */
   readonly diskRoom: { readonly isFull: boolean; readonly refusesGrowth: boolean };
 };
@@ -57,6 +59,8 @@ const retryMs = limits.tickMs;
  * The pause doubles: a leader that is only slow must not be given everything again and again.
  */
 const resendMs = 500;
+/** The first version of the peer protocol with the refusal `quota`. */
+const quotaPeerVersion = 5;
 
 /**
  * Commands on their way into the log: our own, to whoever leads, and those that other nodes hand to
@@ -80,11 +84,11 @@ export class Writes {
   #fullUntilMs = 0;
 
   constructor(parts: WritesParts, bootTerm: Term) {
-    const { boot, chance, clock, counters, owner } = parts;
+    const { boot, chance, clock, counters, memory, owner } = parts;
     this.#parts = parts;
     this.#bootTerm = bootTerm;
     this.#groupCommit = new GroupCommit((ms) => void clock.after(ms, owner.wake));
-    const bounds = { countMax: limits.proposalsMax, bytesMax: limits.proposalBytesMax };
+    const bounds = { countMax: memory.pendingRequests, bytesMax: memory.proposalBytes };
     this.#proposals = new Proposals(bounds, boot, counters, 1 + chance.below(firstNMax));
   }
 
@@ -97,12 +101,12 @@ export class Writes {
     command: Command,
     waiter: ProposalWaiter,
     nowMs: number,
-    { session, seq, ackedBelow }: InSession = alone,
+    inSession: InSession = alone,
     author: Author | null = null,
   ): void {
     if (this.#proposals.full) {
       this.#parts.counters.proposalsFailed += 1;
-      waiter.failed(overloaded('proposals', limits.proposalsMax));
+      waiter.failed(overloaded('proposals', this.#parts.memory.pendingRequests));
       return;
     }
     // By which rules the cluster lives, and so who may use a lease, is not known here yet.
@@ -116,6 +120,13 @@ export class Writes {
       waiter.failed(diskFull());
       return;
     }
+    const reserved = this.#parts.quota.admit(command, inSession, this.#proposals.reserved);
+    if (typeof reserved !== 'number') {
+      this.#parts.counters.proposalsFailed += 1;
+      waiter.failed(reserved);
+      return;
+    }
+    const { session, seq, ackedBelow } = inSession;
     const { id, boot, options, applier, wallMs } = this.#parts;
     const by = applier.state.behaviourVersion < authorsVersion ? null : author;
     const wallSeconds = by === null || wallMs === null ? 0 : Math.floor(wallMs() / 1000);
@@ -130,14 +141,14 @@ export class Writes {
       wallSeconds,
       command,
     });
-    this.#proposals.add(bytes, waiter, nowMs + options.requestTimeoutMs, nowMs);
+    this.#proposals.add(bytes, waiter, nowMs + options.requestTimeoutMs, nowMs, reserved);
     this.#ownBytes += bytes.length;
   }
 
   /** Another node takes us for the leader. */
   arrived(from: NodeId, boot: BootNumber, forward: Forward): void {
     // Only while this node's disk stands still. It is sent again.
-    if (this.#arrivedBytes >= limits.arrivedBytesMax) return;
+    if (this.#arrivedBytes >= this.#parts.memory.arrivedBytes) return;
     for (const bytes of forward.commands) this.#arrivedBytes += bytes.length;
     this.#arrived.push({ from, boot, forward });
   }
@@ -172,13 +183,16 @@ export class Writes {
   /** None of this batch of ours was appended, nor will be. */
   refused(batch: number, reason: RefusalReason, nowMs: number): void {
     if (reason === 'overloaded') {
-      this.#proposals.failBatch(batch, overloaded('uncommitted bytes', limits.uncommittedBytesMax));
+      const { uncommittedBytes } = this.#parts.memory;
+      this.#proposals.failBatch(batch, overloaded('uncommitted bytes', uncommittedBytes));
       return;
     }
     if (reason === 'diskFull') {
       this.#fullUntilMs = nowMs + limits.diskLookMs;
       this.#proposals.failBatch(batch, diskFull(), bytesGrow);
     }
+    if (reason === 'quota')
+      this.#proposals.failBatch(batch, this.#parts.quota.exceeded(), bytesMayGrow);
     this.#proposals.refused(batch);
     this.#retryAtMs = nowMs + retryMs;
   }
@@ -219,6 +233,7 @@ export class Writes {
    * @param progressAtMs  when a slow message to or from a peer last made progress.
    */
   expire(nowMs: number, term: Term, progressAtMs = Number.NEGATIVE_INFINITY): void {
+    this.#parts.quota.refresh();
     const { requestTimeoutMs } = this.#parts.options;
     const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
     this.#proposals.expire(nowMs, (sent) => outcomeError(sent, requestTimeoutMs), isTransferring);
@@ -295,10 +310,15 @@ export class Writes {
     { term, batch, commands }: Pick<Forward, 'term' | 'batch' | 'commands'>,
     nowMs: number,
   ): void {
-    const { core, diskRoom, clusterTime } = this.#parts;
+    const { id, core, diskRoom, links, quota, clusterTime } = this.#parts;
     const forward = { from, term, batch };
     if (core.role === 'leader' && diskRoom.isFull && commands.some(bytesGrow)) {
       return this.#refuse(forward, diskRoom.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
+    }
+    if (from !== id && core.role === 'leader' && quota.rejectsForwarded(commands)) {
+      // Older followers cannot read the reason `quota`; they treat `diskFull` the same way.
+      const knowsQuota = (links.versionOf(from) ?? 0) >= quotaPeerVersion;
+      return this.#refuse(forward, knowsQuota ? 'quota' : 'diskFull', nowMs);
     }
     const ref = ++this.#ref;
     this.#forwards.opened(ref, forward);
@@ -331,3 +351,4 @@ export class Writes {
 }
 
 const bytesGrow = (bytes: Uint8Array): boolean => grows(decodeEnvelope(bytes).command);
+const bytesMayGrow = (bytes: Uint8Array): boolean => mayGrow(decodeEnvelope(bytes).command);

@@ -48,6 +48,7 @@ export const nodeFileNames = [
   'addr',
   'applied',
   'hostname',
+  'quota',
   'state',
   'version',
   'writable',

@@ -244,7 +244,9 @@ export type RefusalReason =
   | 'tooMany'
   | 'lastVoter'
   /** The leader's disk has no room: a node's own reason, the core never gives it. */
-  | 'diskFull';
+  | 'diskFull'
+  /** The data has reached the memory quota. The node says this, never the core. */
+  | 'quota';
 
 export type ReadResult =
   /** The read may be answered from a tree that has applied `index`. */

@@ -31,7 +31,7 @@ export const memoryLog = (): MemoryLog => ({
 });
 
 class MemorySnapshots implements SnapshotStore {
-  #held: { readonly meta: SnapshotMeta; readonly bytes: Uint8Array } | null = null;
+  #held: SnapshotSource | null = null;
   #writing = false;
 
   async begin(meta: SnapshotMeta): Promise<SnapshotSink> {
@@ -46,7 +46,7 @@ class MemorySnapshots implements SnapshotStore {
         assert(this.#writing, 'a snapshot is finished once');
         this.#writing = false;
         if (this.#held !== null && this.#held.meta.index > meta.index) return;
-        this.#held = { meta, bytes: joined(parts) };
+        this.#held = sourceOf(meta, parts);
       },
       abort: async () => {
         this.#writing = false;
@@ -55,13 +55,25 @@ class MemorySnapshots implements SnapshotStore {
   }
 
   async newest(): Promise<SnapshotSource | null> {
-    if (this.#held === null) return null;
-    const { meta, bytes } = this.#held;
-    return {
-      meta,
-      bytes: bytes.length,
-      read: async (position, length) => bytes.slice(position, position + length),
-      close: async () => {},
-    };
+    return this.#held;
   }
+}
+
+/** Reads from the chunks as they were written: joining them would briefly need the memory twice. */
+function sourceOf(meta: SnapshotMeta, chunks: readonly Uint8Array[]): SnapshotSource {
+  let bytes = 0;
+  const ends = chunks.map((chunk) => (bytes += chunk.length));
+  const read = async (position: number, length: number): Promise<Uint8Array> => {
+    const first = ends.findIndex((end) => end > position);
+    const wanted: Uint8Array[] = [];
+    for (let i = first, at = position; first >= 0 && at < position + length; i++) {
+      const [chunk, end] = [chunks[i], ends[i]];
+      if (chunk === undefined || end === undefined) break;
+      const start = end - chunk.length;
+      wanted.push(chunk.slice(at - start, position + length - start));
+      at = end;
+    }
+    return joined(wanted);
+  };
+  return { meta, bytes, read, close: async () => {} };
 }

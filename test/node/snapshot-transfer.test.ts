@@ -76,7 +76,7 @@ class Stage {
             return stage.commitIndex;
           },
         },
-        applier: { isFrozen: false, applied: { index: 0 } },
+        applier: { isFrozen: false, applied: { index: 0 }, state: treeOf(0) },
         snapshotStore: store.snapshots,
         snapshotWriter: {
           installed: () => {},

@@ -1,4 +1,4 @@
-import { bootNumber, soleMembership, term } from '../../src/base/index.ts';
+import { bootNumber, soleMembership, term, unlimitedBudget } from '../../src/base/index.ts';
 import { Counters } from '../../src/node/counts.ts';
 import type { SnapshotMeta } from '../../src/raft/index.ts';
 import { apply, emptyTree, type TreeState } from '../../src/tree/index.ts';
@@ -20,6 +20,7 @@ export const componentsWith = ({ owner = {}, options = {}, ...more }: Record<str
       },
       ...owner,
     },
+    memory: unlimitedBudget,
     logger: silentLogger,
     counters: new Counters(),
     ...more,

@@ -36,6 +36,7 @@ const reason: Part<RefusalReason> = word(
     'tooMany',
     'lastVoter',
     'diskFull',
+    'quota',
   ],
   1,
 );

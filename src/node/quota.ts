@@ -1,0 +1,138 @@
+// The memory quota. Writes are checked before they are proposed and never while they are applied,
+// so nodes with different quotas or releases still compute the same state.
+import {
+  bytesText,
+  ClusterError,
+  fileLeaseWindow,
+  limits,
+  membersOf,
+  type NodeId,
+  noSession,
+  textOf,
+} from '../base/index.ts';
+import { nodeFile } from '../paths/index.ts';
+import { decodeEnvelope } from '../protocol/index.ts';
+import {
+  type Command,
+  commandGrowth,
+  type InSession,
+  replyGrowth,
+  type TreeState,
+  treeUsage,
+} from '../tree/index.ts';
+import type { Common } from './common.ts';
+import { grows } from './refusals.ts';
+import type { MemoryStatus } from './types.ts';
+
+export type QuotaDeps = Pick<Common, 'id' | 'memory'> & {
+  readonly applier: { readonly state: TreeState };
+};
+
+/** A full cluster still lets each session have this many unacknowledged responses, so that it can delete. */
+const repliesWhenFull = 4;
+
+export class Quota {
+  readonly #deps: QuotaDeps;
+  #bytes: number;
+  #limitedBy: NodeId;
+
+  constructor(deps: QuotaDeps) {
+    this.#deps = deps;
+    this.#bytes = deps.memory.quotaBytes;
+    this.#limitedBy = deps.id;
+    this.refresh();
+  }
+
+  status(): MemoryStatus | null {
+    if (!Number.isFinite(this.#bytes)) return null;
+    return {
+      usedBytes: treeUsage(this.#deps.applier.state),
+      quotaBytes: this.#bytes,
+      limitedBy: this.#limitedBy,
+    };
+  }
+
+  /** Every member holds the whole tree, so the smallest quota that a member has published applies. */
+  refresh(): void {
+    const { id, memory, applier } = this.#deps;
+    const { files, membership } = applier.state;
+    this.#bytes = memory.quotaBytes;
+    this.#limitedBy = id;
+    for (const member of membersOf(membership)) {
+      const bytes =
+        member === id ? memory.quotaBytes : parseQuota(files.get(nodeFile(member, 'quota'))?.body);
+      // All nodes name the same member when several have the smallest quota.
+      if (bytes > this.#bytes || (bytes === this.#bytes && member > this.#limitedBy)) continue;
+      this.#bytes = bytes;
+      this.#limitedBy = member;
+    }
+  }
+
+  /**
+   * Returns the bytes to reserve until `command` has an outcome, or the reason to reject it.
+   *
+   * @param reserved  the sum reserved for this node's earlier commands.
+   */
+  admit(command: Command, inSession: InSession, reserved: number): number | ClusterError {
+    const { state } = this.#deps.applier;
+    const quota = this.#bytes;
+    const used = treeUsage(state);
+    // The last write may cross the quota by this much, and each node has at most this much in flight.
+    const margin = Math.max(2 * limits.valueBytesMax, quota / 16);
+    const growth = commandGrowth(state, command);
+    if (growth > 0 && (used >= quota || used + growth > quota + margin)) return this.exceeded();
+    const retained = inSession.session === noSession ? 0 : replyGrowth(state, command);
+    const isSessionBudgetSpent = used >= quota && state.leaseBytes >= quota / 4 + margin;
+    if (isSessionBudgetSpent && (retained > 0 || growsSession(command, inSession))) {
+      return sessionsFull();
+    }
+    const bytes = growth + Math.min(retained, state.limits.sessionReplyBytesMax);
+    if (bytes === 0 || reserved === 0) return bytes;
+    const mustWait = reserved + bytes > margin || (growth > 0 && used + reserved >= quota);
+    return mustWait ? tooMuchPending(reserved) : bytes;
+  }
+
+  /** The leader's check of a forwarded batch: the follower may lag, or run a release without a quota. */
+  rejectsForwarded(commands: readonly Uint8Array[]): boolean {
+    const { state } = this.#deps.applier;
+    if (treeUsage(state) < this.#bytes) return false;
+    return commands.some((bytes) => commandGrowth(state, decodeEnvelope(bytes).command) > 0);
+  }
+
+  exceeded(): ClusterError {
+    const { state } = this.#deps.applier;
+    const address = state.membership.addresses.get(this.#limitedBy) ?? this.#limitedBy;
+    const figures = Number.isFinite(this.#bytes)
+      ? `the data uses ${bytesText(treeUsage(state))} and the node at ${address} allows ${bytesText(this.#bytes)}`
+      : 'the leader rejected the write';
+    return new ClusterError(
+      'ERR_QUOTA_EXCEEDED',
+      `memory quota exceeded: ${figures}; delete files, or restart each node with more memory or a larger -quota`,
+    );
+  }
+}
+
+/** Returns true if `command` adds data in some state. A follower fails these commands of a rejected batch. */
+export const mayGrow = (command: Command): boolean =>
+  grows(command) || (command.kind === 'grant' && command.window === fileLeaseWindow);
+
+/** Operators can overwrite these files; a malformed one is ignored until its node publishes it again. */
+function parseQuota(body: Uint8Array | undefined): number {
+  const text = body === undefined || body.length > 15 ? '' : textOf(body);
+  return /^[1-9][0-9]*$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;
+}
+
+const growsSession = (command: Command, { session, seq, ackedBelow }: InSession): boolean =>
+  command.kind === 'grant' || (session !== noSession && seq - ackedBelow >= repliesWhenFull);
+
+const sessionsFull = (): ClusterError =>
+  new ClusterError(
+    'ERR_OVERLOADED',
+    'The memory quota is reached and sessions use over a quarter of it; close idle clients, or delete files over HTTP, which needs no session',
+  );
+
+const tooMuchPending = (reserved: number): ClusterError =>
+  new ClusterError(
+    'ERR_OVERLOADED',
+    `Pending writes on this node already reserve ${bytesText(reserved)} of the memory quota; retry`,
+  );

@@ -1,0 +1,38 @@
+import { expect, test } from 'vitest';
+import { limits, memoryBudget, unlimitedBudget } from '../../src/base/index.ts';
+
+const mib = 1024 * 1024;
+const quotaMib = (heap, process, options) =>
+  memoryBudget({ heapBytes: heap * mib, processBytes: process * mib }, options).quotaBytes / mib;
+
+test('the default quota follows the tighter of heap and process memory', () => {
+  expect([quotaMib(64, 16_000), quotaMib(4096, 600), quotaMib(4096, 16_000)]).toEqual([
+    16, 96, 1536,
+  ]);
+});
+
+test('machines of almost the same size get the same quota', () => {
+  expect(quotaMib(4096, 3901)).toBe(quotaMib(4096, 3899));
+});
+
+test('a node without a data directory gets a smaller quota, and the option overrides the default', () => {
+  expect(quotaMib(4096, 600, { isDiskless: true })).toBe(64);
+  expect(quotaMib(64, 600, { quotaBytes: 500 * mib })).toBe(500);
+});
+
+test('a tiny process can still take a value and a frame of the largest size', () => {
+  const budget = memoryBudget({ heapBytes: 16 * mib, processBytes: 64 * mib });
+  expect(budget.quotaBytes).toBeGreaterThan(limits.valueBytesMax);
+  expect(budget.uncommittedBytes).toBeGreaterThan(2 * limits.valueBytesMax);
+  expect(budget.unfinishedBytes).toBeGreaterThan(limits.frameBytesMax);
+  expect(budget.logKeptBytes).toBeLessThan(budget.snapshotEveryBytes);
+});
+
+test('without a memory limit the fixed limits apply', () => {
+  expect(unlimitedBudget).toMatchObject({
+    quotaBytes: Infinity,
+    historyBytes: limits.historyBytesMax,
+    snapshotEveryBytes: limits.snapshotEveryBytes,
+    connections: limits.connectionsMax,
+  });
+});
