@@ -64,14 +64,14 @@ export class GlobIndex<T> {
     return best.table.add(best.key, best.length, item);
   }
 
-  /** Returns each item whose glob matches `path`, once, and usually few others. */
-  candidates(path: Path): T[] {
-    const found: T[] = [];
+  /** Returns disjoint sets that contain each item whose glob matches `path`, and usually few others. */
+  candidates(path: Path): ReadonlySet<T>[] {
+    const found: ReadonlySet<T>[] = [];
     const visit = ++this.#visits;
     const collect = (bucket: Bucket<T> | undefined): void => {
       if (bucket === undefined || bucket.visit === visit) return;
       bucket.visit = visit;
-      for (const item of bucket.items) found.push(item);
+      found.push(bucket.items);
     };
     collect(this.#exact.buckets.get(path));
     const heads = this.#heads;

@@ -115,10 +115,19 @@ export class Hub {
     this.#published = events.at(-1)?.revision ?? this.#published;
     if (this.#size === 0) return;
     const budget: Budget = { matching: limits.watchMatchWork, deliveries: limits.watchDeliveries };
+    // A delayed group reads the rest of this change from history, so it is visited only once.
+    const undelayed = events.length > 1 ? new Map<ReadonlySet<WatchGroup>, WatchGroup[]>() : null;
     for (const event of events) {
       budget.matching += limits.watchMatchWorkPerEvent;
-      for (const group of this.#index.candidates(event.path)) {
-        if (group.offer(event, budget)) this.#enqueue(group);
+      for (const candidates of this.#index.candidates(event.path)) {
+        const groups = undelayed?.get(candidates) ?? [...candidates];
+        for (const group of groups) {
+          if (group.offer(event, this.#published, budget)) this.#enqueue(group);
+        }
+        undelayed?.set(
+          candidates,
+          groups.filter((group) => !group.isDelayed),
+        );
       }
     }
   }

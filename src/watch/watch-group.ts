@@ -56,17 +56,20 @@ export class WatchGroup {
     return this.#backlog !== null;
   }
 
-  /** Delivers a new event if it matches and the budget allows. Returns true if that starts a backlog. */
-  offer(event: Event, budget: Budget): boolean {
+  /**
+   * Delivers a new event if it matches and the budget allows. Otherwise the backlog takes it and all
+   * later ones up to revision `last`. Returns true if that starts a backlog.
+   */
+  offer(event: Event, last: number, budget: Budget): boolean {
     const { glob } = this;
     if (this.#backlog !== null) {
-      this.#backlog.last = Math.max(this.#backlog.last, event.revision);
+      this.#backlog.last = Math.max(this.#backlog.last, last);
       return false;
     }
     if (glob.exact === null) {
       const cost = glob.cost(event.path);
       if (cost > budget.matching) {
-        this.delay(event.revision, event.revision);
+        this.delay(event.revision, last);
         return true;
       }
       budget.matching -= cost;
@@ -74,7 +77,7 @@ export class WatchGroup {
     }
     const rest = this.subscriptions.values();
     if (deliver(event, rest, budget)) return false;
-    this.#backlog = { next: event.revision + 1, last: event.revision, partial: { event, rest } };
+    this.#backlog = { next: event.revision + 1, last, partial: { event, rest } };
     return true;
   }
 

@@ -316,6 +316,14 @@ describe('many watches', () => {
     expect(counter.matches).toBe(100);
   });
 
+  test('that are delayed in the middle of a change still get all its events', () => {
+    const { driver, heard, watch, publish, iterate } = world();
+    for (let i = 0; i < 700; i++) watch('/a/*', 1, 'w');
+    const first = publish(driver.found({ '/a/1': '', '/a/2': '', '/b': '', '/a/3': '' }));
+    while (iterate());
+    expect([...first, ...heard]).toEqual([1, 2, 4].flatMap((at) => Array(700).fill(`w@${at}`)));
+  });
+
   test('that fall behind history end as compacted', () => {
     const { driver, history, hub, heard, watch, publish, iterate } = world(1);
     watch(expensive(0), 1, 'slow');
