@@ -47,9 +47,28 @@ export async function transact(exchange: Exchange): Promise<void> {
   send(response, 200, mediaTypes.json, text);
 }
 
+/** Counts the commas outside strings. Parsing takes far longer for many small values than for a few large ones. */
+function countSeparators(text: string): number {
+  let count = 0;
+  let isInString = false;
+  for (let i = 0; i < text.length; i++) {
+    const char = text[i];
+    if (char === '"') isInString = !isInString;
+    else if (char === '\\') i++;
+    else if (char === ',' && !isInString) count++;
+  }
+  return count;
+}
+
 function parsed(bytes: Uint8Array): unknown {
+  const text = decodeText(bytes);
+  if (text !== null && countSeparators(text) >= limits.httpJsonValuesMax) {
+    throw new Problem(
+      'ERR_TOO_LARGE',
+      `The transaction has more than ${limits.httpJsonValuesMax} JSON values: split it into transactions of at most ${limits.transactionOperationsMax} compares and operations`,
+    );
+  }
   try {
-    const text = decodeText(bytes);
     if (text === null) throw new Error('it is not in UTF-8');
     if (isTooDeep(text)) throw new Error(tooDeep);
     return JSON.parse(text);

@@ -96,3 +96,14 @@ test('what cannot be read is told with its place, and nothing is done', async ()
   });
   expect(refused.json).toMatchObject({ status: 412, code: 'ERR_REV_MISMATCH', effect: 'none' });
 });
+
+test('JSON with very many values is refused before it is parsed; commas in a body do not count', async () => {
+  const { transact } = await open();
+  const wide = await transact({ ifTrue: Array.from({ length: 20_000 }, () => ({})) });
+  expect(wide.json).toMatchObject({ status: 413, detail: expect.stringMatching(/JSON values/) });
+  const body = '",'.repeat(20_000);
+  const commas = await transact({
+    compares: [{ compare: 'value', path: '/a', relation: '=', body }],
+  });
+  expect(commas.json.succeeded).toBe(false);
+});
