@@ -1,5 +1,5 @@
 import { type InternalErrors, limits } from '../base/index.ts';
-import type { Logger } from '../ports/index.ts';
+import type { Clock, Logger } from '../ports/index.ts';
 import {
   DoozerFramer,
   type DoozerResponse,
@@ -16,6 +16,7 @@ import { HalfFrame, type Unfinished } from './unfinished.ts';
 
 export type DoozerConnectionParts = {
   readonly server: Pick<Server, 'openDoozer' | 'errors'>;
+  readonly clock: Clock;
   readonly logger: Logger;
   /** Other than the usual, for tests. */
   readonly unsentBytesMax?: number | undefined;
@@ -61,6 +62,7 @@ export class DoozerConnection implements Connection {
       threw: (error) => this.#threw(error),
     });
     this.#requests = new RequestQueue<Uint8Array>({
+      clock: parts.clock,
       handle: (frame) => this.#handle(frame),
       mayTake: () => !this.#session.client.full && this.#responses.room,
       pause: () => wire.pause(),

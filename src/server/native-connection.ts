@@ -67,6 +67,7 @@ export class NativeConnection implements Connection {
       threw: (error) => this.#threw(error),
     });
     this.#requests = new RequestQueue<NativeRequest>({
+      clock: parts.clock,
       handle: (request) => this.#session?.handle(request),
       mayTake: () => this.#session?.client.full !== true && this.#responses.room,
       pause: () => wire.pause(),

@@ -158,14 +158,14 @@ function checkTransaction(
   { compares, ifTrue, ifFalse }: OfKind<'transact'>,
   { transactionOperationsMax, transactionBytesMax }: TreeLimits,
 ): ClusterError | null {
-  const parts = [...compares, ...ifTrue, ...ifFalse];
-  if (parts.length > transactionOperationsMax) {
+  const count = compares.length + ifTrue.length + ifFalse.length;
+  if (count > transactionOperationsMax) {
     return new ClusterError(
       'ERR_TOO_LARGE',
-      `Cannot transact ${parts.length} compares and operations: at most ${transactionOperationsMax} go together`,
+      `Cannot transact ${count} compares and operations: at most ${transactionOperationsMax} go together`,
     );
   }
-  const bytes = transactionBytes(parts);
+  const bytes = transactionBytes([...compares, ...ifTrue, ...ifFalse]);
   if (bytes <= transactionBytesMax) return null;
   return new ClusterError(
     'ERR_TOO_LARGE',

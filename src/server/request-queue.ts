@@ -1,6 +1,8 @@
-import { assert } from '../base/index.ts';
+import { assert, limits } from '../base/index.ts';
+import type { Clock } from '../ports/index.ts';
 
 export type RequestQueueParts<R> = {
+  readonly clock: Pick<Clock, 'now' | 'soon'>;
   readonly handle: (request: R) => void;
   /** False: the session has enough to do, or the client does not read its answers. */
   readonly mayTake: () => boolean;
@@ -11,7 +13,8 @@ export type RequestQueueParts<R> = {
 
 /**
  * Requests of a connection, taken in order as long as the session wants more. What was read already waits here, at
- * most one chunk of it, since from then on nothing is read.
+ * most one chunk of it, since from then on nothing is read. After `limits.requestSliceMs` of handling requests the
+ * queue pauses for one iteration of the event loop, so that a large batch does not delay other connections.
  */
 export class RequestQueue<R> {
   readonly #parts: RequestQueueParts<R>;
@@ -20,6 +23,9 @@ export class RequestQueue<R> {
   #paused = false;
   #scheduled = false;
   #closed = false;
+  /** Time spent handling requests since the queue last yielded. */
+  #spentMs = 0;
+  #isYielding = false;
 
   constructor(parts: RequestQueueParts<R>) {
     this.#parts = parts;
@@ -62,11 +68,18 @@ export class RequestQueue<R> {
   }
 
   #work(): void {
+    const { clock } = this.#parts;
+    const startMs = clock.now() - this.#spentMs;
     while (!this.#closed && this.#first < this.#waiting.length) {
-      if (!this.#parts.mayTake()) break;
+      if (this.#isYielding || !this.#parts.mayTake()) break;
+      if (this.#spentMs >= limits.requestSliceMs) {
+        this.#yield();
+        break;
+      }
       const request = this.#waiting[this.#first] as R;
       this.#first += 1;
       this.#parts.handle(request);
+      this.#spentMs = clock.now() - startMs;
     }
     if (this.#closed) return;
     // Also with nothing left: while there is no room the next chunk stays in the kernel.
@@ -75,5 +88,14 @@ export class RequestQueue<R> {
     this.#paused = wait;
     if (wait) this.#parts.pause();
     else this.#parts.resume();
+  }
+
+  #yield(): void {
+    this.#isYielding = true;
+    this.#parts.clock.soon(() => {
+      this.#isYielding = false;
+      this.#spentMs = 0;
+      this.#work();
+    });
   }
 }

@@ -82,9 +82,12 @@ export class ResponseQueue<A> {
     }
   }
 
-  /** Nothing waits because of the client. What this turn answers does not count: it has had no chance. */
+  /**
+   * False while the client is behind. Unwritten events count too: one write seen by many watches could
+   * otherwise overrun a client that has had no chance to read.
+   */
   get room(): boolean {
-    return !this.#stuck && this.#unsent < this.#parts.unsentBytesMax;
+    return !this.#stuck && this.unsentBytes < this.#parts.unsentBytesMax;
   }
 
   /** Answers that are not with the wire yet. */
@@ -116,8 +119,11 @@ export class ResponseQueue<A> {
 
   readonly #turnEnds = (): void => {
     this.#scheduled = false;
+    const hadRoom = this.room;
     this.#flush();
     if (this.#stuck) this.#checkOverrun();
+    // A wire that took everything at once reports no drain.
+    else if (!hadRoom && !this.#closed && this.room) this.#parts.drained();
   };
 
   #flush(): void {

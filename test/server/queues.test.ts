@@ -1,5 +1,6 @@
 import { Writable } from 'node:stream';
 import { expect, test } from 'vitest';
+import { limits } from '../../src/base/index.ts';
 import { RequestQueue, ResponseQueue, Unsent } from '../../src/server/index.ts';
 
 const frameBytes = 10;
@@ -145,6 +146,7 @@ function requests(capacity: number) {
   const handled: number[] = [];
   const state = { free: capacity, reading: true };
   const way = new RequestQueue<number>({
+    clock: { now: () => 0 },
     handle: (request) => {
       handled.push(request);
       state.free -= 1;
@@ -185,6 +187,7 @@ test('requests are taken while there is room, the rest waits, and reading stops'
 test('a closed intake handles nothing more, also in the middle of a chunk', () => {
   const { way, handled, state } = requests(9);
   const stopping = new RequestQueue<number>({
+    clock: { now: () => 0 },
     handle: (request) => {
       handled.push(request);
       if (request === 2) stopping.close();
@@ -200,4 +203,37 @@ test('a closed intake handles nothing more, also in the middle of a chunk', () =
   way.close();
   way.offer([5]);
   expect(handled).toEqual([1, 2]);
+});
+
+test('a batch of slow requests is handled in slices, in order, while the connection is paused', () => {
+  const seen = { nowMs: 0, handled: [], isPaused: false };
+  const tasks = [];
+  const queue = new RequestQueue<number>({
+    clock: { now: () => seen.nowMs, soon: (task) => tasks.push(task) },
+    handle: (request) => {
+      seen.handled.push(request);
+      seen.nowMs += limits.requestSliceMs / 2;
+    },
+    mayTake: () => true,
+    pause: () => Object.assign(seen, { isPaused: true }),
+    resume: () => Object.assign(seen, { isPaused: false }),
+  });
+  // Several messages of one read share the slice.
+  for (const message of [[1], [2, 3], [4, 5]]) queue.offer(message);
+  expect(seen).toMatchObject({ handled: [1, 2], isPaused: true });
+  tasks.shift()();
+  expect(seen).toMatchObject({ handled: [1, 2, 3, 4], isPaused: true });
+  tasks.shift()();
+  expect(seen).toMatchObject({ handled: [1, 2, 3, 4, 5], isPaused: false });
+  expect(tasks).toEqual([]);
+});
+
+test('events of one iteration use up the room before they can overrun the client', async () => {
+  const { queue, seen } = slowQueue(100);
+  let count = 0;
+  for (; queue.room && count < 100; count++) queue.put('e', 50);
+  expect(count).toBe(2);
+  await Promise.resolve();
+  expect(seen).toMatchObject({ overrun: 0, drained: 1 });
+  expect(queue.room).toBe(true);
 });

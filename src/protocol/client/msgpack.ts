@@ -160,9 +160,7 @@ export class Unpacker {
 
   /** What `read` makes of the values in the list that is next; it must take them all. */
   list<T>(read: () => T, lengthMax = Infinity): T {
-    const type = this.#type();
-    const length = this.#listLength(type) ?? this.#wrong('a list', type);
-    if (length > lengthMax) this.fail(`a list of ${length} items, at most ${lengthMax}`);
+    const length = this.#openList(lengthMax);
     const outer = this.#left;
     this.#left = length;
     const value = read();
@@ -174,6 +172,8 @@ export class Unpacker {
   /** Passes over the values that are left in this list. */
   skipRest(): void {
     while (this.#left > 0) {
+      this.#skipShortValues();
+      if (this.#left === 0) return;
       const type = this.#type();
       const items = this.#listLength(type);
       // Lists within it are as if they had no bounds.
@@ -184,6 +184,37 @@ export class Unpacker {
         else this.#skip(length);
       }
     }
+  }
+
+  /** The fast path of `skipRest`: a message can hold millions of values whose first byte gives their size. */
+  #skipShortValues(): void {
+    const bytes = this.#bytes;
+    let at = this.#at;
+    let left = this.#left;
+    for (; left > 0 && at + 32 < bytes.length; left--) {
+      const type = bytes[at] as number;
+      if (type < 0x80 || type >= 0xe0 || type === 0xc0 || type === 0xc2 || type === 0xc3) at++;
+      else if (type >= 0xa0 && type < 0xc0) at += 1 + (type & 0x1f);
+      else if (type >= 0x90 && type < 0xa0) {
+        left += type & 0x0f;
+        at++;
+      } else break;
+    }
+    this.#at = at;
+    this.#left = left;
+  }
+
+  /** Enters the list that is the whole message and returns its length. The caller reads the items, then calls `end`. */
+  enterList(lengthMax: number): number {
+    this.#left = this.#openList(lengthMax);
+    return this.#left;
+  }
+
+  #openList(lengthMax: number): number {
+    const type = this.#type();
+    const length = this.#listLength(type) ?? this.#wrong('a list', type);
+    if (length > lengthMax) this.fail(`a list of ${length} items, at most ${lengthMax}`);
+    return length;
   }
 
   /** The message must end here. */
