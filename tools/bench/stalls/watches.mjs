@@ -1,5 +1,5 @@
 // Ten thousand watches on one connection: what they add to a write, fan-out, opening and closing.
-import { until } from '../nodes.mjs';
+import { pause, until } from '../nodes.mjs';
 import { range, transaction } from './probe.mjs';
 
 const count = 10_000;
@@ -26,15 +26,18 @@ export const watchScenarios = [
     figures: Object.keys(shapes),
     run: async (probe) => {
       const writer = await probe.connectRaw();
-      const write = (i) => writer.run([{ kind: 'set', path: `/jobs/job-x/other-${i % 10}/state` }]);
-      await probe.costUs(1000, write);
+      // In batches, so that the fixed cost of an iteration does not drown the difference.
+      const puts = range(100, (i) => ({ kind: 'set', path: `/jobs/job-x/other-${i}/state` }));
+      const putUs = async () => (await probe.costUs(5, () => writer.run(puts))) / puts.length;
+      for (let i = 0; i < 10; i++) await putUs();
       for (const [key, globOf] of Object.entries(shapes)) {
-        const aloneUs = await probe.costUs(300, write);
+        const aloneUs = await putUs();
         const raw = await probe.connectRaw();
-        const [{ revision }] = await write(0);
+        const [{ revision }] = await writer.run([{ kind: 'nop' }]);
         await watchAll(raw, globOf, revision);
-        probe.record(key, Math.max(0, (await probe.costUs(300, write)) - aloneUs));
+        probe.record(key, Math.max(0, (await putUs()) - aloneUs));
         raw.close();
+        await pause(200);
       }
     },
   },
