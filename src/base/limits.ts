@@ -100,10 +100,20 @@ export const limits = {
   progressMarkMs: 1000,
   progressMarkRevisions: 500,
   progressMarkLooks: 10,
-  /** A watch reads the past in slices: revisions looked at, events given; so many slices a turn, all clients together. */
+  /** A watch reads the past in slices: revisions looked at, events given. */
   catchUpRevisions: 1024,
   catchUpEvents: 128,
-  catchUpSlices: 4,
+  /**
+   * A read pauses after this time, or after this many steps of about one examined file each. Per iteration of the
+   * event loop, new reads get `scanSlices` slices and paused reads as many, all clients together.
+   */
+  scanSliceMs: 1,
+  scanSliceSteps: 2048,
+  scanSlices: 4,
+  /** Reads of one native connection that scan at once. Beyond: they wait for one to end. */
+  scansPerConnectionMax: 8,
+  /** Paths examined to tell a restricted client that a directory blocks its write. Beyond: it is told "denied". */
+  refusalScanSteps: 256,
   /**
    * Glob matching while one change is published, in the units of `Glob.cost`: a base amount plus some per event.
    * Beyond: the remaining watches get their events in later iterations of the event loop.
@@ -135,6 +145,16 @@ export const limits = {
   openFilesOwn: 192,
   /** Entries of one page of names or files on the native wire. Beyond: the page ends, with `more`. */
   pageEntriesMax: 1000,
+  /** Time spent on one page. Beyond: it ends with what was found, so that the request does not time out. */
+  pageMs: 250,
+  /** A listing keeps its revision for this long after each page. Beyond: ERR_COMPACTED once the history has passed it. */
+  pinIdleSeconds: 60,
+  /** The same after the last page. */
+  pinLingerSeconds: 3,
+  /** Revisions that listings keep at once. Beyond: the least recently used is released. */
+  pinnedRevisionsMax: 64,
+  /** Writes that one pinned view copies out of the undo log after one entry. Beyond: the rest follows later. */
+  pinDetachWritesMax: 4096,
   /** Places kept of listings by offset, all clients together. Beyond: the oldest listing is scanned anew. */
   cursorPlacesMax: 262_144,
   /**

@@ -61,6 +61,7 @@ import type {
   Health,
   Joiner,
   LeaseReport,
+  ListOptions,
   Members,
   Reading,
   ReadOptions,
@@ -483,30 +484,39 @@ export class Client {
   /**
    * The names in the directory at `path`, in byte order, all as of one revision, read as they are wanted.
    *
-   * @throws ERR_NO_ENTRY, ERR_NOT_DIRECTORY; ERR_COMPACTED when it takes so long that the revision is forgotten.
+   * @throws ERR_NO_ENTRY, ERR_NOT_DIRECTORY; ERR_COMPACTED as for `walk`.
    */
-  list(path: string, options: ReadOptions = {}): Listing<string> {
+  list(path: string, options: ListOptions = {}): Listing<string> {
     const action = `Cannot list ${aText(path, 'path')}`;
-    return this.#requests.listing(options, async (part, freshness) => {
-      const request = { kind: 'list', path, ...part } as const;
-      const page = await this.#requests.read(action, request, options, freshness);
-      return { ...page, items: page.names };
-    });
+    return this.#requests.listing<string>(
+      options,
+      (name) => name,
+      async (part, freshness) => {
+        const request = { kind: 'list', path, ...part } as const;
+        const page = await this.#requests.read(action, request, options, freshness);
+        return { ...page, items: page.names };
+      },
+    );
   }
 
   /**
    * The files that match `glob`, in walk order (depth first, names in byte order), all as of one revision,
    * read as they are wanted.
    *
-   * @throws ERR_BAD_GLOB; ERR_COMPACTED when it takes so long that the revision is forgotten.
+   * @throws ERR_BAD_GLOB; ERR_COMPACTED if the revision is lost: the caller paused for a minute, too much was
+   *   overwritten meanwhile, or the client moved to a node that has compacted it. `after` resumes at a later revision.
    */
-  walk(glob: string, options: ReadOptions = {}): Listing<WalkedFile> {
+  walk(glob: string, options: ListOptions = {}): Listing<WalkedFile> {
     const action = `Cannot walk ${aText(glob, 'glob')}`;
-    return this.#requests.listing(options, async (part, freshness) => {
-      const request = { kind: 'walk', glob, ...part } as const;
-      const page = await this.#requests.read(action, request, options, freshness);
-      return { ...page, items: page.files.map((file) => new WalkedFile(file)) };
-    });
+    return this.#requests.listing<WalkedFile>(
+      options,
+      (file) => file.path,
+      async (part, freshness) => {
+        const request = { kind: 'walk', glob, ...part } as const;
+        const page = await this.#requests.read(action, request, options, freshness);
+        return { ...page, items: page.files.map((file) => new WalkedFile(file)) };
+      },
+    );
   }
 
   /**

@@ -252,7 +252,7 @@ export class Connection {
     if (requests.length === 0 || this.#over !== null) return;
     this.#outbox = [];
     this.#outboxBytes = 0;
-    this.#socket.send(encodeRequests(requests));
+    this.#socket.send(encodeRequests(requests, this.welcome.version));
   }
 
   #nextBeat(): void {

@@ -44,6 +44,7 @@ export type {
   Health,
   Joiner,
   LeaseReport,
+  ListOptions,
   LogEntries,
   LogPlace,
   LogState,

@@ -1,3 +1,4 @@
+import { comparePaths, type Path } from '../paths/index.ts';
 import type { Added } from './added.ts';
 
 /** A part of a listing, from some offset on, as of revision `at`. */
@@ -5,9 +6,12 @@ export type Page<T> = {
   readonly at: number;
   readonly ageMs: number | null;
   readonly items: readonly T[];
-  /** Items follow these. */
+  /** Items may follow these, even if this page is empty. */
   readonly more: boolean;
 };
+
+/** Where a page starts: after the item with this name or path, or, for an older node, at `offset`. */
+export type PagePosition = { readonly offset: number; readonly after: string | null };
 
 /** Items asked for at a time. The node may send fewer. */
 export const pageLimit = 1000;
@@ -28,17 +32,27 @@ export type Listing<T> = AsyncIterableIterator<T, undefined> & {
  * page, however long it takes.
  */
 export function listing<T>(
-  fetch: (offset: number, at: number | null) => Promise<Page<T>>,
+  fetch: (position: PagePosition, at: number | null) => Promise<Page<T>>,
+  keyOf: (item: T) => string,
+  start: string | null,
 ): Listing<T> {
   let first: Pick<Page<T>, 'at' | 'ageMs'> | null = null;
   async function* all(): AsyncGenerator<T, undefined, undefined> {
     let offset = 0;
+    let after = start;
     while (true) {
-      const page = await fetch(offset, first?.at ?? null);
+      const page: Page<T> = await fetch({ offset, after }, first?.at ?? null);
       first ??= { at: page.at, ageMs: page.ageMs };
-      yield* page.items;
+      for (const item of page.items) {
+        const key = keyOf(item);
+        // An older node ignores `after`, and may start before it.
+        if (start !== null && after !== null && comparePaths(key as Path, after as Path) <= 0)
+          continue;
+        after = key;
+        yield item;
+      }
       offset += page.items.length;
-      if (!page.more || page.items.length === 0) return undefined;
+      if (!page.more) return undefined;
     }
   }
   const items = all();

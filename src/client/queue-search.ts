@@ -3,7 +3,7 @@ import { ClusterError, shown } from '../base/index.ts';
 import { compileGlob, pathForm } from '../paths/index.ts';
 import { type FileContent, WalkedFile } from './bodies.ts';
 import type { Requests } from './requests.ts';
-import type { CallOptions } from './types.ts';
+import type { CallOptions, ReadOptions } from './types.ts';
 
 /** A file in a queue's directory. */
 export type QueueFile = FileContent & { readonly path: string };
@@ -37,9 +37,14 @@ export async function firstPage(
   glob: string,
   options: CallOptions,
 ): Promise<QueuePage> {
-  const request = { kind: 'walk', glob, offset: 0, limit: pageSize } as const;
-  const { at, files, more } = await requests.read(`Cannot walk "${glob}"`, request, options);
-  return { at, files: files.map((file) => new WalkedFile(file)), more };
+  const request = { kind: 'walk', glob, offset: 0, limit: pageSize, after: null } as const;
+  for (let read: ReadOptions = options; ; ) {
+    const { at, files, more } = await requests.read(`Cannot walk "${glob}"`, request, read);
+    read = { ...options, revision: at };
+    // A busy node may end a page before it has found anything, which says nothing about the queue.
+    if (files.length > 0 || !more)
+      return { at, files: files.map((file) => new WalkedFile(file)), more };
+  }
 }
 
 /** The path of `name` in `folder`; for an empty name, the prefix of such paths. @throws ERR_BAD_PATH. */

@@ -1,7 +1,7 @@
 import type { Revision } from '../base/index.ts';
-import { aTime, aWhole, checkReadable } from './arguments.ts';
+import { aText, aTime, aWhole, checkReadable } from './arguments.ts';
 import { Call, type CallParts, type CallPlan } from './call.ts';
-import { type Listing, listing, type Page, pageLimit } from './listing.ts';
+import { type Listing, listing, type Page, type PagePosition, pageLimit } from './listing.ts';
 import {
   type Freshness,
   type Question,
@@ -10,7 +10,7 @@ import {
   type RequestKind,
   rules,
 } from './retry.ts';
-import type { CallOptions, ReadOptions } from './types.ts';
+import type { CallOptions, ListOptions, ReadOptions } from './types.ts';
 
 type More<Kind extends RequestKind> = Pick<
   CallPlan<Kind>,
@@ -90,13 +90,19 @@ export class Requests {
 
   /** The first page fixes the revision that all others are read at, by whichever node. */
   listing<T>(
-    options: ReadOptions,
-    fetch: (part: { offset: number; limit: number }, of: () => Freshness) => Promise<Page<T>>,
+    options: ListOptions,
+    keyOf: (item: T) => string,
+    fetch: (part: PagePosition & { limit: number }, of: () => Freshness) => Promise<Page<T>>,
   ): Listing<T> {
     const first = this.#freshness(options);
-    return listing((offset, at) =>
-      fetch({ offset, limit: pageLimit }, at === null ? first : () => ({ rev: at, least: null })),
-    );
+    const { after = null } = options;
+    if (after !== null) aText(after, 'after');
+    const fetchPage = (position: PagePosition, at: number | null): Promise<Page<T>> =>
+      fetch(
+        { limit: pageLimit, ...position },
+        at === null ? first : () => ({ rev: at, least: null }),
+      );
+    return listing(fetchPage, keyOf, after);
   }
 
   /** Which state a read wants. */

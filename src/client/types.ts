@@ -81,6 +81,12 @@ export type ReadOptions = CallOptions & {
   readonly atLeast?: number;
 };
 
+/** Which state a listing reads, and where it starts. */
+export type ListOptions = ReadOptions & {
+  /** Start after this name (`list`) or path (`walk`), which need not exist. It resumes an interrupted listing. */
+  readonly after?: string | undefined;
+};
+
 /** What a read saw, and when that was. */
 export type Reading = {
   /** `null`: there is none. */

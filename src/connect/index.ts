@@ -54,6 +54,7 @@ export type {
   LeaseOptions,
   LeaseReport,
   Listing,
+  ListOptions,
   Lock,
   LockOptions,
   LogEntries,

@@ -76,22 +76,25 @@ const missing = (path: string, headers: Record<string, string | number>): Proble
 /** The names in a directory, as one value, however many they are. */
 async function list(exchange: Exchange, path: string, of: Freshness): Promise<void> {
   const { request, response, session } = exchange;
-  const ask = (offset: number, { rev, least }: Freshness): Promise<Reply<'list'>> => {
-    const part = { path, offset, limit: limits.pageEntriesMax };
+  const ask = (after: string | null, { rev, least }: Freshness): Promise<Reply<'list'>> => {
+    const part = { path, offset: 0, limit: limits.pageEntriesMax, after };
     return session.read({ kind: 'list', tag: session.tag(), ...part, rev, least });
   };
-  let { at, more, names } = await ask(0, of);
+  let { at, more, names } = await ask(null, of);
+  const next = (after: string | null) => ask(after, { rev: at, least: null });
+  // Until the first name is found, the directory may turn out not to exist for this client.
+  while (more && names.length === 0) ({ more, names } = await next(null));
   const parts = new Parts(response, mediaTypes.json, { 'doozer-id': session.placeOf(at) });
-  let text = `{"path":"${path}","revision":${at},"names":[`;
-  let count = 0;
-  while (more) {
-    await parts.write(`${text}${quoted(names)},`);
-    if (request.method === 'HEAD') break;
+  let text = `{"path":"${path}","revision":${at},"names":[${quoted(names)}`;
+  for (let last: string | null = null; more; ) {
+    await parts.write(text);
     text = '';
-    count += names.length;
-    ({ more, names } = await ask(count, { rev: at, least: null }));
+    if (request.method === 'HEAD') break;
+    last = names.at(-1) ?? last;
+    ({ more, names } = await next(last));
+    if (names.length > 0) text = `,${quoted(names)}`;
   }
-  parts.end(`${text}${quoted(names)}]}\n`);
+  parts.end(`${text}]}\n`);
 }
 
 const quoted = (names: readonly string[]): string => names.map((name) => `"${name}"`).join();
@@ -123,10 +126,11 @@ export async function eachPage(
   textOf: (file: NativeFile) => string,
   write: (lines: string) => Promise<void> | null,
 ): Promise<void> {
-  for (let offset = 0, more = true; more; ) {
-    const part = { glob, offset, limit: limits.pageEntriesMax, rev: at, least: null };
-    const page = await session.ask({ kind: 'walk', tag: session.tag(), ...part });
-    offset += page.files.length;
+  let after: string | null = null;
+  for (let more = true; more; ) {
+    const part = { glob, offset: 0, after, limit: limits.pageEntriesMax, rev: at, least: null };
+    const page: Reply<'walk'> = await session.ask({ kind: 'walk', tag: session.tag(), ...part });
+    after = page.files.at(-1)?.path ?? after;
     more = page.more;
     if (page.files.length > 0) await write(page.files.map(textOf).join(''));
   }

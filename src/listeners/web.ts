@@ -1,12 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type HistogramView, isVoter } from '../base/index.ts';
-import type { ClientNode, NodeStatus } from '../node/index.ts';
+import { type ClientNode, type NodeStatus, runScan } from '../node/index.ts';
 import { childOf, nameOf, parentOf, parsePath, rootPath } from '../paths/index.ts';
 import { plain } from '../platform/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
 import type { Rights, Server } from '../server/index.ts';
 import { isCertified } from '../tls/index.ts';
-import { children, stat, type View } from '../tree/index.ts';
+import { namesOf, type Scan, scanEach, scanStat, type View } from '../tree/index.ts';
 import { LiveView } from '../webview/index.ts';
 import { admit } from './admission.ts';
 import { Assets, assetsPath } from './assets.ts';
@@ -69,6 +69,7 @@ export class WebListener {
     const { errors } = server;
     this.#tickets = new Tickets(clock);
     this.#live = new LiveView({
+      scheduler: server.scheduler,
       node: server.node,
       clock,
       errors,
@@ -170,14 +171,26 @@ export class WebListener {
     if (!node.serves()) {
       plain(response, 503, 'The state of this node is condemned; ask another node.\n');
     } else {
-      send(request, response, pageHeaders, this.#html(decoded(path), node.view()));
+      const { errors, scheduler } = this.#parts.server;
+      const view = node.view();
+      const directory = decoded(path);
+      const cancel = runScan(
+        scheduler.lane(),
+        namesIn(view, directory),
+        (names) => send(request, response, pageHeaders, this.#html(directory, view, names)),
+        (error) => {
+          errors.report('web', error, 'page');
+          if (response.headersSent) response.destroy();
+          else plain(response, 500, "Internal error: see the node's log.\n");
+        },
+      );
+      response.once('close', cancel);
     }
   }
 
-  #html(path: string, view: View): string {
+  #html(path: string, view: View, names: readonly PageName[]): string {
     const { server, nodeAddress } = this.#parts;
     const status = server.node.status();
-    const names = namesIn(view, path);
     return pageOf({
       clusterName: status.clusterName,
       path,
@@ -217,19 +230,21 @@ function decoded(path: string): string {
 }
 
 /** What stands in a directory, one more than a page lists at most; of a file the file itself. */
-function namesIn(view: View, text: string): PageName[] {
+function* namesIn(view: View, text: string): Scan<PageName[]> {
   const path = text === '/' ? rootPath : parsePath(text.slice(0, -1));
   const names: PageName[] = [];
   if (path === null) return names;
-  const file = stat(view, path).kind === 'file' ? [nameOf(path)] : null;
-  const directory = file === null ? path : (parentOf(path) ?? rootPath);
-  for (const name of file ?? children(view, directory)) {
-    const found = stat(view, childOf(directory, name));
+  const isFile = view.files.has(path);
+  const directory = isFile ? (parentOf(path) ?? rootPath) : path;
+  const listed = isFile ? [nameOf(path)] : [];
+  if (!isFile) yield* scanEach(namesOf(view, path), null, (name) => listed.push(name) <= namesMax);
+  for (const name of listed) {
+    const found = yield* scanStat(view, childOf(directory, name), null);
     if (found.kind === 'directory') names.push({ kind: 'directory', name, entries: found.count });
     if (found.kind === 'file') {
       names.push({ kind: 'file', name, bytes: found.length, revision: found.revision });
     }
-    if (names.length > namesMax) break;
+    yield 1;
   }
   return names;
 }

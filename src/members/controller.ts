@@ -8,7 +8,7 @@ import {
   fileAt,
   isDirectory,
   type TreeState,
-  type View,
+  type WholeView,
 } from '../tree/index.ts';
 import { decide } from './policy.ts';
 import type { ControllerOptions, Decision, MembershipView, OtherMember, Slot } from './types.ts';
@@ -216,7 +216,7 @@ export class MembershipController {
 }
 
 /** Of too many none counts: the leader looks at all of them ten times a second, and clients may make any number. */
-function slotsOf(view: View): Slot[] {
+function slotsOf(view: WholeView): Slot[] {
   const slots: Slot[] = [];
   if ((view.directories.get(slotsFolder) ?? 0) > limits.slotsMax) return slots;
   for (const name of children(view, slotsFolder)) {
@@ -238,10 +238,10 @@ function isSettled({ raft, appliedIndex }: NodeStatus, view: TreeState): boolean
   return view.appliedTerm === raft.term && appliedIndex >= raft.membershipAt.index;
 }
 
-const canHoldFile = (view: View, path: Path): boolean =>
+const canHoldFile = (view: WholeView, path: Path): boolean =>
   !isDirectory(view, path) && ancestorsOf(path).every((above) => fileAt(view, above) === null);
 
-function markedDown(view: View, members: readonly NodeId[]): ReadonlySet<NodeId> {
+function markedDown(view: WholeView, members: readonly NodeId[]): ReadonlySet<NodeId> {
   const isMarked = (id: NodeId) => {
     const file = fileAt(view, nodeFile(id, 'state'));
     return file !== null && textOf(file.body).startsWith(downMark);

@@ -11,7 +11,7 @@ import {
 } from '../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../raft/index.ts';
 import { apply, type Change, type TreeState, type View } from '../tree/index.ts';
-import { History, Hub } from '../watch/index.ts';
+import { History, Hub, type PinStep } from '../watch/index.ts';
 import { changeOf } from './change.ts';
 import type { Common } from './common.ts';
 import { digestEveryEntries } from './digest-points.ts';
@@ -159,6 +159,10 @@ export class Applier {
 
   viewAt(revision: Revision): View | 'compacted' | 'future' {
     return this.#history.viewAt(revision);
+  }
+
+  pin(revision: Revision, step: PinStep): void {
+    this.#history.pin(revision, step);
   }
 
   /** Once a second: what is older than the history may be goes. */

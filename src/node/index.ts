@@ -1,4 +1,4 @@
-export type { EventWatcher, PastEvent } from '../watch/index.ts';
+export type { EventWatcher, PastEvent, PinStep } from '../watch/index.ts';
 export { changeOf } from './change.ts';
 export type { NodeCounts } from './counts.ts';
 export type { FeedPiece, FeedPosition, LogFeed } from './feed.ts';
@@ -7,6 +7,7 @@ export type { OlderCopyPlan } from './older-copy-plan.ts';
 export type { NodeEvents, NodeOptions, NodeParts, Timing } from './options.ts';
 export { usualOptions, usualTiming } from './options.ts';
 export { Replica, type SourceNews, type Upstream } from './replica.ts';
+export { type Lane, runScan, Scheduler, Slice, type Task } from './scheduler.ts';
 export { startsInMemory } from './starts.ts';
 export type {
   Cancel,

@@ -11,7 +11,7 @@ import {
   type TreeState,
   type View,
 } from '../tree/index.ts';
-import type { EventWatcher, PastEvent } from '../watch/index.ts';
+import type { EventWatcher, PastEvent, PinStep } from '../watch/index.ts';
 import { Components } from './components.ts';
 import type { NodeCounts } from './counts.ts';
 import type { LogFeed } from './feed.ts';
@@ -45,6 +45,7 @@ export type ClientNode = Pick<
   | 'keepAlive'
   | 'ageMs'
   | 'viewAt'
+  | 'pin'
   | 'oldestRevision'
   | 'whenRevision'
   | 'pastEvent'
@@ -219,7 +220,12 @@ export class Node {
     return this.#parts.applier.viewAt(revision);
   }
 
-  /** Oldest revision that `viewAt` can still answer. */
+  /** Keeps a revision readable for a listing in progress, even after the history has compacted it. */
+  pin(revision: Revision, step: PinStep): void {
+    this.#parts.applier.pin(revision, step);
+  }
+
+  /** Oldest revision that `viewAt` can still answer without a pin. */
   oldestRevision(): Revision {
     return this.#parts.applier.oldest;
   }

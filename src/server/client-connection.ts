@@ -6,7 +6,7 @@ import {
   limits,
   shown,
 } from '../base/index.ts';
-import type { Cancel, ClientNode, NodeHandle } from '../node/index.ts';
+import type { Cancel, ClientNode, Lane, NodeHandle } from '../node/index.ts';
 import { type Glob, keysFolder, parsePath } from '../paths/index.ts';
 import type { Logger } from '../ports/index.ts';
 import type { Author, Event, Reply, View } from '../tree/index.ts';
@@ -20,6 +20,9 @@ export type ServerLimits = {
   readonly pathBytesMax: number;
   readonly requestsPerConnectionMax: number;
   readonly watchersPerConnectionMax: number;
+  readonly pageEntriesMax: number;
+  readonly pageMs: number;
+  readonly scanSliceSteps: number;
 };
 
 export const defaultServerLimits: ServerLimits = {
@@ -27,6 +30,9 @@ export const defaultServerLimits: ServerLimits = {
   pathBytesMax: limits.pathBytesMax,
   requestsPerConnectionMax: limits.requestsPerConnectionMax,
   watchersPerConnectionMax: limits.watchersPerConnectionMax,
+  pageEntriesMax: limits.pageEntriesMax,
+  pageMs: limits.pageMs,
+  scanSliceSteps: limits.scanSliceSteps,
 };
 
 /** A wait without an end of its own; it ends with its connection. */
@@ -60,6 +66,7 @@ export type ClientConnectionParts = {
   /** Called when requests are taken again after `full`; it only schedules. */
   readonly room: () => void;
   readonly waiting: Waiting;
+  readonly lane: Lane;
   readonly logger: Logger;
   readonly errors: InternalErrors;
   /** Files whose changes the log tells of, besides those below `/ctl`. */
@@ -109,6 +116,11 @@ export class ClientConnection {
   /** Who asks here, as commands and leases name it. */
   get author(): Author {
     return this.#author;
+  }
+
+  /** Runs this connection's reads. */
+  get lane(): Lane {
+    return this.#parts.lane;
   }
 
   get logger(): Logger {

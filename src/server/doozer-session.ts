@@ -1,19 +1,9 @@
-import { ClusterError, type Effect, internalError, must, noBytes, utf8 } from '../base/index.ts';
+import { ClusterError, type Effect, internalError, noBytes, utf8 } from '../base/index.ts';
 import type { Cancel } from '../node/index.ts';
-import { compileGlob, parsePath } from '../paths/index.ts';
+import { parsePath } from '../paths/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 import { type DoozerRequest, type DoozerResponse, doozerVerbs } from '../protocol/doozer/index.ts';
-import {
-  type Cursors,
-  childAt,
-  type Event,
-  fileAt,
-  isDirectory,
-  matchAt,
-  type Reply,
-  stat,
-  type View,
-} from '../tree/index.ts';
+import type { Cursors, Event, Reply, View } from '../tree/index.ts';
 import type { Access } from './access.ts';
 import { checkBody, checkGlob, checkPath } from './checks.ts';
 import type { Answerer, ClientConnection } from './client-connection.ts';
@@ -23,18 +13,18 @@ import {
   eventIs,
   failed,
   fileIs,
-  matchIs,
-  nameIs,
   refused,
   refusedWith,
   revIs,
-  statIs,
   valueIs,
 } from './doozer-answers.ts';
 import { doozerErrorFor } from './doozer-errors.ts';
+import { doozerPageOf, readAnswer } from './doozer-reads.ts';
 import { PendingRev } from './doozer-rev.ts';
+import { diverged } from './native-answers.ts';
 import { Ordered } from './ordered.ts';
-import { awaitEvent, look, propose } from './pending.ts';
+import { awaitEvent, isLatest, look, propose } from './pending.ts';
+import { ReadQueue } from './read-queue.ts';
 import { denied } from './scope.ts';
 
 /** Where a connection takes a session's answers. It never comes back into the session from there. */
@@ -68,7 +58,7 @@ export class DoozerSession implements Answerer<DoozerRequest> {
   readonly #access: Access;
   readonly #clock: Clock;
   readonly #address: string;
-  readonly #cursors: Cursors;
+  readonly #reads: ReadQueue<DoozerRequest, DoozerResponse>;
   readonly #sink: DoozerSink;
   readonly #requests: RequestCounts;
   readonly #ordered: Ordered<DoozerResponse>;
@@ -81,7 +71,22 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     this.#access = parts.access;
     this.#clock = parts.clock;
     this.#address = parts.address;
-    this.#cursors = parts.cursors;
+    this.#reads = new ReadQueue<DoozerRequest, DoozerResponse>({
+      answerer: this,
+      cursors: parts.cursors,
+      clock: parts.clock,
+      // Clients pipeline consecutive offsets, and each continues the scan of the one before.
+      concurrency: 1,
+      handler: {
+        check: (request) =>
+          this.client.node.serves()
+            ? (this.client.refusalTo('read') ?? this.#toSee(request))
+            : diverged(),
+        scan: readAnswer,
+        pageOf: doozerPageOf,
+        respond: (_, response) => this.#sink.answer(response, 0),
+      },
+    });
     this.#sink = parts.sink;
     this.#requests = parts.requests;
     this.#ordered = new Ordered((response) => this.#release(response));
@@ -135,6 +140,7 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     this.#cancelDiverged();
     this.#refusal?.cancel();
     this.client.close();
+    this.#reads.cancel();
   }
 
   /** A client of 2011 takes an error for the cluster's answer; a closed connection sends it elsewhere. */
@@ -175,21 +181,21 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     if (request.path === null || request.rev === null) return this.#missing(request);
     const glob = checkGlob(request.path, this.client.limits);
     if (glob instanceof ClusterError) return this.#inOrder(failed(request.tag, glob));
-    const hidden = this.#toSee(request, null);
+    const hidden = this.#toSee(request);
     if (hidden !== null) return this.#inOrder(failed(request.tag, hidden));
     awaitEvent(this, request, glob, request.rev);
   }
 
   #look(request: DoozerRequest): void {
-    const hidden = this.#toSee(request, null);
+    const hidden = this.#toSee(request);
     if (hidden === null) look(this, request, request.rev);
     else this.#inOrder(failed(request.tag, hidden));
   }
 
   /** Why it may not be told what it asks for; `null`: it may. */
-  #toSee({ verb, path }: DoozerRequest, view: View | null): ClusterError | null {
-    const { scope } = this.client;
-    return scope?.toSee(seen[verb ?? 0] ?? 'place', path ?? '', view) ?? null;
+  #toSee({ verb, path }: DoozerRequest): ClusterError | null {
+    const isGlob = verb === doozerVerbs.WALK || verb === doozerVerbs.WAIT;
+    return this.client.scope?.toSee(isGlob ? 'matches' : 'place', path ?? '') ?? null;
   }
 
   #set(request: DoozerRequest): void {
@@ -276,10 +282,14 @@ export class DoozerSession implements Answerer<DoozerRequest> {
   }
 
   viewed(request: DoozerRequest, view: View): void {
-    // Asked again: a revision may be waited for for days.
-    const hidden = this.#toSee(request, view);
-    if (hidden !== null) return this.refuse(request, hidden);
-    this.#sink.answer(viewedAnswer(request, view, this.#cursors), 0);
+    const { rev, tag, verb } = request;
+    // The common case needs no scan: a file in the latest state, with no read to overtake.
+    if (verb === doozerVerbs.GET && this.#reads.isEmpty && isLatest(this.client.node, rev)) {
+      const path = parsePath(request.path ?? '');
+      const file = path === null ? undefined : view.files.get(path);
+      if (file !== undefined) return this.#sink.answer(fileIs(tag, file), 0);
+    }
+    this.#reads.add(request, rev);
   }
 
   happened(request: DoozerRequest, event: Event): void {
@@ -316,43 +326,8 @@ export class DoozerSession implements Answerer<DoozerRequest> {
   }
 }
 
-/** What a verb names with its path; others than these ask what stands there. */
-const seen: Readonly<Record<number, 'file' | 'matches'>> = {
-  [doozerVerbs.GET]: 'file',
-  [doozerVerbs.WALK]: 'matches',
-  [doozerVerbs.WAIT]: 'matches',
-};
-
 function wroteAnswer(request: DoozerRequest, reply: Reply): DoozerResponse {
   if (reply.kind === 'refused')
     return refused(request.tag, doozerErrorFor(reply.code, reply.detail));
   return request.verb === doozerVerbs.SET ? revIs(request.tag, reply.revision) : done(request.tag);
 }
-
-/** The answer to a read. A path that cannot be is simply not there, as in doozerd; an empty one too. */
-function viewedAnswer(request: DoozerRequest, view: View, cursors: Cursors): DoozerResponse {
-  const { tag } = request;
-  const path = parsePath(request.path ?? '');
-  const offset = request.offset ?? 0;
-  switch (request.verb) {
-    case doozerVerbs.GET:
-      if (path === null) return fileIs(tag, null);
-      return isDirectory(view, path) ? refusedWith(tag, 'ISDIR') : fileIs(tag, fileAt(view, path));
-    case doozerVerbs.STAT:
-      return statIs(tag, path === null ? { kind: 'missing' } : stat(view, path));
-    case doozerVerbs.GETDIR: {
-      const child = path === null ? noEntry : childAt(view, path, offset, cursors);
-      return child.kind === 'name'
-        ? nameIs(tag, child.name)
-        : refusedWith(tag, notListed[child.kind]);
-    }
-    default: {
-      const glob = must(compileGlob(request.path ?? ''), 'the glob of a WALK was checked');
-      const found = matchAt(view, glob, offset, cursors);
-      return found === null ? refusedWith(tag, 'RANGE') : matchIs(tag, found.path, found.file);
-    }
-  }
-}
-
-const noEntry = { kind: 'noEntry' } as const;
-const notListed = { noEntry: 'NOENT', notDirectory: 'NOTDIR', range: 'RANGE' } as const;

@@ -1,8 +1,7 @@
 import { ClusterError, limits } from '../base/index.ts';
-import type { NodeHandle } from '../node/index.ts';
+import type { Lane, NodeHandle } from '../node/index.ts';
 import type { Clock } from '../ports/index.ts';
 import type { NativeReply, NativeRequest, ReplicaReader } from '../protocol/client/index.ts';
-import type { CatchUp } from './catch-up.ts';
 import type { Abandonable, ClientConnection } from './client-connection.ts';
 import { LogReader } from './log-reader.ts';
 import { StateStream } from './state-stream.ts';
@@ -13,7 +12,7 @@ export type FeedReadersParts = {
   readonly client: ClientConnection;
   readonly replicas: Replicas;
   readonly clock: Clock;
-  readonly catchUp: CatchUp;
+  readonly lane: Lane;
   /** False while the connection has enough unsent bytes. */
   readonly room: () => boolean;
   /** `cancel` is to find it, until `over`. */

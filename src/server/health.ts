@@ -12,7 +12,7 @@ import type { NodeHandle, NodeStatus, PeerStatus } from '../node/index.ts';
 import { slotPath, slotsFolder } from '../paths/index.ts';
 import type { Host } from '../ports/index.ts';
 import { type MemberHealth, type NodeHealth, nativeProtocol } from '../protocol/client/index.ts';
-import { children, fileAt, newestVersion, type View } from '../tree/index.ts';
+import { children, fileAt, newestVersion, type WholeView } from '../tree/index.ts';
 import type { Replicas } from './feed-readers.ts';
 
 /** What `health` answers with. Without a host (nothing of this process is known) it says so. */
@@ -88,7 +88,7 @@ export type Slots = {
 };
 
 /** Slots as this node's tree has them, as many as there may be voters; clients may make more. */
-export function slotsOf(view: View): Slots {
+export function slotsOf(view: WholeView): Slots {
   const holders = new Map<string, string>();
   const empty: string[] = [];
   for (const name of children(view, slotsFolder)) {

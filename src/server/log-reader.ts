@@ -1,14 +1,13 @@
 import { ClusterError, limits } from '../base/index.ts';
-import type { Cancel, FeedPiece, NodeHandle } from '../node/index.ts';
+import type { Cancel, FeedPiece, Lane, NodeHandle, Slice, Task } from '../node/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
-import type { CatchUp, PastReader } from './catch-up.ts';
 import type { Abandonable } from './client-connection.ts';
 
 export type LogReaderParts = {
   readonly node: NodeHandle;
   readonly clock: Clock;
-  readonly catchUp: CatchUp;
+  readonly lane: Lane;
   readonly request: Extract<NativeRequest, { readonly kind: 'entries' }>;
   /** The answer, and how many bytes it alone keeps in memory. */
   readonly answer: (reply: NativeReply, pinBytes: number) => void;
@@ -25,7 +24,7 @@ export type LogReaderParts = {
  * One question for what follows in the log. It is answered once: with entries as soon as there are any and the
  * connection has room for them, or without when the time is up. Entries are looked up only then.
  */
-export class LogReader implements Abandonable, PastReader {
+export class LogReader implements Abandonable, Task {
   readonly #parts: LogReaderParts;
   #timer: Timer | null = null;
   /** What it waits for besides its turn. */
@@ -39,33 +38,35 @@ export class LogReader implements Abandonable, PastReader {
   }
 
   start(): void {
-    const { clock, request, catchUp } = this.#parts;
+    const { clock, request, lane } = this.#parts;
     this.#timer = clock.after(Math.min(request.waitMs, limits.feedWaitMsMax), () => {
       this.#isLate = true;
       if (this.#waitsFor === 'news') this.#guard(() => this.#answer(nothing));
     });
-    catchUp.begin(this);
+    lane.start(this);
   }
 
   /** The connection may have room again. */
   resume(): void {
     if (this.#waitsFor !== 'room') return;
     this.#waitsFor = null;
-    this.#parts.catchUp.begin(this);
+    this.#parts.lane.start(this);
   }
 
   abandon(): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#timer?.cancel();
-    this.#parts.catchUp.forget(this);
+    this.#parts.lane.cancel(this);
     this.#cancelNews?.();
     this.#parts.ended();
   }
 
-  /** Only for the catch-up. */
-  slice(): void {
+  /** Only for the lane. One read of the log counts as a whole slice. */
+  slice(slice: Slice): boolean {
     this.#guard(() => this.#read());
+    slice.spend(limits.scanSliceSteps);
+    return false;
   }
 
   #guard(task: () => void): void {
@@ -77,7 +78,7 @@ export class LogReader implements Abandonable, PastReader {
   }
 
   #read(): void {
-    const { node, request, room, catchUp } = this.#parts;
+    const { node, request, room, lane } = this.#parts;
     if (!room()) {
       this.#waitsFor = 'room';
       return;
@@ -89,7 +90,7 @@ export class LogReader implements Abandonable, PastReader {
     this.#waitsFor = 'news';
     this.#cancelNews = node.feed.whenAfter(after.index, () => {
       this.#waitsFor = null;
-      catchUp.begin(this);
+      lane.start(this);
     });
   }
 

@@ -1,6 +1,5 @@
 import {
   AssertionError,
-  assert,
   ClusterError,
   limits,
   must,
@@ -9,113 +8,139 @@ import {
   noRevision,
   shown,
 } from '../base/index.ts';
-import { compileGlob, type Path, parsePath } from '../paths/index.ts';
+import {
+  childOf,
+  compileGlob,
+  endOfSubtree,
+  type Path,
+  parsePath,
+  rootPath,
+} from '../paths/index.ts';
 import type { NativeFile, NativeReply, NativeRequest } from '../protocol/client/index.ts';
 import {
-  type Cursors,
-  childAt,
+  type File,
+  type Found,
   fileAt,
-  isDirectory,
   leaseKey,
-  matchAt,
+  lengthOf,
+  matchesOf,
+  namesOf,
+  type Scan,
+  type Source,
   type Stat,
-  stat,
+  scanIsDirectory,
+  scanPage,
+  scanStat,
   type View,
 } from '../tree/index.ts';
 import { writtenBy } from './native-answers.ts';
+import type { PageOfListing, ReadContext } from './read-queue.ts';
 import type { Scope } from './scope.ts';
 
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
+type Outcome = NativeReply | ClusterError;
 
-/** Why a client with this scope may not be told what it asks for; `null`: it may. `view`: see `Scope.toSee`. */
-export function toSee(
-  scope: Scope | null,
-  request: NativeRequest,
-  view: View | null,
-): ClusterError | null {
+export type NativeRead = ReadContext & {
+  /** Returns how old the view may be, for a read that accepts a stale one. */
+  readonly ageMs: () => number | null;
+  readonly entriesMax: number;
+  /** Older clients take an empty page for the end of the listing. */
+  readonly acceptsEmptyPages: boolean;
+};
+
+/** Encoding so many bytes of a response costs about one step of a scan. */
+const bytesPerStep = 256;
+/** A client that asks for fewer entries usually wants only those, so its first page pins nothing. */
+const pagedEntriesMin = 100;
+
+/** Why a client with this scope may not be told what it asks for; `null`: it may. */
+export function toSee(scope: Scope | null, request: NativeRequest): ClusterError | null {
   switch (request.kind) {
     case 'get':
-      return scope?.toSee('file', request.path, view) ?? null;
     case 'stat':
     case 'list':
-      return scope?.toSee('place', request.path, view) ?? null;
+      return scope?.toSee('place', request.path) ?? null;
     case 'walk':
     case 'wait':
     case 'watch':
-      return scope?.toSee('matches', request.glob, view) ?? null;
+      return scope?.toSee('matches', request.glob) ?? null;
     default:
       return null;
   }
 }
 
-/**
- * What a read finds in `view`. A path that cannot be is simply not there. `ageMs`: how old the view may
- * be, for a read that takes what there is.
- */
-export function readReply(
-  request: NativeRequest,
-  view: View,
-  cursors: Cursors,
-  ageMs: number | null,
-): NativeReply | ClusterError {
-  const { tag } = request;
-  const at = view.revision;
+/** Computes the response to a read. An invalid path is treated as missing. */
+export function* readReply(request: NativeRequest, read: NativeRead): Scan<Outcome> {
   switch (request.kind) {
     case 'get':
-      return value(tag, view, request.path, ageMs);
+      return yield* value(request, read);
     case 'stat':
-      return statReply(tag, view, request.path, ageMs);
+      return yield* statReply(request, read);
     case 'list':
-      return names(request, view, cursors, ageMs);
+      return wrongPage(request) ?? (yield* names(request, read));
     case 'walk':
-      return files(request, view, cursors, ageMs);
-    case 'lease':
-      return leaseFiles(request, view);
-    case 'rev':
-      return { kind: 'revision', tag, revision: at };
+      return wrongPage(request) ?? (yield* files(request, read));
+    case 'lease': {
+      const reply = wrongPage(request) ?? leaseFiles(request, read.view);
+      yield 'paths' in reply ? request.offset + reply.paths.length : 1;
+      return reply;
+    }
     default:
       throw new AssertionError(`only reads are answered from a view, not ${request.kind}`);
   }
 }
 
-function value(
-  tag: number,
-  view: View,
-  text: string,
-  ageMs: number | null,
-): NativeReply | ClusterError {
-  const path = parsePath(text);
-  if (path !== null && isDirectory(view, path)) {
-    return new ClusterError('ERR_IS_DIRECTORY', `Cannot get "${path}": it is a directory`);
-  }
-  const file = path === null ? null : fileAt(view, path);
-  return {
-    kind: 'value',
-    tag,
-    at: view.revision,
-    revision: file?.changed ?? noRevision,
-    body: file?.body ?? noBytes,
-    created: file?.created ?? noRevision,
-    lease: file?.lease ?? noLease,
-    ageMs,
-    by: file && writtenBy(file),
-  };
+/** Returns the part that a response plays in a listing, or `null` if it plays none. */
+export function nativePageOf(request: NativeRequest, outcome: Outcome): PageOfListing | null {
+  if (request.kind !== 'list' && request.kind !== 'walk') return null;
+  if (outcome instanceof ClusterError || (outcome.kind !== 'names' && outcome.kind !== 'files'))
+    return null;
+  const isFirst = request.rev === null || (request.offset === 0 && request.after === null);
+  if (isFirst && request.limit < pagedEntriesMin) return null;
+  return { revision: outcome.at, isFirst, isLast: !outcome.more };
 }
 
-function statReply(tag: number, view: View, text: string, ageMs: number | null): NativeReply {
-  const path = parsePath(text);
-  const found = path === null ? ({ kind: 'missing' } as const) : stat(view, path);
+export const valueReply = (
+  tag: number,
+  view: View,
+  file: File | null,
+  ageMs: number | null,
+): NativeReply => ({
+  kind: 'value',
+  tag,
+  at: view.revision,
+  revision: file?.changed ?? noRevision,
+  body: file?.body ?? noBytes,
+  created: file?.created ?? noRevision,
+  lease: file?.lease ?? noLease,
+  ageMs,
+  by: file && writtenBy(file),
+});
+
+function* value(request: OfKind<'get'>, { ageMs, scope, view }: NativeRead): Scan<Outcome> {
+  const path = parsePath(request.path);
+  const file = path === null ? null : fileAt(view, path);
+  if (path === null || file !== null) return valueReply(request.tag, view, file, ageMs());
+  if (yield* scanIsDirectory(view, path)) {
+    return new ClusterError('ERR_IS_DIRECTORY', `Cannot get "${path}": it is a directory`);
+  }
+  return scope?.toRead(path) ?? valueReply(request.tag, view, null, ageMs());
+}
+
+function* statReply(request: OfKind<'stat'>, { ageMs, cursors, view }: NativeRead): Scan<Outcome> {
+  const path = parsePath(request.path);
+  const found: Stat = path === null ? { kind: 'missing' } : yield* scanStat(view, path, cursors);
   const file = path === null || found.kind !== 'file' ? null : fileAt(view, path);
   return {
     kind: 'stat',
-    tag,
+    tag: request.tag,
     at: view.revision,
     what: found.kind,
     revision: file?.changed ?? noRevision,
     count: countOf(found),
     created: file?.created ?? noRevision,
     lease: file?.lease ?? noLease,
-    ageMs,
+    ageMs: ageMs(),
     by: file && writtenBy(file),
   };
 }
@@ -131,80 +156,83 @@ function countOf(found: Stat): number {
   }
 }
 
-function names(
-  request: OfKind<'list'>,
-  view: View,
-  cursors: Cursors,
-  ageMs: number | null,
-): NativeReply | ClusterError {
-  const wrong = wrongPage(request);
-  if (wrong !== null) return wrong;
+function* names(request: OfKind<'list'>, read: NativeRead): Scan<Outcome> {
+  const { view } = read;
   const path = parsePath(request.path);
-  const found = path === null ? ({ kind: 'missing' } as const) : stat(view, path);
-  if (path === null || found.kind === 'missing') {
-    return new ClusterError(
-      'ERR_NO_ENTRY',
-      `Cannot list "${shown(request.path)}": there is no such directory`,
-    );
-  }
-  if (found.kind === 'file') {
+  if (path !== null && view.files.has(path)) {
     return new ClusterError('ERR_NOT_DIRECTORY', `Cannot list "${path}": it is a file`);
   }
-  const count = Math.min(
-    request.limit,
-    limits.pageEntriesMax,
-    Math.max(found.count - request.offset, 0),
+  if (path === null || view.directories.get(path) === undefined) return noDirectory(request);
+  const last = request.after === null ? null : parsePath(childOf(path, request.after));
+  if (request.after !== null && (last === null || request.after.includes('/')))
+    return badAfter(request);
+  const after = last === null ? null : endOfSubtree(last);
+  const { items, more } = yield* page(
+    namesOf(view, path),
+    request,
+    after,
+    read,
+    (name) => name.length,
   );
-  const list: string[] = [];
-  let bytes = 0;
-  while (list.length < count && bytes < limits.batchBytesMax) {
-    const name = nameAt(view, path, request.offset + list.length, cursors);
-    list.push(name);
-    bytes += name.length;
+  if (items.length === 0 && !more && after === null) {
+    const isEmpty =
+      request.offset === 0 ? path !== rootPath : !(yield* scanIsDirectory(view, path));
+    if (isEmpty) return noDirectory(request);
   }
-  const more = request.offset + list.length < found.count;
-  return { kind: 'names', tag: request.tag, at: view.revision, names: list, more, ageMs };
+  const { tag } = request;
+  return { kind: 'names', tag, at: view.revision, names: items, more, ageMs: read.ageMs() };
 }
 
-function nameAt(view: View, path: Path, offset: number, cursors: Cursors): string {
-  const child = childAt(view, path, offset, cursors);
-  assert(child.kind === 'name', 'a directory has as many names as it counts');
-  return child.name;
-}
-
-function files(
-  request: OfKind<'walk'>,
-  view: View,
-  cursors: Cursors,
-  ageMs: number | null,
-): NativeReply | ClusterError {
-  const wrong = wrongPage(request);
-  if (wrong !== null) return wrong;
+function* files(request: OfKind<'walk'>, read: NativeRead): Scan<Outcome> {
+  const { view } = read;
   const glob = must(compileGlob(request.glob), 'the glob of a walk was checked');
-  const most = Math.min(request.limit, limits.pageEntriesMax);
-  const list: NativeFile[] = [];
-  let bytes = 0;
-  let next = matchAt(view, glob, request.offset, cursors);
-  // At least one file, however large: a value always fits a frame.
-  while (
-    next !== null &&
-    list.length < most &&
-    (list.length === 0 || bytes < limits.batchBytesMax)
-  ) {
-    const { path, file } = next;
+  const after = request.after === null ? null : parsePath(request.after);
+  if (request.after !== null && after === null) return badAfter(request);
+  const sizeOf = ({ path, file }: Found): number => path.length + lengthOf(file);
+  const { items, more } = yield* page(matchesOf(view, glob), request, after, read, sizeOf);
+  const list = items.map(({ path, file }): NativeFile => {
     const { body, changed, created, lease } = file;
-    list.push({ path, body, revision: changed, created, lease, by: writtenBy(file) });
-    bytes += path.length + file.body.length;
-    next = matchAt(view, glob, request.offset + list.length, cursors);
-  }
-  const more = next !== null;
-  return { kind: 'files', tag: request.tag, at: view.revision, files: list, more, ageMs };
+    return { path, body, revision: changed, created, lease, by: writtenBy(file) };
+  });
+  const { tag } = request;
+  return { kind: 'files', tag, at: view.revision, files: list, more, ageMs: read.ageMs() };
 }
+
+/** Reads one page. A slow scan ends it early, so that the client's request does not time out. */
+function* page<T>(
+  source: Source<T>,
+  { offset, limit }: OfKind<'list' | 'walk'>,
+  after: Path | null,
+  { acceptsEmptyPages, cursors, entriesMax, isLate }: NativeRead,
+  sizeOf: (item: T) => number,
+): Scan<{ readonly items: T[]; readonly more: boolean }> {
+  const itemsMax = Math.min(limit, entriesMax);
+  const items: T[] = [];
+  let bytes = 0;
+  const take = (item: T): boolean => {
+    // The first item always fits, however large: a frame has room for any value.
+    if (items.length === itemsMax || bytes >= limits.batchBytesMax) return false;
+    items.push(item);
+    bytes += sizeOf(item);
+    return true;
+  };
+  const isComplete = (): boolean => isLate() && (acceptsEmptyPages || items.length > 0);
+  const more = yield* scanPage(source, { offset, after, take, isComplete }, cursors);
+  if (bytes >= bytesPerStep) yield bytes / bytesPerStep;
+  return { items, more };
+}
+
+const noDirectory = ({ path }: OfKind<'list'>): ClusterError =>
+  new ClusterError('ERR_NO_ENTRY', `Cannot list "${shown(path)}": there is no such directory`);
+
+const badAfter = ({ after, kind }: OfKind<'list' | 'walk'>): ClusterError =>
+  new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `Cannot continue after "${shown(after ?? '')}": it is not a valid ${kind === 'list' ? 'name' : 'path'}`,
+  );
 
 /** A lease's files, in walk order. Counted through from the first: they are bounded, and few. */
 function leaseFiles(request: OfKind<'lease'>, view: View): NativeReply | ClusterError {
-  const wrong = wrongPage(request);
-  if (wrong !== null) return wrong;
   const { tag, offset } = request;
   const lease = view.leases.get(leaseKey(request.lease));
   if (lease === undefined) {

@@ -12,7 +12,6 @@ import type { Glob } from '../paths/index.ts';
 import type { Clock, Random } from '../ports/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
 import type { Cursors, Event, Reply, View } from '../tree/index.ts';
-import type { CatchUp } from './catch-up.ts';
 import { type ChangeRequest, perform, wordsFor } from './changes.ts';
 import { checkGlob } from './checks.ts';
 import type { Abandonable, Answerer, ClientConnection } from './client-connection.ts';
@@ -28,7 +27,8 @@ import {
   unasked,
   wroteReply,
 } from './native-answers.ts';
-import { readReply, toSee } from './native-reads.ts';
+import { NativeReadQueue } from './native-read-queue.ts';
+import { toSee } from './native-reads.ts';
 import { commandOf, type WriteRequest } from './native-writes.ts';
 import { answerOfNode, type NodeParts, type OwnRequest, rightTo } from './own-answers.ts';
 import {
@@ -58,8 +58,6 @@ export type NativeSessionParts = RelayParts &
     /** The newest version of the protocol that the client speaks. */
     readonly version: number;
     readonly cursors: Cursors;
-    /** Shared by all sessions of a server. */
-    readonly catchUp: CatchUp;
     readonly requests: RequestCounts;
     readonly replicas: Replicas;
     readonly clock: Clock;
@@ -75,8 +73,7 @@ type ReadRequest = OfKind<'get' | 'stat' | 'list' | 'walk'>;
 export class NativeSession implements Answerer<NativeRequest> {
   readonly client: ClientConnection;
   readonly #version: number;
-  readonly #cursors: Cursors;
-  readonly #catchUp: CatchUp;
+  readonly #reads: NativeReadQueue;
   readonly #parts: NativeSessionParts;
   /** Waits and watches that may be cancelled, by tag. Bounded as the client's waits are. */
   readonly #waits = new Map<number, Kept>();
@@ -89,13 +86,13 @@ export class NativeSession implements Answerer<NativeRequest> {
   constructor(parts: NativeSessionParts) {
     this.client = parts.client;
     this.#version = parts.version;
-    this.#cursors = parts.cursors;
-    this.#catchUp = parts.catchUp;
+    this.#reads = new NativeReadQueue(this, parts, (reply) => this.#answer(reply));
     this.#parts = parts;
     this.#progress = new ProgressNotifier(parts.clock, parts.client.node, this.#watches);
     this.#feed = new FeedReaders({
       ...parts,
       ...parts.sink,
+      lane: parts.client.lane,
       keep: (request, wait) => this.#keep(request, wait),
       over: (request) => this.#over(request),
       refuse: (request, error) => this.refuse(request, error),
@@ -231,6 +228,7 @@ export class NativeSession implements Answerer<NativeRequest> {
     this.#progress.stop();
     this.#feed.close();
     this.client.close();
+    this.#reads.cancel();
     this.#waits.clear();
     this.#watches.clear();
   }
@@ -239,7 +237,7 @@ export class NativeSession implements Answerer<NativeRequest> {
   // Requests
 
   #read(request: ReadRequest): void {
-    const hidden = toSee(this.client.scope, request, null);
+    const hidden = toSee(this.client.scope, request);
     if (hidden !== null) return this.refuse(request, hidden);
     const { rev, least } = request;
     if (least === null) return this.#keep(request, look(this, request, rev));
@@ -308,7 +306,7 @@ export class NativeSession implements Answerer<NativeRequest> {
     const { tag, previous } = request;
     const stream = new WatchStream({
       node: client.node,
-      catchUp: this.#catchUp,
+      lane: client.lane,
       glob,
       from: revisionAsked(request.from),
       previous,
@@ -336,7 +334,7 @@ export class NativeSession implements Answerer<NativeRequest> {
     if (!this.#may(request, 'read')) return null;
     if (this.#isTagTaken(request)) return null;
     const glob = checkGlob(request.glob, this.client.limits);
-    const why = glob instanceof ClusterError ? glob : toSee(this.client.scope, request, null);
+    const why = glob instanceof ClusterError ? glob : toSee(this.client.scope, request);
     if (why !== null) this.refuse(request, why);
     return why === null ? (glob as Glob) : null;
   }
@@ -349,7 +347,8 @@ export class NativeSession implements Answerer<NativeRequest> {
   }
 
   #cancel({ tag }: OfKind<'cancel'>): void {
-    if (!this.#waits.has(tag)) return;
+    const isRead = this.#reads.cancel((request) => request.tag === tag).length > 0;
+    if (!isRead && !this.#waits.has(tag)) return;
     this.abandon(tag);
     const error = new ClusterError('ERR_CANCELLED', 'The wait was cancelled, as asked');
     // What only waits has no effect to be unsure of.
@@ -423,19 +422,7 @@ export class NativeSession implements Answerer<NativeRequest> {
     if (request.kind === 'members') {
       return this.#answer(membersReply(request.tag, this.client.node.status()));
     }
-    // Asked again: a revision may be waited for for days.
-    const reply =
-      toSee(this.client.scope, request, view) ??
-      readReply(request, view, this.#cursors, this.#ageOf(request));
-    if (reply instanceof ClusterError) this.refuse(request, reply);
-    else this.#answer(reply);
-  }
-
-  /** Whole milliseconds, and never one too few. */
-  #ageOf(request: NativeRequest): number | null {
-    if (!('least' in request) || request.least === null) return null;
-    const ageMs = this.client.node.ageMs();
-    return ageMs === null ? null : Math.ceil(ageMs);
+    this.#reads.add(request, view);
   }
 
   happened(request: NativeRequest, event: Event): void {

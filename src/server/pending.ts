@@ -6,16 +6,18 @@ import {
   type Revision,
   revision,
 } from '../base/index.ts';
-import type {
-  Cancel,
-  ClientNode,
-  EventWatcher,
-  ProposalWaiter,
-  ViewWaiter,
+import {
+  type Cancel,
+  type ClientNode,
+  type EventWatcher,
+  type PastEvent,
+  type ProposalWaiter,
+  runScan,
+  type ViewWaiter,
 } from '../node/index.ts';
 import type { Glob } from '../paths/index.ts';
 import type { Clock } from '../ports/index.ts';
-import type { Command, Event, InSession, Reply, View } from '../tree/index.ts';
+import type { Command, Event, InSession, Reply, Scan, View } from '../tree/index.ts';
 import { audited, changesAny, changesControl, changesNames } from './audit.ts';
 import type { Abandonable, Answerer, ClientConnection } from './client-connection.ts';
 import { lackingForNames } from './names.ts';
@@ -30,6 +32,14 @@ export const compacted = (asked: number, oldest: Revision): ClusterError =>
     'ERR_COMPACTED',
     `Cannot read revision ${asked}: the oldest this node remembers is ${oldest}`,
   );
+
+/** Whether a read at `rev` is one of the latest state. */
+export const isLatest = (node: ClientNode, rev: number | null): boolean =>
+  rev === null || rev === node.view().revision;
+
+/** The cost, in steps of a scan, of examining a past revision and of sending an event. */
+export const revisionSteps = 2;
+export const eventSteps = 16;
 
 export const tooManyWaits = (max: number): ClusterError =>
   new ClusterError('ERR_OVERLOADED', `Cannot wait: this connection has ${max} waits already`);
@@ -152,25 +162,56 @@ export function awaitEvent<R>(
   glob: Glob,
   rev: number,
 ): Abandonable | null {
-  const { node } = answerer.client;
+  const { client } = answerer;
+  const { lane, node } = client;
   const from = revisionAsked(rev);
   const oldest = node.oldestRevision();
-  const past = from < oldest ? null : node.pastEvent(glob, from, Number.POSITIVE_INFINITY);
-  if (past === null || past.kind === 'compacted') {
+  if (from < oldest) {
     answerer.refuse(request, compacted(from, oldest));
-  } else if (past.kind === 'found') {
-    answerer.happened(request, past.event);
-  } else {
-    return new Wait(answerer, request).start((wait) => {
-      const watcher: EventWatcher & ErrorBoundary = {
-        event: (event) => wait.event(event),
-        compacted: (now) => wait.failed(compacted(from, now)),
-        threw: (error) => wait.threw(error),
-      };
-      return node.watch(glob, past.next, watcher);
-    });
+    return null;
   }
-  return null;
+  return new Wait(answerer, request).start((wait) => {
+    const watcher: EventWatcher & ErrorBoundary = {
+      event: (event) => wait.event(event),
+      compacted: (now) => wait.failed(compacted(from, now)),
+      threw: (error) => wait.threw(error),
+    };
+    if (from > node.view().revision) return node.watch(glob, from, watcher);
+    // The search counts as a request, so that a half-closed connection still gets a past event.
+    client.begin();
+    let isSearching = true;
+    let cancelWatch: Cancel | null = null;
+    const endSearch = (): void => {
+      if (isSearching) client.end();
+      isSearching = false;
+    };
+    const found = (past: PastEvent): void => {
+      endSearch();
+      if (past.kind === 'found') watcher.event(past.event);
+      else if (past.kind === 'compacted') watcher.compacted(past.oldest);
+      else cancelWatch = node.watch(glob, past.next, watcher);
+    };
+    const cancelSearch = runScan(lane, scanPast(node, glob, from), found, (error) =>
+      wait.threw(error),
+    );
+    return () => {
+      endSearch();
+      cancelSearch();
+      cancelWatch?.();
+    };
+  });
+}
+
+/** Searches the history for the first match. `none`: there is none up to the latest revision. */
+function* scanPast(node: ClientNode, glob: Glob, from: Revision): Scan<PastEvent> {
+  for (let next = from; ; ) {
+    const past = node.pastEvent(glob, next, limits.catchUpRevisions);
+    if (past.kind !== 'none' || past.next > node.view().revision) {
+      return past;
+    }
+    yield (past.next - next) * revisionSteps;
+    next = past.next;
+  }
 }
 
 /** A request that the node answers or fails within a bounded time: a proposal, or a read behind a barrier. */

@@ -1,7 +1,6 @@
 import { ClusterError, shown } from '../base/index.ts';
 import {
   accessFolder,
-  ancestorsOf,
   anySequencePath,
   comparePaths,
   compileGlob,
@@ -10,11 +9,12 @@ import {
   isBelow,
   keySpaceFile,
   type Path,
+  parentOf,
   parsePath,
   rootPath,
   seenFolder,
 } from '../paths/index.ts';
-import type { Command, Operation, SeenLease, View } from '../tree/index.ts';
+import type { Command, Operation, SeenLease } from '../tree/index.ts';
 
 /** What it takes to do what was refused; empty: nothing more is told. */
 export const denied = (needed = ''): ClusterError =>
@@ -28,7 +28,7 @@ export type Stretch = { readonly head: Path; readonly isExact: boolean };
 const isIn = (path: Path, folder: Path): boolean => path === folder || isBelow(path, folder);
 
 /** Of these only operators know, whatever the patterns say. */
-const hiddenFolders: readonly Path[] = [accessFolder, seenFolder];
+export const hiddenFolders: readonly Path[] = [accessFolder, seenFolder];
 const isHidden = (path: Path): boolean => hiddenFolders.some((folder) => isIn(path, folder));
 
 /** Where a client that is no operator may read and write. Who may write somewhere may read there. */
@@ -80,17 +80,19 @@ export class Scope {
 
   /** The highest directory above `path` with nothing to read below it; `null`: there is none. */
   hiddenAbove(path: Path): Path | null {
-    return ancestorsOf(path).findLast((directory) => !this.mayReadBelow(directory)) ?? null;
+    const parent = parentOf(path);
+    if (parent === null || this.mayReadBelow(parent)) return null;
+    // Below a directory with nothing to read there is nothing to read either.
+    return highestAncestor(path, (directory) => !this.mayReadBelow(directory));
   }
 
   // Why not; `null`: it may be done. What is there plays no part in it.
 
   /**
    * To be told of a file, of what stands at a path or in it, or of all that matches. What is no path is no secret.
-   *
-   * @param view  as it may be seen; `null`: it is not known yet, and what passes now may still be refused.
+   * A path passes if it may be a directory with readable files. A get that finds none checks `toRead`.
    */
-  toSee(what: 'file' | 'place' | 'matches', text: string, view: View | null): ClusterError | null {
+  toSee(what: 'place' | 'matches', text: string): ClusterError | null {
     if (what === 'matches') {
       const glob = compileGlob(text);
       return glob && this.#toMatch(glob);
@@ -98,9 +100,7 @@ export class Scope {
     const path = parsePath(text);
     if (path === null) return null;
     // That it is a directory tells no more than what may be read in it.
-    const mayBeTold =
-      what === 'place' || view === null ? this.mayReadBelow(path) : view.directories.has(path);
-    return mayBeTold ? null : this.toRead(path);
+    return this.mayReadBelow(path) ? null : this.toRead(path);
   }
 
   toRead(path: Path): ClusterError | null {
@@ -165,6 +165,24 @@ export class Scope {
     if (this.#writable.some((glob) => glob.matches(path))) return null;
     return denied(`a right to write "${shown(text)}"`);
   }
+}
+
+/**
+ * Returns the highest directory above `path` for which `holds` is true, or `null`. It must then be true
+ * for all lower ones too, so a binary search finds it even in a very deep path.
+ */
+export function highestAncestor(path: Path, holds: (directory: Path) => boolean): Path | null {
+  const ends: number[] = [];
+  for (let at = 0; at !== -1; at = path.indexOf('/', at + 1)) ends.push(at);
+  const ancestor = (nth: number): Path =>
+    nth === 0 ? rootPath : (path.slice(0, ends[nth]) as Path);
+  let [low, high] = [0, ends.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (holds(ancestor(middle))) high = middle;
+    else low = middle + 1;
+  }
+  return low < ends.length ? ancestor(low) : null;
 }
 
 export const nothing = new Scope([], [], null);

@@ -14,19 +14,21 @@ import type {
   LeaseWaiter,
   NodeHandle,
   PastEvent,
+  PinStep,
   ProposalWaiter,
   ViewWaiter,
 } from '../node/index.ts';
-import { ancestorsOf, type Glob, type Path } from '../paths/index.ts';
+import type { Glob, Path } from '../paths/index.ts';
 import {
   type Author,
   type Command,
   type InSession,
   leaseKey,
   type Reply,
+  scanIsDirectory,
   type View,
 } from '../tree/index.ts';
-import { denied, type Scope } from './scope.ts';
+import { denied, highestAncestor, type Scope } from './scope.ts';
 import { SeenViews } from './seen-view.ts';
 
 /** What counts now: it may change while somebody waits. */
@@ -63,6 +65,10 @@ export class SeenNode implements ClientNode {
   viewAt(at: Revision): View | 'compacted' | 'future' {
     const view = this.#node.viewAt(at);
     return typeof view === 'string' ? view : this.#seen(view);
+  }
+
+  pin(at: Revision, step: PinStep): void {
+    this.#node.pin(at, step);
   }
 
   read(waiter: ViewWaiter): void {
@@ -210,17 +216,38 @@ export class SeenNode implements ClientNode {
   #discreet(command: Command, reply: Reply): Reply {
     if (reply.kind !== 'refused') return reply;
     const { code } = reply;
-    const { files, directories } = this.#seen(this.#node.view());
-    const paths = writtenPaths(command);
+    const state = this.#node.view();
+    const seen = this.#seen(state);
+    const hasFileAbove = (path: Path): boolean => {
+      const above = highestAncestor(path, (ancestor) => !state.directories.has(ancestor));
+      return above !== null && seen.files.has(above);
+    };
     const isTold =
       code === 'ERR_NOT_DIRECTORY'
-        ? paths.some((path) => ancestorsOf(path).some((above) => files.has(above)))
+        ? writtenPaths(command).some(hasFileAbove)
         : !(code === 'ERR_IS_DIRECTORY' || isAtDirectory(reply)) ||
-          paths.some((path) => directories.has(path));
+          showsDirectory(seen, writtenPaths(command));
     if (isTold) return reply;
     const { code: denial, message } = denied('a right to read what is in the way');
     return { ...reply, code: denial, detail: message };
   }
+}
+
+/**
+ * Whether a readable file is found below one of `paths`. This runs in the apply loop and cannot pause, so
+ * it gives up after `limits.refusalScanSteps`. The write is then still refused, in the less specific words.
+ */
+function showsDirectory(view: View, paths: readonly Path[]): boolean {
+  let steps = 0;
+  for (const path of paths) {
+    const scan = scanIsDirectory(view, path);
+    let step = scan.next();
+    for (; step.done !== true; step = scan.next()) {
+      if (++steps > limits.refusalScanSteps) return false;
+    }
+    if (step.value) return true;
+  }
+  return false;
 }
 
 /** A guard was compared to what stands for a directory. */

@@ -6,8 +6,8 @@ import {
   parentOf,
   rootPath,
 } from '../paths/index.ts';
-import { children, type File, type SeenFiles, type SeenLease, type View } from '../tree/index.ts';
-import type { Scope } from './scope.ts';
+import type { File, ScanStep, SeenDirectories, SeenFiles, SeenLease, View } from '../tree/index.ts';
+import { hiddenFolders, type Scope } from './scope.ts';
 
 /** Views as one scope has them. Of the same files it makes the same map, by which listings are found again. */
 export class SeenViews {
@@ -22,7 +22,7 @@ export class SeenViews {
     let known = this.#known.get(view.files);
     if (known === undefined) {
       const files = new FilesInScope(view.files, this.#scope);
-      known = { files, directories: new DirectoriesInScope(view, files, this.#scope) };
+      known = { files, directories: new DirectoriesInScope(view, this.#scope) };
       this.#known.set(view.files, known);
     }
     const { files, directories } = known;
@@ -56,92 +56,82 @@ class FilesInScope implements SeenFiles {
     return this.get(path) !== undefined;
   }
 
-  nextAfter(place: Path, within = ''): Path | null {
-    // Most of the time it is the next one that there is.
-    const next = this.#files.nextAfter(place);
-    if (next === null || this.#scope.mayRead(next)) return next;
-    for (const [path] of this.entries(next, within)) return path;
-    return null;
+  index(): Generator<void, void> {
+    return this.#files.index();
   }
 
-  *entries(from: Path = rootPath, within = ''): Generator<[Path, File], void> {
+  *scan(place: Path, isAfter: boolean, within: string): Generator<ScanStep<File>, void> {
     for (const { head, isExact } of this.#scope.stretches) {
-      const isLater = comparePaths(head, from) >= 0;
+      if (!head.startsWith(within) && !within.startsWith(head)) continue;
+      const order = comparePaths(head, place);
       if (isExact) {
-        const file = isLater ? this.get(head) : undefined;
-        if (file !== undefined) yield [head, file];
-      } else if (isLater || from.startsWith(head)) {
-        yield* this.#stretch(head, isLater ? head : from, within);
+        if (order > 0 || (order === 0 && !isAfter)) yield [head, this.get(head)];
+      } else if (order > 0) {
+        yield* this.#stretch(head, head, false, within);
+      } else if (place.startsWith(head)) {
+        yield* this.#stretch(head, place, isAfter, within);
       }
     }
   }
 
-  *#stretch(head: string, from: Path, within: string): Generator<[Path, File], void> {
+  *#stretch(head: string, from: Path, isAfter: boolean, within: string): Generator<ScanStep<File>> {
     /** Only some of its files may be read: here is nothing to jump over. */
     let mixed: Path | null = null;
     for (let next: Path | null = from; next !== null; ) {
-      const entries: ReturnType<SeenFiles['entries']> = this.#files.entries(next);
+      const steps: Iterable<ScanStep<File>> = this.#files.scan(
+        next,
+        isAfter || next !== from,
+        within,
+      );
       next = null;
-      for (const entry of entries) {
-        const [path] = entry;
+      for (const step of steps) {
+        if (step === null) {
+          yield null;
+          continue;
+        }
+        const [path] = step;
         if (!path.startsWith(head) || !path.startsWith(within)) return;
         if (this.#scope.mayRead(path)) {
-          yield entry;
-        } else if (parentOf(path) !== mixed) {
-          const hidden = this.#scope.hiddenAbove(path);
-          if (hidden === null) {
-            mixed = parentOf(path);
-            continue;
-          }
-          next = endOfSubtree(hidden);
-          break;
+          yield step;
+          continue;
         }
+        const parent = parentOf(path);
+        const hidden: Path | null = parent === mixed ? null : this.#scope.hiddenAbove(path);
+        if (hidden === null) mixed = parent;
+        else next = endOfSubtree(hidden);
+        yield [path, undefined];
+        if (next !== null) break;
       }
     }
   }
 }
 
-/** Counts of one view that are remembered. Beyond: all are forgotten. */
-const countsMax = 64;
-
-/** Directories below which something may be read, and how many names they show. */
-class DirectoriesInScope {
-  readonly #view: View;
-  readonly #files: FilesInScope;
+/** Directories below which something may be readable. */
+class DirectoriesInScope implements SeenDirectories {
+  readonly #view: Pick<View, 'files' | 'directories'>;
   readonly #scope: Scope;
-  readonly #counts = new Map<Path, number>();
 
-  constructor(view: View, files: FilesInScope, scope: Scope) {
-    this.#view = view;
-    this.#files = files;
+  constructor({ files, directories }: View, scope: Scope) {
+    this.#view = { files, directories };
     this.#scope = scope;
   }
 
-  has(path: Path): boolean {
-    if (path === rootPath) return true;
-    if (!this.#view.directories.has(path) || !this.#scope.mayReadBelow(path)) return false;
-    for (const _ of children({ files: this.#files }, path)) return true;
-    return false;
+  index(): Generator<void, void> {
+    return this.#view.directories.index();
   }
 
-  get(path: Path): number | undefined {
-    if (!this.has(path)) return undefined;
-    let count = this.#counts.get(path);
-    if (count !== undefined) return count;
-    if (this.#scope.readsAllIn(path)) {
-      count = this.#view.directories.get(path) ?? 0;
-      if (path === rootPath && this.#hidesControl()) count--;
-    } else {
-      // A step for each name that shows.
-      count = 0;
-      for (const _ of children({ files: this.#files }, path)) count++;
-    }
-    if (this.#counts.size >= countsMax) this.#counts.clear();
-    this.#counts.set(path, count);
-    return count;
+  get(path: Path): number | 'unknown' | undefined {
+    const count = this.#view.directories.get(path);
+    if (count === undefined || count === 'unknown') return count;
+    if (!this.#scope.mayReadBelow(path)) return path === rootPath ? 0 : undefined;
+    if (!this.#scope.readsAllIn(path)) return 'unknown';
+    return path === rootPath && this.#hidesControl() ? count - 1 : count;
   }
-  /** Something is there, and nothing of it shows. */
+
+  /** Whether `/ctl` exists and contains only what is hidden from every scope. */
   #hidesControl(): boolean {
-    return this.#view.directories.has(controlFolder) && !this.has(controlFolder);
+    const { files, directories } = this.#view;
+    const exists = (path: Path): boolean => directories.get(path) !== undefined || files.has(path);
+    return directories.get(controlFolder) === hiddenFolders.filter(exists).length;
   }
 }

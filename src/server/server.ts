@@ -7,7 +7,7 @@ import {
   plainAddress,
   utf8,
 } from '../base/index.ts';
-import type { Cancel, NodeHandle } from '../node/index.ts';
+import { type Cancel, type NodeHandle, Scheduler } from '../node/index.ts';
 import { compileGlob, type Glob } from '../paths/index.ts';
 import type { Clock, Host, Logger, Random } from '../ports/index.ts';
 import {
@@ -19,7 +19,6 @@ import {
 } from '../protocol/client/index.ts';
 import { Cursors } from '../tree/index.ts';
 import { Access, type Secrets, type Verdict } from './access.ts';
-import { CatchUp } from './catch-up.ts';
 import {
   ClientConnection,
   type ClientConnectionParts,
@@ -69,7 +68,8 @@ export class Server {
   readonly #parts: ServerParts;
   readonly #limits: ServerLimits;
   readonly #access: Access;
-  readonly #catchUp: CatchUp;
+  /** Shared with the web view, so that all reads together have one budget. */
+  readonly scheduler: Scheduler;
   /** What clients asked for, and how many waits of theirs hang here. */
   readonly requests = new RequestCounts();
   /** Shared with the listeners, so that one metric counts them all. */
@@ -88,7 +88,7 @@ export class Server {
     this.#limits = { ...defaultServerLimits, ...parts.limits };
     this.errors = new InternalErrors(parts);
     this.#access = new Access({ ...parts, errors: this.errors, wallMs: parts.about.host?.clockMs });
-    this.#catchUp = new CatchUp(parts.clock);
+    this.scheduler = new Scheduler(parts.clock, this.#limits.scanSliceSteps);
   }
 
   /** The process; `null` where there is none to speak of. */
@@ -221,7 +221,6 @@ export class Server {
           oldSecrets: client.operated === null ? null : this.#oldSecrets(),
         }),
         cursors: this.#cursors,
-        catchUp: this.#catchUp,
         requests: this.requests,
         ports: this.ports,
         replicas: this.#replicas,
@@ -257,6 +256,7 @@ export class Server {
       room,
       address,
       waiting,
+      lane: this.scheduler.lane(),
       follow,
       logger,
       errors: this.errors,

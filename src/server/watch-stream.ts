@@ -1,9 +1,9 @@
 import { assert, limits, type Revision, revision } from '../base/index.ts';
-import type { Cancel, ClientNode, EventWatcher } from '../node/index.ts';
+import type { Cancel, ClientNode, EventWatcher, Lane, Slice, Task } from '../node/index.ts';
 import type { Glob } from '../paths/index.ts';
 import type { Event } from '../tree/index.ts';
-import type { CatchUp, PastReader } from './catch-up.ts';
 import type { Abandonable } from './client-connection.ts';
+import { eventSteps, revisionSteps } from './pending.ts';
 
 /** Whoever a stream's events go to. */
 export type StreamEvents = {
@@ -19,7 +19,7 @@ export type StreamEvents = {
 
 export type StreamParts = {
   readonly node: ClientNode;
-  readonly catchUp: CatchUp;
+  readonly lane: Lane;
   readonly glob: Glob;
   readonly from: Revision;
   /** What was there before goes with each event, and counts among its bytes. */
@@ -36,7 +36,7 @@ export type StreamParts = {
  * wanted next, and nothing of the node's; later it reads on from history, in slices, until it has caught up.
  * So a slow client costs a number, and a client that is only idle never falls behind.
  */
-export class WatchStream implements Abandonable, PastReader {
+export class WatchStream implements Abandonable, Task {
   readonly #parts: StreamParts;
   #next: Revision;
   /** The client knows that it has everything up to here. */
@@ -63,13 +63,13 @@ export class WatchStream implements Abandonable, PastReader {
   resume(): void {
     if (this.#over || this.#live !== null || this.#reading) return;
     this.#reading = true;
-    this.#parts.catchUp.begin(this);
+    this.#parts.lane.start(this);
   }
 
   /** Nothing more is sent. */
   abandon(): void {
     this.#over = true;
-    this.#parts.catchUp.forget(this);
+    this.#parts.lane.cancel(this);
     this.#live?.stop();
     this.#live = null;
   }
@@ -97,13 +97,17 @@ export class WatchStream implements Abandonable, PastReader {
     this.#parts.to.events([], newest);
   }
 
-  /** Only for the catch-up. One slice of history; then the next one later, or live, or standing still. */
-  slice(): void {
+  /** Only for the lane. Reads one slice of history, and then continues later, goes live, or pauses. */
+  slice(slice: Slice): boolean {
+    const [from, credits] = [this.#next, this.#credits];
     try {
       this.#readSlice();
     } catch (error) {
       this.threw(error);
     }
+    const revisions = Math.min(Math.max(this.#next - from, 0), limits.catchUpRevisions);
+    slice.spend(revisions * revisionSteps + (credits - this.#credits) * eventSteps);
+    return this.#reading && !this.#over;
   }
 
   #readSlice(): void {
@@ -134,7 +138,6 @@ export class WatchStream implements Abandonable, PastReader {
     this.#give(events);
     if (this.#over) return;
     this.#reading = true;
-    this.#parts.catchUp.goOn(this);
   }
 
   #goLive(events: readonly Event[]): void {

@@ -1,13 +1,12 @@
 export type { Applied } from './apply.ts';
 export { apply } from './apply.ts';
 export { authorOf, byNobody, operatorName } from './authors.ts';
-export type { ChildAt } from './cursors.ts';
-export { Cursors, childAt, matchAt } from './cursors.ts';
+export { Cursors } from './cursors.ts';
 export { describeEvent, describeReply } from './describe.ts';
 export { isOfEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';
 export type { Trace } from './kept.ts';
-export { bytesOfEvent, eventOf, traceOf } from './kept.ts';
+export { bytesOfEvent, eventOf, lengthOf, traceOf } from './kept.ts';
 export {
   heldSpaces,
   type KeySpace,
@@ -19,11 +18,24 @@ export {
 } from './keys.ts';
 export type { Lease, Session } from './lease.ts';
 export { isForOneFile, leaseKey, mayUse } from './lease.ts';
+export type { ScanStep } from './path-map.ts';
 export { decodeReply, encodeReply } from './replies.ts';
+export type { ChildAt, Scan, Source } from './scans.ts';
+export {
+  matchesOf,
+  namesOf,
+  scanChild,
+  scanEach,
+  scanIndex,
+  scanIsDirectory,
+  scanItem,
+  scanPage,
+  scanStat,
+} from './scans.ts';
 export { digestText, encodeSnapshot } from './snapshot.ts';
 export type { SnapshotDecoder } from './snapshot-decoder.ts';
 export { snapshotDecoder } from './snapshot-decoder.ts';
-export type { SeenFiles, SeenLease, TreeState, View, WholeView } from './state.ts';
+export type { SeenDirectories, SeenFiles, SeenLease, TreeState, View, WholeView } from './state.ts';
 export { emptyTree, usualLimits } from './state.ts';
 export { checkKeysAsked } from './take-keys.ts';
 export type {
@@ -48,4 +60,4 @@ export type {
 export { authorsVersion, laterLimits, newestVersion, sessionsVersion } from './types.ts';
 export { commandGrowth, overheadBytes, replyGrowth, treeUsage } from './usage.ts';
 export type { Found, Stat } from './views.ts';
-export { childAfter, children, fileAt, isDirectory, stat, walk } from './views.ts';
+export { children, fileAt, isDirectory, stat, walk } from './views.ts';

@@ -4,8 +4,21 @@ import { SortedPaths } from './sorted-paths.ts';
 import { Undo, type Weigh } from './undo.ts';
 
 /** Who walks through a map gets its entries in batches: the first is small, since most look at a few only. */
-const firstBatch = 16;
+const firstBatch = 2;
 const batchMax = 256;
+
+/** Writes that a scan of an old map takes in as one step. */
+const detachStepWrites = 32;
+/** Estimated memory of one entry of `Differences`, without its path and its value's own bytes. */
+const differenceBytes = 64;
+/** The same for the object of a value that only an old map references. */
+const oldValueBytes = 160;
+
+/**
+ * One step of a scan: a path with its value, or with `undefined` if the reader has to skip that path.
+ * `null`: work that did not move the position.
+ */
+export type ScanStep<V> = readonly [Path, V | undefined] | null;
 
 const weightless = (): number => 0;
 
@@ -30,7 +43,7 @@ class Newest<V> {
   readonly values: ShardedMap<V>;
   readonly order: SortedPaths<V>;
   readonly packed: Packed<V> | null;
-  readonly #weigh: Weigh<V>;
+  readonly weigh: Weigh<V>;
   /** The last piece of the log. */
   undo = new Undo<V>();
   /** How many there were. */
@@ -42,7 +55,7 @@ class Newest<V> {
     packed: Packed<V> | null,
     weigh: Weigh<V>,
   ) {
-    this.#weigh = weigh;
+    this.weigh = weigh;
     this.values = values;
     this.order = order;
     this.packed = packed;
@@ -70,7 +83,7 @@ class Newest<V> {
       values.delete(path);
       order.delete(path);
     }
-    this.undo = this.undo.note(path, old, this.#weigh(old));
+    this.undo = this.undo.note(path, old, this.weigh(old));
     this.writes++;
   }
 
@@ -93,10 +106,18 @@ class Differences<V> {
   readonly values = new ShardedMap<V | undefined>();
   /** Paths that the old one has and the newest lacked; some may have come back. */
   readonly lost = new SortedPaths<never>();
+  /** The number of writes that were noted. */
+  writes = 0;
+  bytes = 0;
 
   /** The next write on the way to the newest. What stood there before the first is what counts. */
   note(path: Path, was: V | undefined, newest: Newest<V>): void {
-    if (!this.values.has(path)) this.values.set(path, was);
+    this.writes++;
+    if (!this.values.has(path)) {
+      this.values.set(path, was);
+      this.bytes += differenceBytes + path.length;
+      if (was !== undefined) this.bytes += oldValueBytes + newest.weigh(was);
+    }
     if (newest.values.has(path) || this.values.get(path) === undefined) return;
     this.lost.add(path);
   }
@@ -179,7 +200,8 @@ export class PathMap<V> {
   /** Whether `before` became this map by so many writes, and can say so with `later`. */
   isLater(before: PathMap<V>, writes: number): boolean {
     const isOfLine = this.#newest === before.#newest && before.#differences === null;
-    return isOfLine && this.#writes === before.#writes + writes;
+    // Within one piece of the log, so that `before` retains little that this map does not.
+    return isOfLine && this.#undo === before.#undo && this.#writes === before.#writes + writes;
   }
 
   /**
@@ -195,18 +217,51 @@ export class PathMap<V> {
 
   /** The first path after `place`, which need not be in the map. */
   nextAfter(place: Path): Path | null {
-    return this.#batch(place, true, 1)[0]?.[0] ?? null;
+    for (const step of this.scan(place, true)) if (step?.[1] !== undefined) return step[0];
+    return null;
   }
 
   /** All that stands at `from` or later, in walk order. Others may write before the reader goes on. */
   *entries(from: Path = '/' as Path): Generator<[Path, V], void> {
-    let batch = this.#batch(from, false, firstBatch);
-    for (let count = firstBatch; ; count = batchMax) {
+    for (const step of this.scan(from, false)) if (step?.[1] !== undefined) yield step as [Path, V];
+  }
+
+  /** Like `entries`, but with bounded work between two steps. `isAfter` excludes `place` itself. */
+  *scan(place: Path, isAfter: boolean): Generator<ScanStep<V>, void> {
+    let [from, excludes] = [place, isAfter];
+    for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
+      while (this.lag > detachStepWrites) {
+        this.detach(detachStepWrites);
+        yield null;
+      }
+      const batch = this.#batch(from, excludes, count);
       yield* batch;
       const last = batch.at(-1);
       if (last === undefined || batch.length < count) return;
-      batch = this.#batch(last[0], true, batchMax);
+      [from, excludes] = [last[0], true];
     }
+  }
+
+  /** Builds the indexes that `get` needs in an old map, and yields after each. */
+  *index(): Generator<void, void> {
+    for (let piece = this.#undo.next; piece?.next != null; piece = piece.next) {
+      if (piece.buildIndex()) yield;
+    }
+  }
+
+  /** The number of later writes that this map retains through the log. */
+  get lag(): number {
+    return this.#newest.writes - this.#writes - (this.#differences?.writes ?? 0);
+  }
+
+  /** Estimated memory of what `detach` has copied. */
+  get retainedBytes(): number {
+    return this.#differences?.bytes ?? 0;
+  }
+
+  /** Copies this map's own values out of the next `writesMax` writes of the log, and releases those. */
+  detach(writesMax: number): void {
+    if (this.lag > 0) this.#gathered(writesMax);
   }
 
   #written(path: Path, value: V | undefined): PathMap<V> {
@@ -238,13 +293,13 @@ export class PathMap<V> {
     this.#differences = null;
   }
 
-  /** Up to `count` entries from `place` on, or after it. */
-  #batch(place: Path, after: boolean, count: number): [Path, V][] {
+  /** Up to `count` paths from `place` on, or after it. Those that were created later have no value. */
+  #batch(place: Path, after: boolean, count: number): [Path, V | undefined][] {
     const { order } = this.#newest;
     const differences = this.#isNewest() ? null : this.#gathered();
     const theirs = order.from(place, after);
     const lost = differences?.lost.from(place, after) ?? null;
-    const batch: [Path, V][] = [];
+    const batch: [Path, V | undefined][] = [];
     while (batch.length < count) {
       const path = lesser(theirs.path, lost?.path ?? null);
       if (path === null) break;
@@ -252,7 +307,7 @@ export class PathMap<V> {
       const value =
         (theirs.path === path ? theirs.value : undefined) ??
         (differences?.values.has(path) ? differences.values.get(path) : this.#newest.get(path));
-      if (value !== undefined) batch.push([path, value]);
+      batch.push([path, value]);
       if (theirs.path === path) theirs.next();
       if (lost?.path === path) lost.next();
     }
@@ -260,12 +315,13 @@ export class PathMap<V> {
   }
 
   /** All in which this old map differs from the newest, whichever that is by now. */
-  #gathered(): Differences<V> {
+  #gathered(writesMax = Number.POSITIVE_INFINITY): Differences<V> {
     this.#differences ??= new Differences<V>();
     const differences = this.#differences;
-    for (;;) {
+    for (let left = writesMax; ; ) {
       const { paths, was, next } = this.#undo;
       for (; this.#at < paths.length; this.#at++) {
+        if (left-- === 0) return differences;
         differences.note(paths[this.#at] as Path, was[this.#at], this.#newest);
       }
       if (next === null) return differences;

@@ -16,7 +16,7 @@ import { type Path, rootPath } from '../paths/index.ts';
 import { noDigest } from './digest.ts';
 import { lengthOf } from './kept.ts';
 import { type Lease, weighLease } from './lease.ts';
-import { PathMap } from './path-map.ts';
+import { PathMap, type ScanStep } from './path-map.ts';
 import type { Digest, Event, File, TreeLimits } from './types.ts';
 
 /**
@@ -69,15 +69,22 @@ export type WholeView = Pick<TreeState, 'revision' | 'files' | 'directories'>;
 export type View = {
   readonly revision: Revision;
   readonly files: SeenFiles;
-  readonly directories: Pick<PathMap<number>, 'get' | 'has'>;
+  readonly directories: SeenDirectories;
   /** They have no revisions: a view of the past has the newest. */
   readonly leases: Pick<PathMap<SeenLease>, 'get'>;
 };
 
-/** `within`: what does not begin so is not wanted, and need not be looked for. */
-export type SeenFiles = Pick<PathMap<File>, 'get' | 'has'> & {
-  readonly entries: (from?: Path, within?: string) => Generator<[Path, File], void>;
-  readonly nextAfter: (place: Path, within?: string) => Path | null;
+export type SeenFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
+  /** See `PathMap.scan`. The scan may end at the first path that does not start with `within`. */
+  readonly scan: (place: Path, isAfter: boolean, within: string) => Iterable<ScanStep<File>>;
+};
+
+export type SeenDirectories = Pick<PathMap<number>, 'index'> & {
+  /**
+   * Returns the number of names in a directory. `unknown`: the reader may see only part of it, perhaps
+   * nothing, which takes a scan to find out (`scanStat`, `scanIsDirectory`).
+   */
+  readonly get: (path: Path) => number | 'unknown' | undefined;
 };
 
 export type SeenLease = Omit<Lease, 'files'> & {

@@ -34,6 +34,13 @@ export class Undo<V> {
     return this.next;
   }
 
+  /** Returns false if `first` was already built. */
+  buildIndex(): boolean {
+    if (this.#first !== null) return false;
+    this.#first = firstOf(this.paths, this.was);
+    return true;
+  }
+
   /** What stood at each path before all of this full piece. */
   get first(): ReadonlyMap<Path, V | undefined> {
     this.#first ??= firstOf(this.paths, this.was);

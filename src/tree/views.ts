@@ -1,6 +1,6 @@
 import type { Revision } from '../base/index.ts';
 import { endOfSubtree, type Glob, type Path, rootPath } from '../paths/index.ts';
-import type { View } from './state.ts';
+import type { View, WholeView } from './state.ts';
 import type { File } from './types.ts';
 
 /** What stands at a path. */
@@ -13,11 +13,12 @@ export type Stat =
 /** A file and where it stands. */
 export type Found = { readonly path: Path; readonly file: File };
 
-export const fileAt = (view: View, path: Path): File | null => view.files.get(path) ?? null;
+export const fileAt = (view: Pick<View, 'files'>, path: Path): File | null =>
+  view.files.get(path) ?? null;
 
-export const isDirectory = (view: View, path: Path): boolean => view.directories.has(path);
+export const isDirectory = (view: WholeView, path: Path): boolean => view.directories.has(path);
 
-export function stat(view: View, path: Path): Stat {
+export function stat(view: WholeView, path: Path): Stat {
   const file = view.files.get(path);
   if (file !== undefined) {
     return { kind: 'file', length: file.body.length, revision: file.changed };
@@ -28,22 +29,22 @@ export function stat(view: View, path: Path): Stat {
 
 /**
  * Every file that `glob` matches, in walk order. It reads no more than the files that begin with
- * the text before the first wildcard.
+ * the text before the first wildcard. Requests of clients use `matchesOf`, which can pause.
  */
-export function* walk(view: View, glob: Glob): Generator<Found, void> {
+export function* walk(view: WholeView, glob: Glob): Generator<Found, void> {
   if (glob.exact !== null) {
     const file = view.files.get(glob.exact);
     if (file !== undefined) yield { path: glob.exact, file };
     return;
   }
   // Under walk order the paths that begin with the same text stand together.
-  for (const [path, file] of view.files.entries(glob.head as Path, glob.head)) {
+  for (const [path, file] of view.files.entries(glob.head as Path)) {
     if (!path.startsWith(glob.head)) return;
     if (glob.matches(path)) yield { path, file };
   }
 }
 
-type Names = Pick<View, 'files'>;
+type Names = Pick<WholeView, 'files'>;
 
 /** The names in a directory, in the order of their bytes; none if it is missing or a file. */
 export function* children(view: Names, directory: Path): Generator<string, void> {
@@ -54,11 +55,11 @@ export function* children(view: Names, directory: Path): Generator<string, void>
 }
 
 /** The first name in a directory, or `null`. */
-export const firstChild = (view: Names, directory: Path): string | null =>
+const firstChild = (view: Names, directory: Path): string | null =>
   childFrom(view, directory, directory);
 
 /** The name that follows `name` in a directory, or `null`. */
-export const childAfter = (view: Names, directory: Path, name: string): string | null =>
+const childAfter = (view: Names, directory: Path, name: string): string | null =>
   childFrom(view, directory, endOfSubtree(`${folder(directory)}${name}` as Path));
 
 const folder = (directory: Path): string => (directory === rootPath ? '/' : `${directory}/`);
@@ -66,7 +67,7 @@ const folder = (directory: Path): string => (directory === rootPath ? '/' : `${d
 /** The name in `directory` under which the first file after `place` stands, or `null`. */
 function childFrom({ files }: Names, directory: Path, place: Path): string | null {
   const above = folder(directory);
-  const next = files.nextAfter(place, above);
+  const next = files.nextAfter(place);
   if (next === null || !next.startsWith(above)) return null;
   const end = next.indexOf('/', above.length);
   return end === -1 ? next.slice(above.length) : next.slice(above.length, end);

@@ -4,13 +4,14 @@ import type { Event, TreeState, View } from '../tree/index.ts';
 import { Earlier } from './earlier.ts';
 import { PastEvents } from './past-events.ts';
 import { PastViews } from './past-views.ts';
+import { type PinStep, Pins } from './pins.ts';
 
 export type HistoryOptions = {
   /** `sweep` forgets the views of revisions that are this far behind the newest, and older ones, */
   readonly revisionsMax: number;
   /** and those of revisions that were followed by others so many sweeps ago. Absent: however old they are. */
   readonly viewSweeps?: number | undefined;
-  /** Beyond so many remembered bytes the oldest views are forgotten at once. */
+  /** Beyond so many remembered bytes the oldest views are forgotten at once. Pinned views may take half. */
   readonly bytesMax: number;
   /** Events outlive their views by so many sweeps, */
   readonly eventSweeps: number;
@@ -35,6 +36,7 @@ export class History {
   readonly #options: HistoryOptions;
   #events = new PastEvents(0);
   #views: PastViews | null = null;
+  #pins = new Pins(0);
   #oldest = 0;
   /** Of the revisions that have views, and of the events before those. */
   #bytes = 0;
@@ -61,6 +63,7 @@ export class History {
     this.#events = new PastEvents(revision);
     this.#events.push(lastEvent);
     this.#views = new PastViews(state, { get: (key) => this.current.leases.get(key) });
+    this.#pins = new Pins(this.#options.bytesMax / 2);
     this.#oldest = revision;
     this.#bytes = viewBytes + this.#events.sizeAt(revision);
     this.#eventBytes = 0;
@@ -89,7 +92,9 @@ export class History {
     }
     // Also after a change without events: it may be one of leases.
     this.#current = state;
-    while (this.#bytes > this.#options.bytesMax && this.#oldest < newest) this.#forgetView();
+    this.#pins.update(this.#oldest);
+    const bytesMax = this.#options.bytesMax - this.#pins.bytes;
+    while (this.#bytes > bytesMax && this.#oldest < newest) this.#forgetView();
   }
 
   /** The newest state. */
@@ -112,8 +117,27 @@ export class History {
   viewAt(revision: number): View | 'compacted' | 'future' {
     const wanted = Math.max(1, revision);
     if (wanted > this.current.revision) return 'future';
-    if (wanted < this.#oldest) return 'compacted';
-    return wanted >= this.#currentFrom ? this.current : this.#past.at(wanted);
+    if (wanted >= this.#currentFrom && wanted >= this.#oldest) return this.current;
+    const pinned = this.#pins.viewAt(wanted);
+    return pinned ?? (wanted < this.#oldest ? 'compacted' : this.#past.at(wanted));
+  }
+
+  /**
+   * Keeps `revision` readable for a listing in progress, and the events after it for a watch that follows
+   * the listing. Does nothing if the revision is not readable.
+   */
+  pin(revision: number, step: PinStep): void {
+    const { current, oldest } = this;
+    if (step === 'end') {
+      // A revision in the newer half of the history stays readable for a while anyway.
+      return this.#pins.release(revision, revision - oldest < current.revision - revision);
+    }
+    if (revision > current.revision) return;
+    let view = this.#pins.viewAt(revision);
+    if (view === null && revision >= oldest) {
+      view = revision >= this.#currentFrom ? this.#past.of(current) : this.#past.at(revision);
+    }
+    if (view !== null) this.#pins.hold(revision, view, step === 'begin', oldest);
   }
 
   /** The event at a revision; less than 1 counts as 1. */
@@ -155,7 +179,8 @@ export class History {
     this.#keepViews(this.#options.revisionsMax);
     const then = this.#newestThen?.note(this.current.revision) ?? 0;
     while (this.oldest < then) this.#forgetView();
-    const readable = this.#oldestThen.note(this.oldest);
+    this.#pins.sweep();
+    const readable = Math.min(this.#oldestThen.note(this.oldest), this.#pins.oldest);
     while (this.#events.first < readable) this.#forgetEvent();
   }
 

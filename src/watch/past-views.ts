@@ -1,6 +1,8 @@
 import { must, type Revision, Ring } from '../base/index.ts';
 import type { View, WholeView } from '../tree/index.ts';
 
+export type PastView = WholeView & Pick<View, 'leases'>;
+
 /** So many views that somebody asked for are kept: each may know all that was written since. */
 const askedMax = 64;
 
@@ -22,7 +24,7 @@ type Kept = {
 export class PastViews {
   readonly #kept: Ring<Kept>;
   /** Those somebody asked for: who lists a directory step by step is to find the view that he knows. */
-  readonly #asked = new Map<number, View>();
+  readonly #asked = new Map<number, PastView>();
   readonly #leases: View['leases'];
 
   /** @param leases  of all views. Old ones would keep every answer that a session was given since. */
@@ -39,7 +41,7 @@ export class PastViews {
   }
 
   /** The view at a revision that was pushed and not forgotten. */
-  at(revision: number): View {
+  at(revision: number): PastView {
     const { view } = this.#keptAt(this.#nthFor(revision));
     const later = Math.max(0, revision - view.revision);
     const at = (view.revision + later) as Revision;
@@ -54,6 +56,11 @@ export class PastViews {
     this.#asked.set(at, asked);
     if (this.#asked.size > askedMax) this.#asked.delete([...this.#asked.keys()][0] ?? at);
     return asked;
+  }
+
+  /** Returns the newest view as one that stays valid. It has the same maps, so cursors still apply. */
+  of({ revision, files, directories }: WholeView): PastView {
+    return { revision, files, directories, leases: this.#leases };
   }
 
   /** The oldest revision, which this is, will not be asked for any more. */

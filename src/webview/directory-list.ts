@@ -1,6 +1,6 @@
 import { compareText, limits } from '../base/index.ts';
-import { childOf, type Path } from '../paths/index.ts';
-import { childAfter, children, stat, type View } from '../tree/index.ts';
+import { childOf, endOfSubtree, type Path } from '../paths/index.ts';
+import { namesOf, type Scan, scanEach, scanStat, type View } from '../tree/index.ts';
 import { Rows } from './list.ts';
 import type { Changes, Listing, Row } from './messages.ts';
 
@@ -21,6 +21,8 @@ export class DirectoryList {
   /** Something changed beyond the last row: only how much there is more. */
   #moreChanged = false;
   #entries = 0;
+  /** The rows are incomplete, so they do not tell whether a name belongs to them. */
+  #isUpdating = false;
 
   constructor(id: string, path: Path, pages: number) {
     this.id = id;
@@ -35,7 +37,7 @@ export class DirectoryList {
   /** Something at or below `name` changed. */
   note(name: string, revision: number): void {
     if (this.#unknown) return;
-    if (this.#more > 0 && !this.#rows.isWithin(name)) {
+    if (!this.#isUpdating && this.#isBeyond(name)) {
       this.#moreChanged = true;
     } else if (this.#changed.size < limits.webChangedMax) {
       this.#changed.set(name, revision);
@@ -50,17 +52,29 @@ export class DirectoryList {
     this.#changed.clear();
   }
 
-  /** What pages have to hear of; `null`: nothing. */
-  update(view: View): Changes | Listing | null {
+  /** Returns the message for the pages, or `null`. `view` is the latest state when the scan starts. */
+  *update(view: View): Scan<Changes | Listing | null> {
     const before = this.#entries;
-    this.#entries = view.directories.get(this.path) ?? 0;
-    this.#moreChanged = false;
-    if (this.#unknown) return this.#readAll(view);
-    for (const [name, revision] of this.#changed) this.#look(view, name, revision);
+    const isFirst = this.#unknown;
+    const changed = [...this.#changed].filter(([name]) => !this.#isBeyond(name));
     this.#changed.clear();
+    this.#moreChanged = false;
+    this.#unknown = false;
+    this.#isUpdating = true;
+    const found = yield* scanStat(view, this.path, null);
+    this.#entries = found.kind === 'directory' ? found.count : 0;
+    if (isFirst) this.#rows.clear();
+    for (const [name, revision] of changed) yield* this.#look(view, name, revision);
     this.#rows.trim();
-    this.#fill(view);
-    return this.#rows.changes(this.id, view.revision, this.#more, before !== this.#entries);
+    yield* this.#fill(view);
+    this.#isUpdating = false;
+    const changes = this.#rows.changes(
+      this.id,
+      view.revision,
+      this.#more,
+      before !== this.#entries,
+    );
+    return isFirst ? this.listing(view.revision) : changes;
   }
 
   /** All of it, as it was at the last update. */
@@ -72,52 +86,42 @@ export class DirectoryList {
     return Math.max(0, this.#entries - this.#rows.size);
   }
 
-  #readAll(view: View): Listing {
-    this.#unknown = false;
-    this.#rows.clear();
-    for (const name of children(view, this.path)) {
-      this.#put(view, name);
-      if (this.#rows.full) break;
-    }
-    // Everything that is here is told at once.
-    this.#rows.changes(this.id, view.revision, 0);
-    return this.listing(view.revision);
+  #isBeyond(name: string): boolean {
+    return this.#more > 0 && !this.#rows.isWithin(name);
   }
 
-  #look(view: View, name: string, revision: number): void {
+  *#look(view: View, name: string, revision: number): Scan<void> {
     this.#touched.set(name, revision);
-    if (!this.#put(view, name)) {
+    if (!(yield* this.#put(view, name))) {
       this.#rows.remove(name);
       this.#touched.delete(name);
     }
   }
 
-  /** Names that were further on come up when others go. */
-  #fill(view: View): void {
-    while (!this.#rows.full && this.#more > 0) {
-      const { last } = this.#rows;
-      const next = last === null ? firstOf(view, this.path) : childAfter(view, this.path, last);
-      if (next === null || !this.#put(view, next)) return;
-    }
+  /** Adds the names after the last row, until the rows are full. */
+  *#fill(view: View): Scan<void> {
+    const wanted = Math.min(this.#rows.room, this.#more);
+    if (wanted <= 0) return;
+    const { last } = this.#rows;
+    const after = last === null ? null : endOfSubtree(childOf(this.path, last));
+    const names: string[] = [];
+    yield* scanEach(namesOf(view, this.path), after, (name) => names.push(name) < wanted);
+    for (const name of names) yield* this.#put(view, name);
   }
 
-  #put(view: View, name: string): boolean {
-    const row = rowOf(view, childOf(this.path, name), name, this.#touched.get(name) ?? 0);
+  *#put(view: View, name: string): Scan<boolean> {
+    const row = yield* rowOf(view, childOf(this.path, name), name, this.#touched.get(name) ?? 0);
     if (row !== null) this.#rows.put(row);
+    yield 1;
     return row !== null;
   }
 }
 
-const firstOf = (view: View, directory: Path): string | null => {
-  for (const name of children(view, directory)) return name;
-  return null;
-};
-
-function rowOf(view: View, path: Path, name: string, touched: number): Row | null {
+function* rowOf(view: View, path: Path, name: string, touched: number): Scan<Row | null> {
   const file = view.files.get(path);
   if (file !== undefined) {
     return { name, revision: file.changed, bytes: file.body.length, lease: file.lease };
   }
-  const found = stat(view, path);
+  const found = yield* scanStat(view, path, null);
   return found.kind === 'directory' ? { name, entries: found.count, touched } : null;
 }

@@ -56,7 +56,11 @@ export function filePastOf(node: ClientNode, path: Path): FilePast {
   const events: FilePast['events'][number][] = [];
   for (let next = since; glob !== null && next <= revision; ) {
     const past = node.pastEvent(glob, next as typeof revision, revision - next + 1);
-    if (past.kind !== 'found') break;
+    if (past.kind === 'compacted') break;
+    if (past.kind === 'none') {
+      next = past.next;
+      continue;
+    }
     const { kind, body } = past.event;
     events.push({ kind, revision: past.event.revision, bytes: body.length });
     next = past.event.revision + 1;

@@ -1,12 +1,12 @@
 import { limits } from '../base/index.ts';
 import { comparePaths, type Glob, type Path } from '../paths/index.ts';
-import type { View } from '../tree/index.ts';
+import { matchesOf, type Scan, type View } from '../tree/index.ts';
 import { Rows } from './list.ts';
 import type { Changes, Listing, More } from './messages.ts';
 
 /**
  * The first files that a glob matches, kept up to date. To find them all files may have to be looked at: that is
- * done in slices, over a view that does not change meanwhile, and what changes meanwhile is noted.
+ * done in slices, each over the latest view, and what changes meanwhile is noted and corrected at the end.
  */
 export class GlobList {
   readonly id: string;
@@ -14,8 +14,7 @@ export class GlobList {
   readonly #rows: Rows;
   readonly #changed = new Set<Path>();
   /** Where the look through the files goes on; `null`: it has ended. */
-  #scan: Iterator<[Path, { readonly changed: number }]> | null = null;
-  #scanned: View | null = null;
+  #scan: { readonly after: Path | null } | null = null;
   /** Nothing was read yet, or what was is not to be relied on. */
   #unknown = true;
   /** There are matches after the last row, or may be. */
@@ -43,24 +42,23 @@ export class GlobList {
     this.#unknown = true;
     this.#changed.clear();
     this.#scan = null;
-    this.#scanned = null;
   }
 
   /** What pages have to hear of; `null`: nothing. Looks at up to `limits.webScanFiles` files. */
-  update(view: View): Changes | Listing | null {
+  *update(view: View): Scan<Changes | Listing | null> {
     if (this.#unknown) {
       this.#unknown = false;
       this.#rows.clear();
       this.#more = false;
-      this.#begin(view, null);
-      this.#slice();
-      this.#settle(view);
+      this.#scan = { after: null };
+      yield* this.#slice(view);
+      yield* this.#settle(view);
       this.#rows.changes(this.id, view.revision, this.#left);
       this.#ended = false;
       return this.listing(view.revision);
     }
-    this.#slice();
-    this.#settle(view);
+    yield* this.#slice(view);
+    yield* this.#settle(view);
     const ended = this.#ended;
     this.#ended = false;
     return this.#rows.changes(this.id, view.revision, this.#left, ended);
@@ -75,47 +73,45 @@ export class GlobList {
     return this.#more ? 'many' : 0;
   }
 
-  /** Looks from `after` on, or from the beginning. */
-  #begin(view: View, after: Path | null): void {
-    this.#scanned = view;
-    const { head } = this.#glob;
-    this.#scan = view.files.entries(after ?? (head as Path), head);
-  }
-
-  #slice(): void {
+  *#slice(view: View): Scan<void> {
     if (this.#scan === null) return;
-    for (let n = 0; n < limits.webScanFiles; n++) {
-      const { done, value } = this.#scan.next();
-      if (done === true || !value[0].startsWith(this.#glob.head)) return this.#end(false);
-      const [path] = value;
-      if (!this.#glob.matches(path) || this.#rows.get(path) !== undefined) continue;
-      if (this.#rows.full) return this.#end(true);
-      this.#put(this.#scanned, path);
+    let left: number = limits.webScanFiles;
+    for (const step of matchesOf(view, this.#glob).steps(this.#scan.after)) {
+      if (step !== null && step.item !== null && this.#rows.get(step.after) === undefined) {
+        if (this.#rows.full) return this.#end(true);
+        this.#put(view, step.after);
+      }
+      if (step !== null && --left === 0) {
+        this.#scan = { after: step.after };
+        return;
+      }
+      yield 1;
     }
+    this.#end(false);
   }
 
   #end(more: boolean): void {
     this.#scan = null;
-    this.#scanned = null;
     this.#more = more;
     this.#ended = true;
   }
 
   /** What was noted, once the look is over: then it is known how far the rows go. */
-  #settle(view: View): void {
+  *#settle(view: View): Scan<void> {
     if (this.#scan !== null) return;
     for (const path of this.#changed) {
       if (this.#more && !this.#rows.isWithin(path)) continue;
       if (!this.#put(view, path)) this.#rows.remove(path);
+      yield 1;
     }
     this.#changed.clear();
     if (this.#rows.trim()) this.#more = true;
     // Some went, and others may come up.
-    if (this.#more && !this.#rows.full) this.#begin(view, this.#rows.last as Path | null);
+    if (this.#more && !this.#rows.full) this.#scan = { after: this.#rows.last as Path | null };
   }
 
-  #put(view: View | null, path: Path): boolean {
-    const file = view?.files.get(path);
+  #put(view: View, path: Path): boolean {
+    const file = view.files.get(path);
     if (file === undefined) return false;
     const { changed, body, lease } = file;
     this.#rows.put({ name: path, revision: changed, bytes: body.length, lease });

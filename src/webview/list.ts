@@ -23,6 +23,11 @@ export class Rows {
     return this.#names.length >= this.#max;
   }
 
+  /** How many more rows fit. */
+  get room(): number {
+    return this.#max - this.#names.length;
+  }
+
   /** The last name, or `null`. */
   get last(): string | null {
     return this.#names.at(-1) ?? null;

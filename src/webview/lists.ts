@@ -1,6 +1,6 @@
 import { type InternalErrors, limits } from '../base/index.ts';
 import { nameOf, type Path, parentOf } from '../paths/index.ts';
-import type { View } from '../tree/index.ts';
+import type { Scan, View } from '../tree/index.ts';
 import { DirectoryList } from './directory-list.ts';
 import { GlobList } from './glob-list.ts';
 import type { ListName } from './messages.ts';
@@ -82,10 +82,16 @@ export class Lists {
   }
 
   /** Shows filters and services what changed: that takes time, and is done before an update, not at each change. */
-  settle(view: View, nowMs: number): void {
-    this.#services?.settle(view, nowMs);
-    for (const path of this.#changed) for (const list of this.#globs) list.note(path);
-    this.#changed.clear();
+  *settle(view: View, nowMs: number): Scan<void> {
+    const changed = this.#changed;
+    this.#changed = new Set();
+    if (this.#services !== null) yield* this.#services.settle(view, nowMs);
+    for (const path of changed) {
+      for (const list of this.#globs) {
+        list.note(path);
+        yield 1;
+      }
+    }
   }
 
   /** Changes were missed. */

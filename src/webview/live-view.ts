@@ -1,5 +1,5 @@
 import { type HistogramView, type InternalErrors, limits, membersOf } from '../base/index.ts';
-import type { ClientNode, NodeHandle, NodeStatus } from '../node/index.ts';
+import type { ClientNode, NodeHandle, NodeStatus, Scheduler } from '../node/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 import type { NodeHealth } from '../protocol/client/index.ts';
 import { Audience } from './audience.ts';
@@ -14,6 +14,7 @@ export type LiveViewParts = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly errors: InternalErrors;
+  readonly scheduler: Scheduler;
   readonly health: () => NodeHealth;
   readonly address: () => string;
   readonly version: string;
@@ -78,7 +79,8 @@ export class LiveView {
   open(sink: WebSink, node: ClientNode = this.#parts.node): WebStream {
     let audience = this.#audiences.get(node);
     if (audience === undefined) {
-      audience = new Audience(node, this.#openLists, this.#parts.errors, () => this.#hurry());
+      const { errors, scheduler } = this.#parts;
+      audience = new Audience(node, this.#openLists, errors, scheduler.lane(), () => this.#hurry());
       this.#audiences.set(node, audience);
     }
     const { viewers, lists } = audience;

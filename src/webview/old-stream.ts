@@ -6,10 +6,10 @@ import {
   textOf,
   utf8,
 } from '../base/index.ts';
-import type { Cancel, ClientNode, EventWatcher } from '../node/index.ts';
+import { type Cancel, type ClientNode, type EventWatcher, Slice } from '../node/index.ts';
 import { compileGlob, type Glob, type Path } from '../paths/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
-import { type Event, walk } from '../tree/index.ts';
+import { type Event, matchesOf } from '../tree/index.ts';
 import type { WebSink } from './viewer.ts';
 
 export type OldStreamParts = {
@@ -51,17 +51,30 @@ export class OldStream {
     const glob = oldGlob(directory);
     if (glob === null || !node.serves()) return sink.close('nothing to show');
     const view = node.view();
-    const files = walk(view, glob);
+    const { revision } = view;
+    const steps = matchesOf(view, glob).steps(null)[Symbol.iterator]();
+    node.pin(revision, 'begin');
     const goOn = () => {
       if (this.#over) return;
-      let left = limits.webOldFiles;
-      while (left-- > 0 && sink.unsentBytes() <= limits.webUnsentBytesMax) {
-        const { done, value } = files.next();
-        if (done === true) return this.#follow(glob, nextRevision(view.revision));
-        const { path, file } = value;
+      // The pin also bounds what the view retains for a dashboard that reads slowly.
+      if (revision > 0 && node.viewAt(revision) === 'compacted')
+        return this.#end('it reads too slowly');
+      const slice = new Slice(this.#parts.clock, limits.webScanFiles);
+      let left: number = limits.webOldFiles;
+      while (sink.unsentBytes() <= limits.webUnsentBytesMax) {
+        if (left === 0 || slice.isOver) return this.#later(0, goOn);
+        const { done, value } = steps.next();
+        if (done === true) {
+          node.pin(revision, 'end');
+          return this.#follow(glob, nextRevision(revision));
+        }
+        slice.spend(1);
+        if (value === null || value.item === null) continue;
+        const { path, file } = value.item;
         this.#send({ seqn: 0, path, body: file.body, rev: file.changed, mut: '' });
+        left--;
       }
-      this.#later(left < 0 ? 0 : againMs, goOn);
+      this.#later(againMs, goOn);
     };
     this.#guard(goOn);
   }

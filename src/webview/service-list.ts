@@ -1,5 +1,5 @@
 import { compareText, limits } from '../base/index.ts';
-import type { View } from '../tree/index.ts';
+import type { Scan, View } from '../tree/index.ts';
 import { Rows } from './list.ts';
 import type { Changes, Listing, More } from './messages.ts';
 import type { Services } from './services.ts';
@@ -33,13 +33,14 @@ export class ServiceList {
   }
 
   /** What pages have to hear of; `null`: nothing. */
-  update(view: View): Changes | Listing | null {
+  *update(view: View): Scan<Changes | Listing | null> {
     const isFirst = this.#version === null;
     this.#version = this.#services.versionOf(this.#service);
     const { rows, count } =
       this.#service === null
         ? this.#services.services(this.#max)
         : this.#services.instances(view, this.#service, this.#max);
+    yield rows.length;
     const isNews = count !== this.#count;
     this.#count = count;
     const names = new Set(rows.map(({ name }) => name));

@@ -10,11 +10,13 @@ import {
   servicesFolder,
   weightFile,
 } from '../services/index.ts';
-import type { View } from '../tree/index.ts';
+import type { Scan, View } from '../tree/index.ts';
 import type { Row } from './messages.ts';
 
 /** What an instance says of itself is shown in its row up to here. */
 const wordCharactersMax = 200;
+/** The cost of parsing one file, in steps of a scan. */
+const fileSteps = 4;
 
 /** The services, as those may see them who look: read in slices when the first one does, then kept up to date. */
 export class Services {
@@ -65,20 +67,28 @@ export class Services {
   }
 
   /** Reads on, or looks up what changed. */
-  settle(view: View, nowMs: number): void {
+  *settle(view: View, nowMs: number): Scan<void> {
     this.#nowMs = nowMs;
-    if (this.#next !== null) this.#read(view, this.#next);
+    const table = this.#table;
+    if (this.#next !== null) yield* this.#read(view, this.#next);
     if (this.#next !== null) return;
+    // A change that was noted while this scan paused is newer than `view`, and waits for the next one.
+    const files = [...this.#changed].filter(([, revision]) => revision <= view.revision);
+    for (const [file] of files) this.#changed.delete(file);
     const changed = new Set<string>();
-    for (const [file, revision] of this.#changed) {
+    for (const [file, revision] of files) {
+      yield fileSteps;
+      if (table !== this.#table) return;
       const name = this.#take(view, file);
       if (name === null) continue;
       this.#touched.set(name, revision);
       changed.add(name);
     }
-    this.#changed.clear();
     for (const [name, atMs] of this.#due) if (atMs <= nowMs) changed.add(name);
-    for (const name of changed) this.#hasChanged(name);
+    for (const name of changed) {
+      this.#hasChanged(name);
+      yield fileSteps;
+    }
   }
 
   /** The first services by name, and how many there are. */
@@ -94,14 +104,18 @@ export class Services {
     return { rows, count: all.length };
   }
 
-  #read(view: View, from: Path): void {
+  *#read(view: View, from: Path): Scan<void> {
+    const table = this.#table;
     let left: number = limits.webScanInstances;
     let before: string | null = null;
-    for (const [file] of view.files.entries(from)) {
-      if (!file.startsWith(`${servicesFolder}/`)) {
-        if (file === servicesFolder) continue;
-        break;
-      }
+    for (const step of view.files.scan(from, false, `${servicesFolder}/`)) {
+      yield step?.[1] === undefined ? 1 : fileSteps;
+      // `forget` was called meanwhile.
+      if (table !== this.#table) return;
+      if (step === null || step[0] === servicesFolder) continue;
+      const [file, value] = step;
+      if (!file.startsWith(`${servicesFolder}/`)) break;
+      if (value === undefined) continue;
       if (left-- === 0) {
         this.#next = file;
         return;

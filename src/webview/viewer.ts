@@ -140,11 +140,13 @@ export class Viewer {
     else this.#owed.add(id);
   }
 
-  /** Lists that it is owed, if it has room for them. */
-  owed(): readonly List[] {
+  /** Returns the lists among `updated` that it is owed, if it has room for them. */
+  owed(updated: ReadonlySet<List>): readonly List[] {
     if (this.#owed.size === 0 || !this.room) return [];
-    const lists = [...this.#owed].flatMap((id) => this.#open.get(id)?.list ?? []);
-    this.#owed.clear();
+    const lists = [...this.#owed]
+      .flatMap((id) => this.#open.get(id)?.list ?? [])
+      .filter((list) => updated.has(list));
+    for (const { id } of lists) this.#owed.delete(id);
     return lists;
   }
 }

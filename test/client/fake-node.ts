@@ -30,6 +30,7 @@ import { readReply } from '../../src/server/native-reads.ts';
 import { commandOf, type WriteRequest } from '../../src/server/native-writes.ts';
 import { Cursors, leaseKey } from '../../src/tree/index.ts';
 
+import { finish } from '../support/scan.ts';
 import type { FakeCluster } from './fake-cluster.ts';
 
 type ErrorReply = Extract<NativeReply, { kind: 'error' }>;
@@ -326,7 +327,15 @@ export class FakeSession {
     if (rev < newest && rev < cluster.oldest) return this.#compacted(tag);
     if ('glob' in request && compileGlob(request.glob) === null) return badGlob(request);
     const ageMs = 'least' in request && request.least !== null ? 7 : null;
-    const reply = readReply(request, cluster.stateAt(rev), new Cursors(1), ageMs);
+    const view = cluster.stateAt(rev);
+    if (request.kind === 'rev') return { kind: 'revision', tag, revision: view.revision };
+    const page = {
+      entriesMax: limits.pageEntriesMax,
+      acceptsEmptyPages: true,
+      isLate: () => false,
+    };
+    const read = { view, scope: null, cursors: new Cursors(1), ageMs: () => ageMs, ...page };
+    const reply = finish(readReply(request, read));
     return reply instanceof ClusterError ? refused(tag, reply) : reply;
   }
 

@@ -29,13 +29,16 @@ describe('native hellos', () => {
 
   test("a later client's hello is read, so that the node can answer with its own version", () => {
     const later = packed(['doozer', nativeProtocol.newest + 1, 'local', '', 'x', 'more']);
-    expect(decodeClientHello(later)).toMatchObject({ version: 11, clusterName: 'local' });
+    expect(decodeClientHello(later)).toMatchObject({
+      version: nativeProtocol.newest + 1,
+      clusterName: 'local',
+    });
     const present = packed(['doozer', nativeProtocol.newest, 'local', '', 'x', 'more']);
     expect(failureOf(() => decodeClientHello(present))).toContain('a list has 1 values too many');
   });
 
   test('a welcome in a version the client does not speak is refused, naming both', () => {
-    const hello = encodeServerHello({ ...welcome, version: 11 });
+    const hello = encodeServerHello({ ...welcome, version: nativeProtocol.newest + 1 });
     expect(failureOf(() => decodeServerHello(hello))).toBe(
       'ERR_BAD_FRAME Cannot speak version 11 of the native protocol: this client speaks 4 to 10',
     );

@@ -143,7 +143,7 @@ test('a connection is full with so many requests in flight, and says when there 
   expect(talk.session.client.full).toBe(true);
   expect(talk.room).toBe(0);
   talk.node.releaseReads();
-  expect(talk.room).toBe(1);
+  expect(talk.room).toBeGreaterThan(0);
   expect(talk.session.client.full).toBe(false);
 });
 

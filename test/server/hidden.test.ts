@@ -10,10 +10,21 @@ import type { DoozerRequest, DoozerResponse } from '../../src/protocol/doozer/in
 import { type DoozerSession, type NativeSession, Server } from '../../src/server/index.ts';
 import { Scope } from '../../src/server/scope.ts';
 import { SeenViews } from '../../src/server/seen-view.ts';
-import { children, walk } from '../../src/tree/index.ts';
+import {
+  Cursors,
+  children,
+  matchesOf,
+  namesOf,
+  type Source,
+  scanEach,
+  scanIsDirectory,
+  scanStat,
+  stat,
+} from '../../src/tree/index.ts';
 import { LiveView, OldStream, type WebStream } from '../../src/webview/index.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { strictErrors } from '../support/internal-errors.ts';
+import { finish } from '../support/scan.ts';
 import { request as asked, describe as told } from './support/doozer.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { changeHidden, hasRoomAt, oneOf, someGlob, somePath } from './support/hidden.ts';
@@ -23,6 +34,12 @@ import { silentLogger } from './support/silent.ts';
 
 const compiled = (text: string): Glob => compileGlob(text) as Glob;
 const isHidden = (at: string) => /^\/ctl\/(access|seen)(\/|$)/.test(at);
+
+function all<T>(source: Source<T>, after: Path | null = null): T[] {
+  const items: T[] = [];
+  finish(scanEach(source, after, (item) => items.push(item) > 0));
+  return items;
+}
 
 test('a view holds what the patterns match, in every map and from every place', () => {
   const chance = prng(1);
@@ -40,7 +57,7 @@ test('a view holds what the patterns match, in every map and from every place', 
     const paths = [...expected.state.files.entries()].map(([at]) => at);
     const context = `${globs.map(({ text }) => text).join(' ')} in ${[...node.state.files.entries()].map(([at]) => at).join(' ')}`;
     expect(
-      [...seen.files.entries()].map(([at]) => at),
+      all(matchesOf(seen, compiled('/**'))).map((found) => found.path),
       context,
     ).toEqual(paths);
     for (const place of [
@@ -48,21 +65,28 @@ test('a view holds what the patterns match, in every map and from every place', 
       path('/ctl'),
       ...Array.from({ length: 20 }, () => somePath(chance)),
     ]) {
-      const from = [...expected.state.files.entries(place)].map(([at]) => at);
+      const from = [...expected.state.files.entries(place)]
+        .map(([at]) => at)
+        .filter((at) => at !== place);
       expect(
-        [...seen.files.entries(place)].map(([at]) => at),
+        all(matchesOf(seen, compiled('/**')), place).map((found) => found.path),
         `${place}: ${context}`,
       ).toEqual(from);
-      expect(seen.files.nextAfter(place), context).toBe(expected.state.files.nextAfter(place));
-      expect(seen.files.has(place), context).toBe(expected.state.files.has(place));
-      expect(seen.directories.get(place), `${place}: ${context}`).toBe(
-        expected.state.directories.get(place),
+      expect(finish(scanIsDirectory(seen, place)), context).toBe(
+        expected.state.directories.has(place),
       );
-      expect([...children(seen, place)]).toEqual([...children(expected.state, place)]);
+      expect(seen.files.has(place), context).toBe(expected.state.files.has(place));
+      const { kind, ...details } = stat(expected.state, place);
+      for (const cursors of [null, new Cursors(10)]) {
+        expect(finish(scanStat(seen, place, cursors)), `${place}: ${context}`).toMatchObject(
+          kind === 'directory' ? { kind, ...details } : { kind },
+        );
+      }
+      expect(all(namesOf(seen, place))).toEqual([...children(expected.state, place)]);
     }
     const glob = compiled(someGlob(chance));
     expect(
-      [...walk(seen, glob)].map((found) => found.path),
+      all(matchesOf(seen, glob)).map((found) => found.path),
       glob.text,
     ).toEqual(paths.filter((at) => glob.matches(at)));
   }
@@ -109,6 +133,7 @@ class World {
     };
     const web = { send: frames, unsentBytes: () => 0, close: hear };
     const live = new LiveView({
+      scheduler: this.#server.scheduler,
       errors: strictErrors,
       node: this.node,
       clock: this.clock,
@@ -139,6 +164,7 @@ class World {
     else if ('look' in question) this.#look({ kind: 'look', path: question.look });
     else this.native.handle(question);
     this.clock.pass(50);
+    this.clock.runAll();
   }
 }
 

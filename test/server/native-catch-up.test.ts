@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { limits } from '../../src/base/index.ts';
 import { NativeConversation, request } from './support/native.ts';
 
-const { catchUpEvents, catchUpRevisions, catchUpSlices } = limits;
+const { catchUpEvents, catchUpRevisions, scanSlices: catchUpSlices } = limits;
 
 const watch = (tag: number, glob: string, credits = 1_000_000) =>
   request('watch', { tag, glob, credits });

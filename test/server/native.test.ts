@@ -95,7 +95,7 @@ test('members are answered behind a barrier, with what the tree has taken in', (
 test('a page ends at its bound of entries, whatever the client asks for', () => {
   const talk = new NativeConversation();
   for (let i = 0; i < 1001; i++) talk.node.set(`/n/${i}`, '');
-  const page = { tag: 1, offset: 0, limit: 1_000_000, rev: null, least: null };
+  const page = { after: null, tag: 1, offset: 0, limit: 1_000_000, rev: null, least: null };
   talk.session.handle({ kind: 'list', path: '/n', ...page });
   talk.session.handle({ kind: 'walk', glob: '/n/*', ...page });
   for (const reply of talk.replies) {
@@ -109,7 +109,7 @@ test('a page ends at its bound of entries, whatever the client asks for', () => 
 test('a page of large files ends by bytes, with one file at least', () => {
   const talk = new NativeConversation();
   for (let i = 0; i < 4; i++) talk.node.set(`/big/${i}`, 'x'.repeat(200_000));
-  const page = { tag: 1, offset: 0, limit: 9, rev: null, least: null };
+  const page = { after: null, tag: 1, offset: 0, limit: 9, rev: null, least: null };
   expect(talk.ask({ kind: 'walk', glob: '/big/*', ...page })).toBe(
     '1 files @4 /big/0@1,/big/1@2 more',
   );
@@ -159,7 +159,7 @@ test('hello: version, cluster name and secret are checked, and the refusal says 
   const say = (changed: object) =>
     server.openNative({ ...hello, ...changed }, sink, () => {}).hello;
   expect(say({})).toMatchObject({ kind: 'welcome', version: 6, leaderAddress: '127.0.0.1:8046' });
-  expect(say({ clusterName: null, version: 11 })).toMatchObject({ kind: 'welcome', version: 10 });
+  expect(say({ clusterName: null, version: 12 })).toMatchObject({ kind: 'welcome', version: 11 });
   // The older of both.
   expect(say({ version: 4 })).toMatchObject({ kind: 'welcome', version: 4 });
   expect(say({ clusterName: 'other' })).toMatchObject({

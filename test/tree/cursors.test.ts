@@ -2,17 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { must } from '../../src/base/index.ts';
 import { compileGlob, type Path, path } from '../../src/paths/index.ts';
-import {
-  Cursors,
-  childAt,
-  children,
-  fileAt,
-  matchAt,
-  type View,
-  walk,
-} from '../../src/tree/index.ts';
+import { Cursors, children, fileAt, type View, walk } from '../../src/tree/index.ts';
 import { PathMapBuilder } from '../../src/tree/path-map-builder.ts';
 import type { File } from '../../src/tree/types.ts';
+import { childAt, matchAt } from '../support/scan.ts';
 import { Driver } from './driver.ts';
 
 const glob = (text: string) => must(compileGlob(text), 'a glob');
@@ -38,18 +31,12 @@ function counted(view: View): { view: View; steps: () => number } {
   let steps = 0;
   const { files } = view;
   const counting = Object.create(files, {
-    entries: {
-      value: function* (from?: Path) {
-        for (const entry of files.entries(from)) {
+    scan: {
+      value: function* (place: Path, isAfter: boolean) {
+        for (const entry of files.scan(place, isAfter, '')) {
           steps++;
           yield entry;
         }
-      },
-    },
-    nextAfter: {
-      value: (place: Path) => {
-        steps++;
-        return files.nextAfter(place);
       },
     },
     get: { value: (at: Path) => files.get(at) },

@@ -3,16 +3,15 @@ import { compileGlob, path } from '../../src/paths/index.ts';
 import {
   type Applied,
   Cursors,
-  childAt,
   describeEvent,
   describeReply,
   fileAt,
-  matchAt,
   stat,
   type View,
   walk,
 } from '../../src/tree/index.ts';
 import { type Directive, describeScenarios } from '../support/datadriven.ts';
+import { childAt, matchAt } from '../support/scan.ts';
 import { Driver } from './driver.ts';
 
 /** Ids are written as one letter. */

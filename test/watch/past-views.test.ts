@@ -3,8 +3,9 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { textOf, utf8 } from '../../src/base/index.ts';
 import { path } from '../../src/paths/index.ts';
-import { Cursors, childAt, leaseKey, type Operation, type View } from '../../src/tree/index.ts';
+import { Cursors, leaseKey, type Operation, type View } from '../../src/tree/index.ts';
 import { History } from '../../src/watch/index.ts';
+import { childAt } from '../support/scan.ts';
 import { Driver } from '../tree/driver.ts';
 
 const roomy = { revisionsMax: 1000, bytesMax: 1e9, eventSweeps: 0, eventBytesMax: 1e9 };

@@ -25,9 +25,12 @@ import { memberAddress } from './values.ts';
  * 5: in `health`, whether writes are committed, who is behind, how fast the log is saved, the clock. 6: the backup, too.
  * 7: who wrote a file or made an event; `finishUpgrade`, and in `health` whether that is to be done. 8: the lease of a file
  * in its events. 9: replicas, which hand on what they are asked to write. 10: in `health`, who shows an old
- * secret; the connections of clients.
+ * secret; the connections of clients. 11: `after` in `list` and `walk`, whose pages may be empty although more follows.
  */
-export const nativeProtocol = { newest: 10, oldest: 4 } as const;
+export const nativeProtocol = { newest: 11, oldest: 4 } as const;
+
+/** The first version with `after` and empty pages. */
+export const resumablePagesVersion = 11;
 
 /** First field of either hello, so that nobody takes another protocol for this one. */
 const magic = 'doozer';

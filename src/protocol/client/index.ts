@@ -5,6 +5,7 @@ export {
   encodeClientHello,
   encodeServerHello,
   nativeProtocol,
+  resumablePagesVersion,
 } from './hello.ts';
 export type { NativeReply } from './replies.ts';
 export { decodeReplies, encodeReplies } from './replies.ts';

@@ -117,7 +117,7 @@ const kinds = {
     ageMs,
     by,
   }),
-  /** To list. `more`: names follow these. */
+  /** To list. `more`: names may follow these. */
   names: kind(5, { ...read, names: list(text), more: flag, ageMs }),
   /** To walk. */
   files: kind(6, { ...read, files: list(file), more: flag, ageMs }),

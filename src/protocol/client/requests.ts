@@ -1,10 +1,11 @@
 import { keyForms, limits, noLease } from '../../base/index.ts';
 import type { Of, OneOf } from '../table.ts';
-import { nativeProtocol } from './hello.ts';
+import { nativeProtocol, resumablePagesVersion } from './hello.ts';
 import {
   bytes,
   flag,
   kind,
+  type LastPart,
   leaseId,
   list,
   logIndex,
@@ -36,6 +37,12 @@ const inSession = { session: sessionId, seq: whole, ackedBelow: whole };
 export type InSession = Of<typeof inSession>;
 
 const tag = whole;
+
+/** The last item that the client has. It takes the place of `offset`, which only older nodes use. */
+const after: LastPart<string | null> = {
+  ...unless(null, orNull(text)),
+  isLeftOut: (value, { version }) => (value ?? null) === null || version < resumablePagesVersion,
+};
 
 /**
  * The requests: [verb, tag, ...]. Paths and globs are as the client sent them, unchecked: a bad one is
@@ -71,9 +78,9 @@ const requests = {
   self: kind(6, { tag }),
   stat: kind(7, { tag, path: text, ...freshness }),
   /** Names in a directory, from the `offset`-th on, at most `limit`. */
-  list: kind(8, { tag, path: text, offset: signed, limit: whole, ...freshness }),
+  list: kind(8, { tag, path: text, offset: signed, limit: whole, ...freshness, after }),
   /** Files a glob matches, in walk order, from the `offset`-th on, at most `limit`. */
-  walk: kind(9, { tag, glob: text, offset: signed, limit: whole, ...freshness }),
+  walk: kind(9, { tag, glob: text, offset: signed, limit: whole, ...freshness, after }),
   /** The first matching event at or after `rev`. */
   wait: kind(10, { tag, glob: text, rev: signed }),
   /**
@@ -183,8 +190,10 @@ const message = list(
 );
 
 /** One message of these requests, in this order. */
-export const encodeRequests = (requests: readonly NativeRequest[]): Uint8Array =>
-  pack(nativeProtocol.newest, (to) => message.write(to, requests));
+export const encodeRequests = (
+  requests: readonly NativeRequest[],
+  version: number = nativeProtocol.newest,
+): Uint8Array => pack(version, (to) => message.write(to, requests));
 
 /**
  * The requests of one message, in order. Bodies are views of `bytes`, whose buffer belongs to the

@@ -170,6 +170,8 @@ export class FakeNode implements NodeHandle {
     return at < this.oldest ? 'compacted' : (this.states[at] as TreeState);
   }
 
+  pin(): void {}
+
   oldestRevision(): Revision {
     return this.oldest;
   }

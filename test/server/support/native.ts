@@ -97,7 +97,7 @@ function result(r: NativeResult): string {
 
 const noSession = { session: sessionId(0), seq: 0, ackedBelow: 0 };
 const newest = { rev: null, least: null };
-const page = { offset: 0, limit: 9, ...newest };
+const page = { offset: 0, limit: 9, after: null, ...newest };
 /** What a request has unless a test says otherwise. */
 const usual: Readonly<Record<string, object>> = {
   get: newest,

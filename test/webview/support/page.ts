@@ -1,4 +1,5 @@
 import { textOf } from '../../../src/base/index.ts';
+import { Scheduler } from '../../../src/node/index.ts';
 import { healthOf } from '../../../src/server/health.ts';
 import type { WebMessage } from '../../../src/webview/index.ts';
 import { LiveView, type WebSink, type WebStream } from '../../../src/webview/index.ts';
@@ -67,6 +68,7 @@ export class Gallery {
   constructor() {
     this.live = new LiveView({
       errors: strictErrors,
+      scheduler: new Scheduler(this.clock),
       node: this.node,
       clock: this.clock,
       health: () => healthOf(this.node, null),

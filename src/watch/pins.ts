@@ -1,0 +1,133 @@
+import { limits } from '../base/index.ts';
+import type { PastView } from './past-views.ts';
+
+/**
+ * A listing calls `begin` with its first page, `continue` with every later one and `end` with its last.
+ * Listings are only counted, so one that is abandoned keeps its revision until the pin expires.
+ */
+export type PinStep = 'begin' | 'continue' | 'end';
+
+/** While the history retains the writes anyway, a pinned view takes them in once per so many. */
+const lagMax = 512;
+
+type Pin = {
+  /** The view answers for this revision and up to its own: a transaction is seen as a whole. */
+  from: number;
+  readonly view: PastView;
+  /** The listings that have begun and not ended. */
+  listings: number;
+  /** Sweeps since the view was last read. */
+  idleSweeps: number;
+};
+
+/**
+ * Views that listings in progress keep readable after the history has compacted them.
+ *
+ * A pinned view is detached from the undo log, so it retains only its own value of each path that has
+ * changed since. Repeated writes to one file cost it nothing more.
+ */
+export class Pins {
+  /** By the revision of the view, least recently paged first. */
+  readonly #pins = new Map<number, Pin>();
+  readonly #bytesMax: number;
+  #bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** What the pinned views retain. A value that several of them share counts for each. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The oldest pinned revision; infinite if there is none. */
+  get oldest(): number {
+    return Math.min(...this.#pins.keys());
+  }
+
+  /** Returns the pinned view of `revision`, and restarts its idle time. */
+  viewAt(revision: number): PastView | null {
+    const pin = this.#find(revision);
+    if (pin !== null) pin.idleSweeps = 0;
+    return pin?.view ?? null;
+  }
+
+  /** @param oldest  the oldest revision that is readable without a pin. */
+  hold(revision: number, view: PastView, isNewListing: boolean, oldest: number): void {
+    const pin = this.#pins.get(view.revision) ?? {
+      from: revision,
+      view,
+      listings: 0,
+      idleSweeps: 0,
+    };
+    pin.from = Math.min(pin.from, revision);
+    pin.listings = isNewListing ? pin.listings + 1 : Math.max(1, pin.listings);
+    pin.idleSweeps = 0;
+    this.#pins.delete(view.revision);
+    if (this.#pins.size >= limits.pinnedRevisionsMax) this.#evict(oldest);
+    this.#pins.set(view.revision, pin);
+  }
+
+  /**
+   * @param lingers  keeps the pin for a moment after its last listing, for a client that goes on to list
+   *   a subdirectory at the same revision, or to watch from it.
+   */
+  release(revision: number, lingers: boolean): void {
+    const pin = this.#find(revision);
+    if (pin === null) return;
+    pin.listings = Math.max(0, pin.listings - 1);
+    if (pin.listings === 0 && !lingers) this.#pins.delete(pin.view.revision);
+  }
+
+  /** Called after every write. Drops the largest pins while all together exceed their limit. */
+  update(oldest: number): void {
+    this.#bytes = 0;
+    if (this.#pins.size === 0) return;
+    for (const { view } of this.#pins.values()) {
+      for (const map of [view.files, view.directories]) {
+        // A view that lags by more is still being detached by its scan, in slices.
+        if (view.revision < oldest || map.lag >= lagMax) map.detach(limits.pinDetachWritesMax);
+      }
+      this.#bytes += bytesOf(view);
+    }
+    while (this.#bytes > this.#bytesMax) {
+      const { view } = [...this.#pins.values()].reduce((a, b) =>
+        bytesOf(b.view) > bytesOf(a.view) ? b : a,
+      );
+      this.#pins.delete(view.revision);
+      this.#bytes -= bytesOf(view);
+    }
+  }
+
+  /** Called once a second. */
+  sweep(): void {
+    for (const [revision, pin] of this.#pins) {
+      const sweepsMax = pin.listings > 0 ? limits.pinIdleSeconds : limits.pinLingerSeconds;
+      if (++pin.idleSweeps > sweepsMax) this.#pins.delete(revision);
+    }
+  }
+
+  #find(revision: number): Pin | null {
+    if (this.#pins.size === 0) return null;
+    const exact = this.#pins.get(revision);
+    if (exact !== undefined) return exact;
+    for (const pin of this.#pins.values()) {
+      if (pin.from <= revision && revision <= pin.view.revision) return pin;
+    }
+    return null;
+  }
+
+  /** Prefers a pin without listings, then one that its listing can still take again. */
+  #evict(oldest: number): void {
+    const all = [...this.#pins.values()];
+    const pin =
+      all.find(({ listings }) => listings === 0) ??
+      all.find(({ from }) => from >= oldest) ??
+      all[0];
+    if (pin !== undefined) this.#pins.delete(pin.view.revision);
+  }
+}
+
+const bytesOf = ({ files, directories }: PastView): number =>
+  files.retainedBytes + directories.retainedBytes;
