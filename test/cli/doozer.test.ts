@@ -163,11 +163,11 @@ describe('doozer find', () => {
     expect(await run(['find', '-r', '0', '/'])).toMatchObject(said(0, '/\n/a\n/a/b\n'));
   });
 
-  it('exits with 0 also when there is nothing to find', async () => {
+  it('exits with 0 for a missing path, but not for a compacted revision', async () => {
     expect(await run(['find', '/none'])).toMatchObject(said(0, '', ending('NOENT')));
     expect(await run(['find', '/*'])).toMatchObject(said(0, '', ending('NOENT')));
     cluster.oldest = 5;
-    expect(await run(['find', '-r', '1', '/'])).toMatchObject(said(0, '', ending('TOO_LATE')));
+    expect(await run(['find', '-r', '1', '/'])).toMatchObject(said(1, '', ending('TOO_LATE')));
   });
 });
 

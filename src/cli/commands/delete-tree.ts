@@ -11,6 +11,8 @@ type Seen = { readonly path: string; readonly revision: number };
 
 /** Paths of files that somebody changed meanwhile, of which so many are named. */
 const namedMax = 10;
+/** Listings in a row that may lose their revision without returning a file. */
+const attemptsMax = 5;
 
 /** Deletes what is at `given` and below it, each file as it was seen; `guard`: none may be newer. */
 export async function deleteTree(
@@ -59,29 +61,43 @@ export async function deleteTree(
 
 const counted = (count: number): string => `${count} file${count === 1 ? '' : 's'}`;
 
-/** All files at and below `path` as of one revision, but for the cluster's own. */
+/**
+ * Lists the files at and below `path`, except the cluster's own. If the listing loses its revision, it
+ * resumes at a later one: each file is deleted under its own guard, so they need no common revision.
+ */
 async function filesAt(
   client: Client,
   path: string,
   found: (count: number) => void,
 ): Promise<Seen[]> {
-  const revision = await client.rev();
-  const top = await client.stat(path, { revision });
+  const top = await client.stat(path);
   if (top === null) return [];
   if (top.kind === 'file') return [{ path, revision: top.revision }];
   const seen: Seen[] = [];
-  for await (const file of client.walk(path === '/' ? '/**' : `${path}/**`, { revision })) {
-    if (file.path.startsWith('/ctl/')) continue;
-    seen.push({ path: file.path, revision: file.revision });
-    found(seen.length);
-    if (seen.length > limits.deletedTogetherMax) {
-      throw new Complaint(
-        `Error: ${path} has more than ${limits.deletedTogetherMax} files; delete the folders in it one after the other`,
-      );
+  let after: string | undefined;
+  for (let attempts = 1; ; attempts++) {
+    try {
+      for await (const file of client.walk(path === '/' ? '/**' : `${path}/**`, { after })) {
+        after = file.path;
+        attempts = 0;
+        if (file.path.startsWith('/ctl/')) continue;
+        // Only the path and the revision, so that the values can be collected.
+        seen.push({ path: file.path, revision: file.revision });
+        found(seen.length);
+        if (seen.length > limits.deletedTogetherMax) throw tooMany(path);
+      }
+      return seen;
+    } catch (error) {
+      const isLost = error instanceof ClusterError && error.code === 'ERR_COMPACTED';
+      if (!isLost || attempts >= attemptsMax) throw error;
     }
   }
-  return seen;
 }
+
+const tooMany = (path: string): Complaint =>
+  new Complaint(
+    `Error: ${path} has more than ${limits.deletedTogetherMax} files; delete the folders in it one after the other`,
+  );
 
 /** @throws Complaint when the answer is no, or nobody can be asked. */
 async function confirm(

@@ -17,7 +17,8 @@ export const find: Verb = {
   help: `Prints <path> and the path of every file and directory below it, one a line: parents before what is
 in them, names in byte order, all as of one revision.
 
-With -r, as of that revision. The status is 0 also when something could not be read; standard error says what.
+With -r, as of that revision. The status is 0 if the list is complete, also when nothing is at <path>; standard error
+then says so. Any other failure may leave the list incomplete, and the status is not 0.
 
 With -json, a line for each: {"path": PATH, "kind": "directory"}, or {"path": PATH, "kind": "file", "revision": REV,
 "size": LEN}.
@@ -43,8 +44,11 @@ ${byHelp}`,
       });
       await print();
     } catch (error) {
-      if (!(error instanceof ClusterError) || error.retry !== 'never') throw error;
+      if (!(error instanceof ClusterError)) throw error;
       await print();
+      if (count > 0) note(`doozer: the list is incomplete: it ends after ${count} lines`);
+      // As in doozer of 2011, a missing path is an empty list.
+      if (error.code !== 'ERR_NO_ENTRY' || count > 0) throw error;
       note(error);
     }
   },
