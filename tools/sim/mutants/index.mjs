@@ -5,6 +5,7 @@ import { node } from './node.mjs';
 import { raft } from './raft.mjs';
 import { recipes } from './recipes.mjs';
 import { sessions } from './sessions.mjs';
+import { slowLinks } from './slow-links.mjs';
 import { tree } from './tree.mjs';
 import { wal } from './wal.mjs';
 import { watch } from './watch.mjs';
@@ -20,6 +21,7 @@ export const mutants = [
   ...wal,
   ...sessions,
   ...recipes,
+  ...slowLinks,
 ];
 
 /** Bugs that no fault of the simulator brings to light yet; each says what is missing. */

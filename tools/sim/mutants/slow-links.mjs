@@ -1,0 +1,19 @@
+// Timeouts that ignore a message in transit.
+const source = 'a voter behind a slow link';
+
+export const slowLinks = [
+  {
+    id: 'link-ignores-progress',
+    bug: 'only whole messages keep a link open',
+    source,
+    file: 'src/links/peer-link.js',
+    edits: [['progressed(direction) {\n        this.#heard = true;', 'progressed(direction) {']],
+  },
+  {
+    id: 'raft-ignores-progress',
+    bug: 'only whole messages restart the election and quorum timeouts',
+    source,
+    file: 'src/raft/step.js',
+    edits: [['return onLinkProgress(raft, input);', 'return;']],
+  },
+];
