@@ -301,8 +301,11 @@ export const limits = {
   memberThereMs: 1000,
   /** What a leader holds is committed within this, or the cluster counts as one that takes no writes. */
   uncommittedMs: 2000,
-  /** A mean time to make the log durable that is an alarm: a leader is taken for dead after that long. */
-  slowSyncMs: 500,
+  /**
+   * Syncs of the log that repeatedly take this long raise an alarm. A leader sends no heartbeat during a sync, and two
+   * of these in a row, with the heartbeat interval, use up the shortest election timeout.
+   */
+  slowSyncMs: 200,
   /** Clocks of machines that are further apart are told of. Nothing but logs and certificates goes by them. */
   clocksApartMs: 2000,
   /** A process that was told to stop ends after this, whatever is not done by then: containers are killed after ten seconds. */

@@ -13,6 +13,7 @@ class FakeHost implements Host {
   readonly disk = () => ({ freeBytes: 1, dataBytes: null });
   sync: number | null = 5;
   readonly syncMs = () => this.sync;
+  readonly sustainedSyncMs = () => this.sync ?? 0;
   readonly clockMs = () => 1_700_000_000_000;
   readonly backup = () => null;
   readonly logLevel = () => this.level;
@@ -118,10 +119,28 @@ test('a slow disk is an alarm once it has been slow for a while', () => {
   const { node, clock } = new NativeConversation();
   const watch = new AlarmWatch({ node, clock, host });
   watch.start();
-  host.sync = 900;
+  host.sync = 400;
   clock.pass(3000);
   expect(names(host)).toEqual([]);
   clock.pass(4000);
   expect(names(host)).toEqual(['disk-slow']);
+  watch.stop();
+});
+
+test.each([
+  ['connect ECONNREFUSED', true],
+  [null, false],
+])('a node without a leader and with link trouble %s advises -a: %s', (trouble, advises) => {
+  const host = new FakeHost();
+  const { node, clock } = new NativeConversation();
+  node.leader = null;
+  const status = node.status();
+  const peers = [{ id: nodeId('NODEBBBBBBBBBBBB'), address: 'b:1', silentMs: 9000, trouble }];
+  node.status = () => ({ ...status, peers });
+  const watch = new AlarmWatch({ node, clock, host });
+  watch.start();
+  clock.pass(7000);
+  const { next } = host.alarms.standing.find(({ name }) => name === 'no-leader');
+  expect(next.includes('-a HOST:PORT')).toBe(advises);
   watch.stop();
 });
