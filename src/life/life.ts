@@ -122,7 +122,7 @@ export class Life {
       address,
       hostname: world.hostname,
       version,
-      quotaBytes: options.memory?.quotaBytes,
+      memory: options.memory,
     });
     const claim = parts.permission?.boot ?? null;
     this.#announcer = announcerOf(parts, node, () => this.#lineage, claim, this.#heard);

@@ -1,4 +1,4 @@
-import { isVoter, noLease, sameBytes, utf8 } from '../base/index.ts';
+import { isVoter, type MemoryBudget, noLease, sameBytes, utf8 } from '../base/index.ts';
 import type { NodeHandle, NodeStatus } from '../node/index.ts';
 import { nameServiceFile, nodeFile } from '../paths/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
@@ -11,8 +11,7 @@ export type PublisherParts = {
   readonly address: string;
   readonly hostname: string;
   readonly version: string;
-  /** This node's memory quota; absent or infinite: it has none. */
-  readonly quotaBytes?: number | undefined;
+  readonly memory?: Pick<MemoryBudget, 'quotaBytes'> | undefined;
 };
 
 type NamedBody = { readonly name: string; readonly body: Uint8Array };
@@ -105,12 +104,13 @@ export class NodeFilePublisher {
 
   /** Of the files that shall be there, those that are not, or say something else. */
   #missing(status: NodeStatus): NamedBody[] {
-    const { address, hostname, version, node, quotaBytes } = this.#parts;
+    const { address, hostname, version, node, memory } = this.#parts;
     const wanted: NamedBody[] = [
       { name: 'addr', body: utf8(address) },
       { name: 'hostname', body: utf8(hostname) },
       { name: 'version', body: utf8(version) },
     ];
+    const quotaBytes = memory?.quotaBytes;
     if (Number.isFinite(quotaBytes)) wanted.push({ name: 'quota', body: utf8(String(quotaBytes)) });
     if (isVoter(status.raft.membership, status.id)) {
       wanted.push({ name: 'writable', body: utf8('true') });

@@ -70,6 +70,7 @@ export class Cluster {
     'partitions',
     'resets',
     'throttles',
+    'quotas',
     'slowLinkChecks',
     'attaches',
     'diskErrors',

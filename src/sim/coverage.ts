@@ -52,6 +52,7 @@ export const floors: Readonly<Record<string, number>> = {
   partitions: 100,
   resets: 100,
   throttles: 100,
+  quotas: 100,
   slowLinkChecks: 30,
   attaches: 50,
   diskErrors: 50,

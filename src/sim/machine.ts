@@ -1,5 +1,12 @@
 import { type Copier, type CopyReport, knowsSuccessor } from '../backup/index.ts';
-import { AssertionError, ClusterError, must, type NodeId, type Prng } from '../base/index.ts';
+import {
+  AssertionError,
+  ClusterError,
+  must,
+  type NodeId,
+  type Prng,
+  unlimitedBudget,
+} from '../base/index.ts';
 import {
   Life,
   type LifeBackup,
@@ -61,6 +68,8 @@ export class Machine {
   /** Where its next process listens. */
   address: string;
   readonly disk: SimDisk;
+  /** Shared with its running node, so that a step can change the quota. */
+  readonly memory = { ...unlimitedBudget };
   readonly #parts: MachineParts;
   readonly #chance: Prng;
   #process: Process | null = null;
@@ -244,7 +253,7 @@ export class Machine {
       for (;;) {
         const parts: LifeParts = {
           world: { ...this.#lifeWorld(process), ...(beside && { backup: beside.backup }) },
-          options: { ...this.#parts.options, attach },
+          options: { ...this.#parts.options, attach, memory: this.memory },
           address: this.address,
           logger: this.#logger(process),
           through,

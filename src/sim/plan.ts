@@ -37,6 +37,7 @@ export type StepKind =
   | NamesOf<(typeof groups)[number]>
   | 'move'
   | 'throttle'
+  | 'quota'
   | 'overrule'
   | 'oldCopy'
   | 'oldCopies'
@@ -121,6 +122,7 @@ export function drawPlan(
     ...drawMoves(seed, shape),
     ...drawOverrule(seed, shape),
     ...drawThrottles(seed, shape),
+    ...drawQuotas(seed, shape),
   ];
   const workloads = [
     ...drawWorkloads(chance, shape),
@@ -226,6 +228,13 @@ function drawMoves(seed: number, { lengthMs }: Shape): Step[] {
   return Array.from({ length: 1 + below(2) }, () =>
     stepAt(chance, below(lengthMs), 'move', below(800)),
   );
+}
+
+/** A machine's memory quota is exceeded for a while, in some of the runs. From a generator of its own. */
+function drawQuotas(seed: number, { lengthMs }: Shape): Step[] {
+  const chance = prng(seed ^ 0x9007a);
+  const { below } = chance;
+  return below(5) > 0 ? [] : [stepAt(chance, below(lengthMs), 'quota', 200 + below(2500))];
 }
 
 /** A machine's links have little bandwidth for a while, in some of the runs. From a generator of its own. */

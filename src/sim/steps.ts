@@ -152,6 +152,16 @@ const acts: Readonly<Record<StepKind, Act>> = {
     cluster.net.resetClients(address);
   },
   throttle,
+  quota: ({ happened, touched, troubled, world }, machine, { forMs }) => {
+    touched.add(machine);
+    troubled.add(machine);
+    happened.quotas++;
+    machine.memory.quotaBytes = 1;
+    world.after(forMs, () => {
+      // Finite, so that the node publishes it in place of the small one.
+      machine.memory.quotaBytes = 2 ** 40;
+    });
+  },
   cutOff,
   lastHolder,
   overrule,
