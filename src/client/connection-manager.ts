@@ -102,7 +102,10 @@ export class ConnectionManager {
   submit(pending: PendingRequest): void {
     if (this.#closed) return pending.refused(closed());
     const connection = this.#connection;
-    if (connection !== null && (!pending.prompt || (connection.hasRoom && !this.#waiting.size))) {
+    if (
+      connection !== null &&
+      (!needsRoom(pending) || (connection.hasRoom && !this.#waiting.size))
+    ) {
       return connection.send(pending);
     }
     if (this.#waiting.size >= limits.proposalsMax) {
@@ -318,7 +321,7 @@ export class ConnectionManager {
     for (const pending of this.#waiting) {
       const connection = this.#connection;
       if (connection === null) return;
-      if (pending.prompt && !connection.hasRoom) continue;
+      if (needsRoom(pending) && !connection.hasRoom) continue;
       this.#waiting.delete(pending);
       connection.send(pending);
     }
@@ -350,6 +353,8 @@ export class ConnectionManager {
     for (const pending of waiting) pending.refused(why);
   }
 }
+
+const needsRoom = ({ prompt, isUrgent }: PendingRequest): boolean => prompt && isUrgent !== true;
 
 /** A request that is sent over one connection only; `over` gets its answer, or none. */
 const pendingOnce = (

@@ -23,6 +23,8 @@ type Welcome = Extract<ServerHello, { kind: 'welcome' }>;
 export type PendingRequest = {
   /** Whether it is to be answered promptly: then silence while it is open speaks against the connection. */
   readonly prompt: boolean;
+  /** It is sent even when the connection is full, ahead of requests that wait for room. */
+  readonly isUrgent?: boolean;
   /** About how many bytes it takes to send. */
   readonly size: number;
   /** The request as it is to be sent now, over `connection` under `tag`. Asked for once a connection. */

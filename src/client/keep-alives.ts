@@ -29,6 +29,7 @@ type Kept = {
 
 /** A keep-alive request that remembers the connection it was last sent over. */
 class Renewal extends Call<'keepAlive'> {
+  readonly isUrgent = true;
   connection: Connection | null = null;
 
   override request(tag: number, connection: Connection): NativeRequest {

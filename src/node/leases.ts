@@ -1,6 +1,6 @@
 import { ClusterError, type ClusterTime, type LeaseId, limits, type Term } from '../base/index.ts';
 import type { Lease, Reply, TreeState } from '../tree/index.ts';
-import { authorsVersion, isForOneFile, isOfEarlierEpoch, leaseKey } from '../tree/index.ts';
+import { deadlinesVersion, isForOneFile, isOfEarlierEpoch, leaseKey } from '../tree/index.ts';
 import type { Common } from './common.ts';
 import { DeadlineRecorder } from './lease-deadlines.ts';
 import { LeaseQueue, lookMsMax } from './lease-queue.ts';
@@ -181,7 +181,7 @@ export class Leases {
   /** Whether the lease has a deadline or is to get one. */
   #isLong({ deadline, lengthMs }: Lease): boolean {
     const { behaviourVersion } = this.#parts.applier.state;
-    return deadline !== null || (lengthMs >= this.#longMs && behaviourVersion > authorsVersion);
+    return deadline !== null || (lengthMs >= this.#longMs && behaviourVersion >= deadlinesVersion);
   }
 
   #lacksDeadline(lease: Lease): boolean {

@@ -9,7 +9,8 @@ import {
 } from '../base/index.ts';
 import type { NodeHandle, NodeStatus } from '../node/index.ts';
 import type { NativeRequest } from '../protocol/client/index.ts';
-import { authorsVersion, newestVersion } from '../tree/index.ts';
+import { newestVersion } from '../tree/index.ts';
+import { knowsRules } from './releases.ts';
 
 type Join = Extract<NativeRequest, { readonly kind: 'join' }>;
 type Change = Extract<NativeRequest, { readonly kind: 'change' }>;
@@ -152,9 +153,8 @@ function checkCluster(status: NodeStatus, request: Join): void {
   }
 }
 
-/** Native protocol 7 came with behaviour version 3. */
 function checkRelease(node: NodeHandle, version: number): void {
-  if (version >= 7 || node.view().behaviourVersion < authorsVersion) return;
+  if (knowsRules(version, node.view().behaviourVersion)) return;
   throw new ClusterError(
     'ERR_MEMBERSHIP_REFUSED',
     'Cannot join: the new node has a release that does not know the rules of this cluster; install the release of the other nodes there',

@@ -10,6 +10,8 @@ type FeedRequest = Extract<NativeRequest, { readonly kind: 'entries' | 'state' }
 
 export type FeedReadersParts = {
   readonly client: ClientConnection;
+  /** Of the native protocol on this connection. */
+  readonly version: number;
   readonly replicas: Replicas;
   readonly clock: Clock;
   readonly lane: Lane;

@@ -3,9 +3,12 @@ import type { Cancel, FeedPiece, Lane, NodeHandle, Slice, Task } from '../node/i
 import type { Clock, Timer } from '../ports/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
 import type { Abandonable } from './client-connection.ts';
+import { knowsRules } from './releases.ts';
 
 export type LogReaderParts = {
   readonly node: NodeHandle;
+  /** Of the native protocol on this connection. */
+  readonly version: number;
   readonly clock: Clock;
   readonly lane: Lane;
   readonly request: Extract<NativeRequest, { readonly kind: 'entries' }>;
@@ -107,8 +110,12 @@ export class LogReader implements Abandonable, Task {
 
   #answer({ outcome, entries, clock }: FeedPiece): void {
     if (this.#isOver) return;
-    const { node, request, answer } = this.#parts;
+    const { node, request, answer, refuse, version } = this.#parts;
     this.abandon();
+    // Checked this late because the upgrade may have been finished while the request waited.
+    if (request.replica !== null && !knowsRules(version, node.view().behaviourVersion)) {
+      return refuse(replicaTooOld());
+    }
     const { committed, digests } = node.feed;
     const ageMs = node.ageMs();
     const age = ageMs === null ? null : Math.ceil(ageMs);
@@ -120,5 +127,12 @@ export class LogReader implements Abandonable, Task {
     answer({ kind: 'entries', tag: request.tag, outcome, entries, ...state }, bytes);
   }
 }
+
+/** Such a replica would compute another state, and compares no digests across behaviour versions to notice. */
+const replicaTooOld = (): ClusterError =>
+  new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    'this replica runs a release that does not know the rules of the cluster; install the release of the members',
+  );
 
 const nothing: FeedPiece = { outcome: 'entries', entries: [], clock: null };

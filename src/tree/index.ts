@@ -57,7 +57,13 @@ export type {
   TreeLimits,
   Write,
 } from './types.ts';
-export { authorsVersion, laterLimits, newestVersion, sessionsVersion } from './types.ts';
+export {
+  authorsVersion,
+  deadlinesVersion,
+  laterLimits,
+  newestVersion,
+  sessionsVersion,
+} from './types.ts';
 export { commandGrowth, overheadBytes, replyGrowth, treeUsage } from './usage.ts';
 export type { Found, Stat } from './views.ts';
 export { children, fileAt, isDirectory, stat, walk } from './views.ts';

@@ -203,6 +203,15 @@ describe('keep-alives', () => {
     expect(lease.leftMs()).toBe(2000 + 6000 - 4900);
   });
 
+  it('do not wait behind the other requests of their client', async () => {
+    const { client, node, world } = begin();
+    const lease = await client.grant(3000);
+    node.fate = ({ kind }) => (kind === 'get' ? 'mute' : 'answer');
+    for (let i = 0; i < 5000; i++) outcomeOf(client.get('/a', { timeoutMs: 60_000 }));
+    await world.clock.advance(4000);
+    expect(lease.isLost).toBe(false);
+  });
+
   it('do not scan the other leases when one is granted or released', async () => {
     const { client, world } = begin();
     const first = await client.grant(9000);

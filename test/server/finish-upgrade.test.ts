@@ -50,12 +50,26 @@ test('only an operator finishes an upgrade', async () => {
   expect(reader.node.state.behaviourVersion).toBe(2);
 });
 
-test('a node whose release does not know the rules is not taken in', async () => {
-  const { node } = talkAt(3);
+test.each([
+  [3, 6],
+  [4, 10],
+])('under rules %i a node of protocol %i cannot join', async (rules, version) => {
+  const { node } = talkAt(rules);
   const joiner = { nodeId: otherId, address: 'n:1', clusterName: 'test', lineage: null };
   const asked = request('join', { ...joiner, membershipIndexSeen: null }) as never;
-  await expect(perform(node, asked, 6)).rejects.toMatchObject({
+  await expect(perform(node, asked, version)).rejects.toMatchObject({
     code: 'ERR_MEMBERSHIP_REFUSED',
     message: expect.stringContaining('install the release of the other nodes'),
   });
+});
+
+test('a replica whose release does not know the rules gets no more entries, but a backup does', () => {
+  const talk = talkAt(4);
+  const piece = { outcome: 'entries', entries: [], clock: null } as const;
+  Object.assign(talk.node.feed, { after: () => piece });
+  const asked = { epochId: '', after: { index: 0, term: 0 }, waitMs: 0, bytesMax: 1000 };
+  talk.ask(request('entries', { ...asked, replica: 'r:1' }));
+  expect(talk.detail).toContain('install the release of the members');
+  talk.ask(request('entries', { ...asked, replica: null }));
+  expect(talk.replies.at(-1)?.kind).toBe('entries');
 });

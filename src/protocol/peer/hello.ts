@@ -1,4 +1,4 @@
-import { authorsVersion } from '../../tree/index.ts';
+import { authorsVersion, deadlinesVersion } from '../../tree/index.ts';
 import {
   bootNumber,
   decode,
@@ -27,7 +27,7 @@ export const peerProtocol = { newest: 5, oldest: 2 } as const;
 
 /** Who speaks this version, or a later one, knows the rules of `behaviourVersion`. */
 export const peerVersionFor = (behaviourVersion: number): number => {
-  if (behaviourVersion > authorsVersion) return 5;
+  if (behaviourVersion >= deadlinesVersion) return 5;
   return behaviourVersion >= authorsVersion ? 4 : peerProtocol.oldest;
 };
 
