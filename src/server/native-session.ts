@@ -1,13 +1,5 @@
-import {
-  assert,
-  ClusterError,
-  type Effect,
-  type ErrorBoundary,
-  internalError,
-  limits,
-  type Revision,
-} from '../base/index.ts';
-import type { Cancel, LeaseWaiter, NodeHandle } from '../node/index.ts';
+import { assert, ClusterError, type Effect, internalError, type Revision } from '../base/index.ts';
+import type { Cancel, NodeHandle } from '../node/index.ts';
 import type { Glob } from '../paths/index.ts';
 import type { Clock, Random } from '../ports/index.ts';
 import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
@@ -27,19 +19,12 @@ import {
   unasked,
   wroteReply,
 } from './native-answers.ts';
+import { keepAlive } from './native-keep-alive.ts';
 import { NativeReadQueue } from './native-read-queue.ts';
 import { toSee } from './native-reads.ts';
 import { commandOf, type WriteRequest } from './native-writes.ts';
 import { answerOfNode, type NodeParts, type OwnRequest, rightTo } from './own-answers.ts';
-import {
-  awaitEvent,
-  look,
-  lookAtLeast,
-  Pending,
-  propose,
-  revisionAsked,
-  tooManyWaits,
-} from './pending.ts';
+import { awaitEvent, look, lookAtLeast, propose, revisionAsked, tooManyWaits } from './pending.ts';
 import { ProgressNotifier } from './progress-notifier.ts';
 import { type RelayParts, relay } from './relay.ts';
 import { WatchStream } from './watch-stream.ts';
@@ -146,7 +131,9 @@ export class NativeSession implements Answerer<NativeRequest> {
       case 'keys':
         return this.#write(request);
       case 'keepAlive':
-        return this.#keepAlive(request);
+        if (this.#may(request, request.renew ? 'write' : 'read'))
+          keepAlive(this, request, this.#parts.sink);
+        return;
       case 'members':
         if (this.#may(request, 'know')) look(this, request, null);
         return;
@@ -265,33 +252,6 @@ export class NativeSession implements Answerer<NativeRequest> {
     const { session, seq, ackedBelow } = request;
     if (session === 0) propose(this, request, command);
     else propose(this, request, command, { session, seq, ackedBelow });
-  }
-
-  #keepAlive(request: OfKind<'keepAlive'>): void {
-    const { tag, leases, renew } = request;
-    if (!this.#may(request, renew ? 'write' : 'read')) return;
-    const { keepAliveLeasesMax: most } = limits;
-    if (leases.length > most) {
-      const words = `Cannot keep ${leases.length} leases alive at once: at most ${most}`;
-      return this.refuse(request, new ClusterError('ERR_TOO_LARGE', words));
-    }
-    if (leases.length === 0) return this.#answer({ kind: 'leases', tag, leftMs: [] });
-    const pending = new Pending<NativeRequest>(this, request, 'none');
-    const waiter: LeaseWaiter & ErrorBoundary = {
-      left: (leftMs) =>
-        pending.finish(() => {
-          // Whole milliseconds, and never one too many.
-          const whole = leftMs.map((left) => Math.max(0, Math.floor(left)));
-          this.#answer({ kind: 'leases', tag, leftMs: whole });
-        }),
-      failed: (error) => pending.failed(error),
-      threw: (error) => pending.threw(error),
-    };
-    try {
-      this.client.node.keepAlive(leases, renew, waiter);
-    } catch (error) {
-      pending.threw(error);
-    }
   }
 
   #wait(request: OfKind<'wait'>): void {
