@@ -2,11 +2,13 @@ import { ClusterError, shown } from '../base/index.ts';
 import {
   compileGlob,
   type Glob,
+  keySpaceFile,
   type Path,
   parsePath,
   pathForm,
   sequencePath,
 } from '../paths/index.ts';
+import { type Command, parseKeySpace, type View } from '../tree/index.ts';
 import type { ServerLimits } from './client-connection.ts';
 
 /*
@@ -63,3 +65,21 @@ const pathTooLong = (text: string, bounds: ServerLimits): ClusterError =>
     'ERR_TOO_LARGE',
     `Cannot take "${shown(text)}": a path has at most ${bounds.pathBytesMax} bytes, this one ${text.length}`,
   );
+
+/**
+ * A file from before `/ctl/keys` was reserved may have a negative counter. `apply` cannot record the
+ * reply with such a key, and cannot reject it either without a new behaviour version.
+ */
+export function checkKeySpace(
+  { begin, space: name }: Extract<Command, { readonly kind: 'takeKeys' }>,
+  { files }: View,
+): ClusterError | null {
+  const file = files.get(keySpaceFile(name));
+  const space = file === undefined ? null : parseKeySpace(file.body);
+  if (begin !== null || space === null || space.form === 'uuid') return null;
+  if (space.next >= 0 && (space.form === 'short' || space.epoch >= 0)) return null;
+  return new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `Cannot take keys of "${name}": its stored counter is negative; set it with "doozer keys -begin N ${name}"`,
+  );
+}

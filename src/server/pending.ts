@@ -19,6 +19,7 @@ import type { Glob } from '../paths/index.ts';
 import type { Clock } from '../ports/index.ts';
 import type { Command, Event, InSession, Reply, Scan, View } from '../tree/index.ts';
 import { audited, changesAny, changesControl, changesNames } from './audit.ts';
+import { checkKeySpace } from './checks.ts';
 import type { Abandonable, Answerer, ClientConnection } from './client-connection.ts';
 import { lackingForNames } from './names.ts';
 import { denied } from './scope.ts';
@@ -66,6 +67,8 @@ function submit(
   inSession?: InSession,
 ): void {
   const { author, operated } = client;
+  const malformed = command.kind === 'takeKeys' ? checkKeySpace(command, client.node.view()) : null;
+  if (malformed !== null) return pending.failed(malformed);
   if (operated === null || !changesControl(command)) {
     const waiter = changesAny(command, client.audited)
       ? audited(client.logger, author, command, pending, client.audited)

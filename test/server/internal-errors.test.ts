@@ -125,13 +125,21 @@ describe('the apply loop of a real node', () => {
     await expect(cluster.run(1000)).rejects.toThrow('T3: a directory is counted');
   });
 
-  it('stops when apply itself throws', async () => {
+  it('stops when apply itself throws', async ({ onTestFinished }) => {
     const cluster = await Cluster.found();
     const node = new Readable(cluster);
     const client = node.client();
     await node.settle(client.rev());
     const { files } = cluster.node('A').view();
-    vi.spyOn(files, 'get').mockImplementation(boom);
+    const { get: lookUp } = files;
+    // Only apply looks this path up, in whichever version of the map is current by then.
+    const spy = vi.spyOn(Object.getPrototypeOf(files), 'get').mockImplementation(function (
+      this: typeof files,
+      path,
+    ) {
+      return path === '/a' ? boom() : lookUp.call(this, path as never);
+    });
+    onTestFinished(() => spy.mockRestore());
     await expect(node.settle(client.set('/a', 'x', -1))).rejects.toThrow('boom');
     expect(cluster.fatals).toHaveLength(1);
   });
