@@ -4,6 +4,7 @@ export type { Path, PathPlace } from './path.ts';
 export {
   ancestorsOf,
   childOf,
+  commonPrefixLength,
   comparePathAt,
   comparePaths,
   endOfSubtree,

@@ -81,7 +81,9 @@ export const isBelow = (path: Path, above: Path): boolean =>
     ? path !== rootPath
     : path.length > above.length &&
       path.charCodeAt(above.length) === slash &&
-      path.startsWith(above);
+      (above.length < nativeCompareMin
+        ? path.startsWith(above)
+        : path.slice(0, above.length) === above);
 
 /**
  * Walk order: depth first, the names of a directory by their bytes. So `/a/b` comes before `/a-b`
@@ -91,13 +93,27 @@ export const isBelow = (path: Path, above: Path): boolean =>
  * same text, stand together.
  */
 export function comparePaths(a: Path, b: Path): number {
-  const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) {
-    const x = a.charCodeAt(i);
-    const y = b.charCodeAt(i);
-    if (x !== y) return x === slash ? -1 : y === slash ? 1 : x - y;
+  const at = commonPrefixLength(a, b);
+  if (at === a.length || at === b.length) return a.length - b.length;
+  const x = a.charCodeAt(at);
+  const y = b.charCodeAt(at);
+  return x === slash ? -1 : y === slash ? 1 : x - y;
+}
+
+/** From this length on, comparing two slices natively is faster than a loop over their characters. */
+const nativeCompareMin = 64;
+
+/** Returns the number of leading characters that `a` and `b` share. */
+export function commonPrefixLength(a: string, b: string): number {
+  let end = Math.min(a.length, b.length);
+  let at = 0;
+  while (end - at >= 2 * nativeCompareMin) {
+    const middle = (at + end) >>> 1;
+    if (a.slice(at, middle) === b.slice(at, middle)) at = middle;
+    else end = middle;
   }
-  return a.length - b.length;
+  while (at < end && a.charCodeAt(at) === b.charCodeAt(at)) at++;
+  return at;
 }
 
 /** The same for a path in bytes, of which no text need be made. */

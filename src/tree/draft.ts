@@ -7,9 +7,10 @@ import {
   noLease,
   type Revision,
 } from '../base/index.ts';
-import { type Path, parentOf, rootPath } from '../paths/index.ts';
+import { type Path, rootPath } from '../paths/index.ts';
 import { byNobody } from './authors.ts';
 import { DigestSum, mix } from './digest.ts';
+import type { Directories } from './directories.ts';
 import { KeptEvent, WrittenFile } from './kept.ts';
 import { isForOneFile, type Lease, leaseDigest, leaseKey, mayUse } from './lease.ts';
 import type { PathMap } from './path-map.ts';
@@ -27,7 +28,7 @@ export class Draft {
   leaseBytes: number;
   #events: Event[] | null = null;
   #files: PathMap<File>;
-  #directories: PathMap<number>;
+  #directories: Directories;
   #revision: Revision;
   /** `null` until a file is written. */
   #sum: DigestSum | null = null;
@@ -58,7 +59,7 @@ export class Draft {
     return this.#files;
   }
 
-  get directories(): PathMap<number> {
+  get directories(): Directories {
     return this.#directories;
   }
 
@@ -115,7 +116,7 @@ export class Draft {
     this.fileBytes += fileUsage(path, file) - (old === undefined ? 0 : fileUsage(path, old));
     this.#sum ??= new DigestSum(this.#before);
     if (old !== undefined) this.#sum.subtract(path, old);
-    else this.#addName(path);
+    else this.#directories = this.#directories.withFile(path);
     this.#sum.addDigest(file);
     const leaseBefore = old?.lease ?? noLease;
     if (leaseBefore === lease) return;
@@ -132,7 +133,7 @@ export class Draft {
     this.fileBytes -= fileUsage(path, old);
     this.#sum ??= new DigestSum(this.#before);
     this.#sum.subtract(path, old);
-    this.#removeName(path);
+    this.#directories = this.#directories.withoutFile(path);
     if (old.lease !== noLease) this.#untie(path, old.lease);
   }
 
@@ -222,31 +223,4 @@ export class Draft {
     const event = new KeptEvent(kind, path, this.#revision, file, before, this.#authorship);
     this.#events = appended(this.#events, event);
   }
-
-  #addName(path: Path): void {
-    this.#directories = withName(this.#directories, path);
-  }
-
-  /** `path` is gone: its directory holds one name less, and with none left is gone too (T3). */
-  #removeName(path: Path): void {
-    for (let at = parentOf(path); at !== null; at = parentOf(at)) {
-      const count = must(this.#directories.get(at), 'T3: a file stands in directories');
-      if (count > 1 || at === rootPath) {
-        this.#directories = this.#directories.with(at, count - 1);
-        return;
-      }
-      this.#directories = this.#directories.without(at);
-    }
-  }
-}
-
-/** `path` is a new file: its directory holds one name more, and may be new itself. */
-export function withName(directories: PathMap<number>, path: Path): PathMap<number> {
-  let counted = directories;
-  for (let at = parentOf(path); at !== null; at = parentOf(at)) {
-    const count = directories.get(at);
-    counted = counted.with(at, (count ?? 0) + 1);
-    if (count !== undefined) break;
-  }
-  return counted;
 }

@@ -1,6 +1,7 @@
 import { assert, isMember, must, noLease, parseNodeId } from '../base/index.ts';
-import { type Path, parentOf, rootPath } from '../paths/index.ts';
+import { commonPrefixLength, isBelow, type Path, rootPath } from '../paths/index.ts';
 import { DigestSum, noDigest, sameDigest } from './digest.ts';
+import { directoryAt, newEntries } from './directories.ts';
 import { leaseDigest, leaseKey, savedReply } from './lease.ts';
 import { slotsOf } from './slots.ts';
 import type { TreeState } from './state.ts';
@@ -72,20 +73,21 @@ function checkUsage({ files, leases, fileBytes, leaseBytes }: TreeState): void {
 }
 
 function checkDirectories({ files, directories }: TreeState): void {
-  const counts = new Map<Path, Set<Path>>([[rootPath, new Set()]]);
+  const counts = new Map<Path, number>([[rootPath, 0]]);
+  let last: Path | null = null;
   for (const [file] of files.entries()) {
     assert(!directories.has(file), 'T3: no path is both a file and a directory');
-    let below: Path = file;
-    for (let at = parentOf(file); at !== null; at = parentOf(at)) {
-      const names = counts.get(at) ?? new Set();
-      counts.set(at, names.add(below));
-      assert(!files.has(at), 'T3: no file stands above another');
-      below = at;
-    }
+    assert(last === null || !isBelow(file, last), 'T3: no file stands above another');
+    // In walk order, a file adds a name to the lowest directory that it shares with the previous one.
+    const sharedEnd = file.lastIndexOf('/', commonPrefixLength(last ?? rootPath, file) - 1);
+    const shared = directoryAt(file, sharedEnd);
+    counts.set(shared, (counts.get(shared) ?? 1) + 1);
+    for (const directory of newEntries(shared, file)) counts.set(directory, 1);
+    last = file;
   }
   assert(counts.size === directories.size, 'T3: every directory holds a name, but the root');
-  for (const [at, names] of counts) {
-    assert(directories.get(at) === names.size, 'T3: a directory counts the names it holds');
+  for (const [at, count] of counts) {
+    assert(directories.get(at) === count, 'T3: a directory counts the names it holds');
   }
 }
 

@@ -1,5 +1,6 @@
 import { asciiAt, must } from '../base/index.ts';
 import {
+  commonPrefixLength,
   comparePaths,
   isBelow,
   isNextBeside,
@@ -9,8 +10,10 @@ import {
   pathAt,
   rootPath,
 } from '../paths/index.ts';
+import { Directories, directoryAt, isDeep, newEntries } from './directories.ts';
 import type { FileRecord } from './file-record.ts';
 import { PackedFilesBuilder } from './packed-files-builder.ts';
+import { PathMap } from './path-map.ts';
 import { PathMapBuilder } from './path-map-builder.ts';
 import type { Places } from './places.ts';
 
@@ -20,8 +23,10 @@ type OpenDirectory = { readonly path: Path; count: number };
 /** Builds files and the directories they stand in, from files in walk order. */
 export class PlacesBuilder {
   readonly #files = new PackedFilesBuilder();
-  readonly #directories = new PathMapBuilder<number>();
-  /** From the root to the one that the last file stands in. */
+  readonly #shallow = new PathMapBuilder<number>();
+  /** Not built in order: a deep directory may turn out to need an entry after those below it. */
+  #deep = PathMap.empty<number>();
+  /** The directories with an entry, from the root to the parent of the last file. */
   readonly #open: OpenDirectory[] = [];
   /** The last file's path, and where its name begins in it. */
   #last: PathPlace | null = null;
@@ -47,7 +52,7 @@ export class PlacesBuilder {
       if (path === rootPath || (last !== null && isBelow(path, last))) {
         return 'a file stands below a file';
       }
-      this.#enterAbove(path);
+      this.#enterAbove(path, last ?? rootPath);
       this.#nameAt = path.lastIndexOf('/') + 1;
     }
     this.#top().count++;
@@ -62,20 +67,19 @@ export class PlacesBuilder {
 
   finish(hasAuthors: boolean): Places {
     while (this.#open.length > 0) this.#leave();
-    return { files: this.#files.finish(hasAuthors), directories: this.#directories.finish() };
+    const directories = new Directories(this.#shallow.finish(), this.#deep);
+    return { files: this.#files.finish(hasAuthors), directories };
   }
 
-  /** The directory of `path` becomes the one that is open last. */
-  #enterAbove(path: Path): void {
-    let directory = this.#top();
-    while (!isBelow(path, directory.path)) {
-      this.#leave();
-      directory = this.#top();
-    }
-    const from = directory.path === rootPath ? 1 : directory.path.length + 1;
-    for (let at = path.indexOf('/', from); at !== -1; at = path.indexOf('/', at + 1)) {
-      directory.count++;
-      directory = this.#enter(path.slice(0, at) as Path);
+  /** Makes the parent of `path` the last open directory. `last` is the previous file. */
+  #enterAbove(path: Path, last: Path): void {
+    const shared = directoryAt(path, path.lastIndexOf('/', commonPrefixLength(last, path) - 1));
+    while (this.#top().path.length > shared.length) this.#leave();
+    // So far its only name was the directory that leads to `last`.
+    if (this.#top().path.length < shared.length) this.#enter(shared).count = 1;
+    for (const directory of newEntries(shared, path)) {
+      this.#top().count++;
+      this.#enter(directory);
     }
   }
 
@@ -84,7 +88,7 @@ export class PlacesBuilder {
   }
 
   #enter(path: Path): OpenDirectory {
-    this.#directories.add(path, 0);
+    if (!isDeep(path)) this.#shallow.add(path, 0);
     const directory = { path, count: 0 };
     this.#open.push(directory);
     return directory;
@@ -92,7 +96,8 @@ export class PlacesBuilder {
 
   #leave(): void {
     const { path, count } = this.#top();
-    this.#directories.replace(path, count);
+    if (isDeep(path)) this.#deep = this.#deep.with(path, count);
+    else this.#shallow.replace(path, count);
     this.#open.pop();
   }
 }

@@ -1,24 +1,25 @@
-import { type Path, parentOf } from '../paths/index.ts';
+import { type Path, rootPath } from '../paths/index.ts';
+import type { Directories } from './directories.ts';
 import type { PathMap } from './path-map.ts';
 import type { File } from './types.ts';
 
 /** The part of a state that says what stands where. */
 export type Places = {
   readonly files: PathMap<File>;
-  readonly directories: PathMap<number>;
+  readonly directories: Directories;
 };
 
-/**
- * Whether an ancestor of `path` is a file. The nearest ancestor that exists decides: above a
- * directory there are only directories.
- */
-export function isBelowFile({ files, directories }: Places, path: Path): boolean {
-  for (let at = parentOf(path); at !== null; at = parentOf(at)) {
-    if (directories.has(at)) return false;
-    if (files.has(at)) return true;
-  }
-  return false;
+/** Returns the ancestor of `path` that is a file, or `null`. Only the first missing directory can be one. */
+export function fileAbove({ files, directories }: Places, path: Path): Path | null {
+  if (path === rootPath) return null;
+  const end = path.indexOf('/', directories.nearestAbove(path).length + 1);
+  if (end === -1) return null;
+  const ancestor = path.slice(0, end) as Path;
+  return files.has(ancestor) ? ancestor : null;
 }
+
+export const isBelowFile = (places: Places, path: Path): boolean =>
+  fileAbove(places, path) !== null;
 
 /** Whether a file may be written at `path` as far as other files are concerned. */
 export const canHoldFile = (places: Places, path: Path): boolean =>

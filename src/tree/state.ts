@@ -12,8 +12,9 @@ import {
   type Revision,
   type Term,
 } from '../base/index.ts';
-import { type Path, rootPath } from '../paths/index.ts';
+import type { Path } from '../paths/index.ts';
 import { noDigest } from './digest.ts';
+import { Directories } from './directories.ts';
 import { lengthOf } from './kept.ts';
 import { type Lease, weighLease } from './lease.ts';
 import { PathMap, type ScanStep } from './path-map.ts';
@@ -32,10 +33,7 @@ export type TreeState = {
   /** The highest stamp so far. T5: never falls. */
   readonly clusterTime: ClusterTime;
   readonly files: PathMap<File>;
-  /**
-   * How many names each directory holds. T3: none but the root holds none; the root is always here.
-   */
-  readonly directories: PathMap<number>;
+  readonly directories: Directories;
   /** The sum of the digests of all files. */
   readonly filesDigest: Digest;
   /**
@@ -79,7 +77,7 @@ export type SeenFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
   readonly scan: (place: Path, isAfter: boolean, within: string) => Iterable<ScanStep<File>>;
 };
 
-export type SeenDirectories = Pick<PathMap<number>, 'index'> & {
+export type SeenDirectories = Pick<Directories, 'index'> & {
   /**
    * Returns the number of names in a directory. `unknown`: the reader may see only part of it, perhaps
    * nothing, which takes a scan to find out (`scanStat`, `scanIsDirectory`).
@@ -113,7 +111,7 @@ export function emptyTree(): TreeState {
     appliedTerm: noTerm,
     clusterTime: noTime,
     files: PathMap.empty<File>(lengthOf),
-    directories: PathMap.empty<number>().with(rootPath, 0),
+    directories: Directories.empty(),
     filesDigest: noDigest,
     lastEvent: null,
     lineage: null,

@@ -1,7 +1,8 @@
 // Estimates the memory that a tree occupies, for the quota. The estimate is a function of the state alone, so
 // all nodes of one release report the same figure. It is not part of snapshots or digests.
 import { fileLeaseWindow, limits, noLease } from '../base/index.ts';
-import { isSlot, keySpaceFile, type Path, slotsFolder } from '../paths/index.ts';
+import { isSlot, keySpaceFile, type Path, rootPath, slotsFolder } from '../paths/index.ts';
+import { isDeep, newEntries } from './directories.ts';
 import { lengthOf } from './kept.ts';
 import type { Lease } from './lease.ts';
 import type { TreeState } from './state.ts';
@@ -85,11 +86,10 @@ function branchGrowth(state: TreeState, operations: readonly Operation[]): numbe
   return bytes;
 }
 
-/** Assumes that the file has a lease and that all its directories are new. */
+/** Assumes that the file has a lease and that all its directories are new. A deep file may also add the entry where it branches off. */
 function newFileBytes(path: string): number {
-  let bytes = overheadBytes.file + overheadBytes.leasedFile + path.length;
-  for (let at = path.indexOf('/', 1); at !== -1; at = path.indexOf('/', at + 1)) {
-    bytes += overheadBytes.directory;
-  }
-  return bytes;
+  const entries = newEntries(rootPath, path as Path).length + (isDeep(path as Path) ? 1 : 0);
+  return (
+    overheadBytes.file + overheadBytes.leasedFile + path.length + entries * overheadBytes.directory
+  );
 }

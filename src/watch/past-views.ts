@@ -48,7 +48,7 @@ export class PastViews {
     const asked = this.#asked.get(at) ?? {
       revision: at,
       files: view.files.later(later) ?? view.files,
-      directories: view.directories,
+      directories: view.directories.forReader(),
       leases: this.#leases,
     };
     // In the order in which they were asked for.

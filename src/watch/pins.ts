@@ -85,7 +85,7 @@ export class Pins {
     this.#bytes = 0;
     if (this.#pins.size === 0) return;
     for (const { view } of this.#pins.values()) {
-      for (const map of [view.files, view.directories]) {
+      for (const map of [view.files, view.directories.shallow, view.directories.deep]) {
         // A view that lags by more is still being detached by its scan, in slices.
         if (view.revision < oldest || map.lag >= lagMax) map.detach(limits.pinDetachWritesMax);
       }
@@ -130,4 +130,4 @@ export class Pins {
 }
 
 const bytesOf = ({ files, directories }: PastView): number =>
-  files.retainedBytes + directories.retainedBytes;
+  files.retainedBytes + directories.shallow.retainedBytes + directories.deep.retainedBytes;

@@ -1,5 +1,5 @@
 import { type InternalErrors, limits } from '../base/index.ts';
-import { nameOf, type Path, parentOf } from '../paths/index.ts';
+import { isBelow, type Path, rootPath } from '../paths/index.ts';
 import type { Scan, View } from '../tree/index.ts';
 import { DirectoryList } from './directory-list.ts';
 import { GlobList } from './glob-list.ts';
@@ -66,11 +66,13 @@ export class Lists {
   }
 
   note(path: Path, revision: number): void {
-    let below = path;
-    for (let at = parentOf(path); at !== null; at = parentOf(at)) {
-      const lists = this.#byDirectory.get(at);
-      if (lists !== undefined) for (const list of lists) list.note(nameOf(below), revision);
-      below = at;
+    // By open directory, not by ancestor: a path may have thousands of those.
+    for (const [directory, lists] of this.#byDirectory) {
+      if (!isBelow(path, directory)) continue;
+      const from = directory === rootPath ? 1 : directory.length + 1;
+      const end = path.indexOf('/', from);
+      const name = path.slice(from, end === -1 ? path.length : end);
+      for (const list of lists) list.note(name, revision);
     }
     this.#services?.note(path, revision);
     if (this.#globs.size === 0) return;

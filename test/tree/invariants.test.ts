@@ -29,7 +29,7 @@ describe('checkTree() says no when broken on purpose', () => {
     [/T3: no path is both/, () => counted('/a/b', 1)],
     [
       /T3: every directory/,
-      () => ({ ...state, directories: state.directories.without(path('/a')) }),
+      () => ({ ...state, directories: state.directories.withoutFile(path('/a/b')) }),
     ],
     [/T4: the lease/, () => changed({ lease: leaseId(5) })],
     [/fileBytes/, () => ({ ...state, fileBytes: 0 })],
@@ -44,7 +44,7 @@ describe('checkTree() says no when broken on purpose', () => {
   });
   const counted = (at: string, count: number): TreeState => ({
     ...state,
-    directories: state.directories.with(path(at), count),
+    directories: state.directories.withCount(path(at), count),
   });
   const withBody = (at: string, body: string): TreeState => {
     const old = must(state.files.get(path(at)), 'a file');

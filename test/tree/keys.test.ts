@@ -152,7 +152,7 @@ test('a space that is used up says so, and what else there is', () => {
 
 test('there are only so many spaces', () => {
   const driver = founded();
-  const directories = driver.state.directories.with(path('/ctl/keys'), limits.keySpacesMax);
+  const directories = driver.state.directories.withCount(path('/ctl/keys'), limits.keySpacesMax);
   const full = new Driver({ ...driver.state, directories }, false);
   expect(keys(full, 'orders')).toMatch(/has 10000 key spaces.*take one that is there/);
 });
