@@ -3,6 +3,7 @@ import type { Clock, Logger, Timer } from '../ports/index.ts';
 import {
   decodeClientHello,
   decodeRequests,
+  decodeRequestsLazily,
   encodeReplies,
   encodeServerHello,
   type NativeReply,
@@ -36,6 +37,9 @@ export const closeCodes = {
   internalError: 1011,
 } as const;
 
+/** A request, or a function that decodes it: a large message is decoded as its requests are handled. */
+type Received = NativeRequest | (() => NativeRequest);
+
 /** A client of the native protocol. Each message of the wire is one of the protocol. */
 export class NativeConnection implements Connection {
   readonly #parts: NativeConnectionParts;
@@ -43,7 +47,7 @@ export class NativeConnection implements Connection {
   /** Until the hello; then, if it is refused late, until its answer leaves. */
   #patience: Timer;
   readonly #responses: ResponseQueue<NativeReply>;
-  readonly #requests: RequestQueue<NativeRequest>;
+  readonly #requests: RequestQueue<Received>;
   /** `null` until the hello was welcome. */
   #session: NativeSession | null = null;
   /** Of the protocol, as agreed in the hellos. */
@@ -66,9 +70,9 @@ export class NativeConnection implements Connection {
       overrun: () => this.drop(closeCodes.refused, 'it does not read its answers'),
       threw: (error) => this.#threw(error),
     });
-    this.#requests = new RequestQueue<NativeRequest>({
+    this.#requests = new RequestQueue<Received>({
       clock: parts.clock,
-      handle: (request) => this.#session?.handle(request),
+      handle: (request) => this.#handle(request),
       mayTake: () => this.#session?.client.full !== true && this.#responses.room,
       pause: () => wire.pause(),
       resume: () => wire.resume(),
@@ -117,11 +121,24 @@ export class NativeConnection implements Connection {
     try {
       if (this.#requests.closed) return;
       if (this.#session === null) this.#greet(bytes);
-      else this.#requests.offer(decodeRequests(bytes));
+      else if (bytes.length <= limits.batchBytesMax) this.#requests.offer(decodeRequests(bytes));
+      else this.#requests.offer(decodeRequestsLazily(bytes));
     } catch (error) {
-      if (error instanceof ClusterError) this.drop(closeCodes.protocolError, error.message);
-      else this.#threw(error);
+      this.#failed(error);
     }
+  }
+
+  #handle(request: Received): void {
+    try {
+      this.#session?.handle(typeof request === 'function' ? request() : request);
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  #failed(error: unknown): void {
+    if (error instanceof ClusterError) this.drop(closeCodes.protocolError, error.message);
+    else this.#threw(error);
   }
 
   /** No tag is known to respond to, so the connection is closed. */
@@ -192,6 +209,8 @@ export class NativeConnection implements Connection {
     this.#patience.cancel();
     this.#requests.close();
     this.#responses.close();
+    // A paused wire would never read the client's half of the closing handshake.
+    this.#wire.resume();
     this.#wire.close(code, reason);
   }
 }

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { type RawData, WebSocket } from 'ws';
-import { Alarms } from '../../src/base/index.ts';
+import { Alarms, limits } from '../../src/base/index.ts';
 import {
   type ClientHello,
   decodeReplies,
+  decodeRequests,
   decodeServerHello,
   encodeClientHello,
   encodeRequests,
@@ -75,8 +76,15 @@ test('hello first, then requests and replies', async () => {
   });
   client.ask(set(1, '/a', 'x'), get(2, '/a'), request('ping', { tag: 3 }));
   expect(await client.got(3)).toEqual(['1 revision 1', '2 value @1 rev=1 "x"', '3 pong']);
-  // One turn answered them all.
-  expect(client.messages).toBe(1);
+  // Requests that are handled in one time slice are answered in one message. On a busy machine a slice may end early.
+  const messageCounts = [];
+  for (let round = 1; round <= 10; round++) {
+    const before = client.messages;
+    client.ask(...[1, 2, 3].map((tag) => request('ping', { tag })));
+    await client.got(3 + 3 * round);
+    messageCounts.push(client.messages - before);
+  }
+  expect(Math.min(...messageCounts)).toBe(1);
 });
 
 test('a client of each version is sent the fields that it knows', async () => {
@@ -243,4 +251,29 @@ test('stop() promises nothing about a request that it gave up', async () => {
   await served.listener.stop();
   await until(() => client.closing !== null);
   expect(client.replies).toEqual([]);
+});
+
+test('a large message is decoded request by request, and oversized lists are refused by their length', async () => {
+  const served = await Served.open();
+  served.node.found(2);
+  const client = await Client.greet(served);
+  const ifTrue = Array.from({ length: 100_000 }, () => ({ kind: 'get', path: '/a' }));
+  const leases = Array.from({ length: 50_000 }, (_, i) => i + 1);
+  const bytes = encodeRequests([
+    request('transact', { tag: 1, compares: [], ifTrue, ifFalse: [] }),
+    request('keepAlive', { tag: 2, leases, renew: true }),
+    request('ping', { tag: 3 }),
+  ]);
+  client.socket.send(bytes);
+  await client.got(3);
+  expect(client.replies).toMatchObject([
+    { code: 'ERR_TOO_LARGE', detail: expect.stringContaining('100000 compares and operations') },
+    { code: 'ERR_TOO_LARGE', detail: expect.stringContaining('50000 leases') },
+    { kind: 'pong' },
+  ]);
+  const [decoded] = decodeRequests(bytes);
+  expect(Object.keys(decoded.ifTrue)).toHaveLength(limits.requestItemsMax);
+  client.socket.send(Buffer.concat([bytes, Buffer.from([0])]));
+  await until(() => client.closing !== null);
+  expect(client.closing).toMatch(/^1002 .*1 bytes too many/);
 });

@@ -10,7 +10,7 @@ export {
 export type { NativeReply } from './replies.ts';
 export { decodeReplies, encodeReplies } from './replies.ts';
 export type { InSession, NativeRequest } from './requests.ts';
-export { decodeRequests, encodeRequests } from './requests.ts';
+export { decodeRequests, decodeRequestsLazily, encodeRequests } from './requests.ts';
 export { sizeHint, transactionBytes } from './sizes.ts';
 export type {
   BackupHealth,

@@ -109,3 +109,42 @@ export function unpack<T>(bytes: Uint8Array, what: string, read: (from: Unpacker
   from.end();
   return value;
 }
+
+/**
+ * A list whose receiver refuses it, by its length, when it has more than `decodedMax` items. Further items are
+ * skipped and leave holes, so the refusal can state the length without millions of objects being created first.
+ */
+export const countedList = <T>(part: Part<T>, decodedMax: number): Part<readonly T[]> => ({
+  write: list(part).write,
+  read: (from) =>
+    from.list(() => {
+      const length = from.left;
+      const values: T[] = [];
+      while (from.left > 0 && values.length < decodedMax) values.push(part.read(from));
+      from.skipRest();
+      values.length = length;
+      return values;
+    }),
+});
+
+/**
+ * Splits a message that is one list into a function per item, each of which decodes it. They must be called in order.
+ *
+ * @throws ERR_BAD_FRAME, as do the functions.
+ */
+export function unpackLazily<T>(
+  bytes: Uint8Array,
+  what: string,
+  { read }: Part<T>,
+  lengthMax: number,
+): (() => T)[] {
+  const from = new Unpacker(bytes, what);
+  const length = from.enterList(lengthMax);
+  if (length === 0) from.end();
+  const next = (): T => {
+    const value = read(from);
+    if (from.left === 0) from.end();
+    return value;
+  };
+  return Array.from({ length }, () => next);
+}

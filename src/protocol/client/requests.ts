@@ -3,6 +3,7 @@ import type { Of, OneOf } from '../table.ts';
 import { nativeProtocol, resumablePagesVersion } from './hello.ts';
 import {
   bytes,
+  countedList,
   flag,
   kind,
   type LastPart,
@@ -18,6 +19,7 @@ import {
   text,
   unless,
   unpack,
+  unpackLazily,
   whole,
   word,
 } from './parts.ts';
@@ -118,9 +120,9 @@ const requests = {
   /** One of two branches, whole or not at all. */
   transact: kind(21, {
     tag,
-    compares: list(compare),
-    ifTrue: list(operation),
-    ifFalse: list(operation),
+    compares: countedList(compare, limits.requestItemsMax),
+    ifTrue: countedList(operation, limits.requestItemsMax),
+    ifFalse: countedList(operation, limits.requestItemsMax),
     ...inSession,
   }),
   /** A lease; with a `window` of requests whose answers are kept it is a session, 0: it is none. */
@@ -128,7 +130,7 @@ const requests = {
   /** Ends a lease, and with it its files. */
   revoke: kind(23, { tag, lease: leaseId, ...inSession }),
   /** A sign of life for leases, at most `limits.keepAliveLeasesMax`; without `renew` only the question. */
-  keepAlive: kind(24, { tag, leases: list(leaseId), renew: flag }),
+  keepAlive: kind(24, { tag, leases: countedList(leaseId, limits.requestItemsMax), renew: flag }),
   /** A lease's length and its files, from the `offset`-th on, at most `limit`. Linearizable. */
   lease: kind(25, { tag, lease: leaseId, offset: signed, limit: whole }),
   health: kind(26, { tag }),
@@ -180,14 +182,13 @@ const requests = {
 type UnknownRequest = { readonly kind: 'unknown'; readonly tag: number; readonly verb: number };
 export type NativeRequest = OneOf<typeof requests> | UnknownRequest;
 
-const message = list(
-  oneOf(requests, (verb, from): UnknownRequest => {
-    const tag = from.whole();
-    from.skipRest();
-    return { kind: 'unknown', tag, verb };
-  }),
-  limits.requestsPerConnectionMax,
-);
+const request = oneOf(requests, (verb, from): UnknownRequest => {
+  const tag = from.whole();
+  from.skipRest();
+  return { kind: 'unknown', tag, verb };
+});
+
+const message = list(request, limits.requestsPerConnectionMax);
 
 /** One message of these requests, in this order. */
 export const encodeRequests = (
@@ -203,3 +204,7 @@ export const encodeRequests = (
  */
 export const decodeRequests = (bytes: Uint8Array): readonly NativeRequest[] =>
   unpack(bytes, 'a request', message.read);
+
+/** Like `decodeRequests`, but each request is decoded by calling its function, in order, which may throw the same. */
+export const decodeRequestsLazily = (bytes: Uint8Array): readonly (() => NativeRequest)[] =>
+  unpackLazily(bytes, 'a request', request, limits.requestsPerConnectionMax);
