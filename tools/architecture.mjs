@@ -42,7 +42,7 @@ export const folders = {
   life:      { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'protocol', 'ports', 'wal', 'client', 'node', 'server', 'members', 'naming', 'backup'], npm: [] },
   sim:       { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'watch', 'protocol', 'ports', 'wal', 'client', 'links', 'node', 'server', 'members', 'naming', 'backup', 'life'], npm: [] },
   daemon:    { kind: 'system', may: ['base', 'paths', 'raft', 'tree', 'watch', 'protocol', 'ports', 'platform', 'wal', 'tls', 'transport', 'client', 'node', 'server', 'members', 'naming', 'store', 'backup', 'life', 'connect', 'http', 'listeners'], npm: [] },
-  embed:     { kind: 'system', may: ['base', 'naming', 'connect', 'daemon'], npm: [] },
+  embed:     { kind: 'system', may: ['base', 'platform', 'naming', 'connect', 'daemon'], npm: [] },
   gateway:   { kind: 'system', may: ['base', 'paths', 'services', 'protocol', 'ports', 'platform', 'tls', 'client', 'naming', 'connect', 'registrar'], npm: ['prom-client'] },
   cli:       { kind: 'system', may: ['base', 'paths', 'services', 'protocol', 'ports', 'client', 'naming', 'store', 'backup', 'connect', 'registrar', 'run', 'gateway', 'daemon'], npm: ['commander', 'pino'] },
 };

@@ -74,7 +74,8 @@ export function judge(view: ClusterView): Judgement {
   const needed = majority(voters.length);
   const there = voters.filter((voter) => isHeard(voter) && !isBehind(voter));
   const commits = view.leaderAddress !== null && (view.uncommittedMs ?? 0) < limits.uncommittedMs;
-  const writes = commits && view.alarms.every(({ name }) => name !== 'disk-full');
+  const writes =
+    commits && view.alarms.every(({ name }) => name !== 'disk-full' && name !== 'memory-full');
   if (!commits) {
     return { writes, failureTolerance: 0, alarms: [blocked(view, voters, needed)] };
   }

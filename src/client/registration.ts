@@ -370,4 +370,7 @@ export class Registered implements Registration {
 /** Whether asking again may help. */
 const isPassing = (error: unknown): boolean =>
   mayPass(error) ||
-  (error instanceof ClusterError && (error.effect === 'unknown' || error.code === 'ERR_DISK_FULL'));
+  (error instanceof ClusterError &&
+    (error.effect === 'unknown' ||
+      error.code === 'ERR_DISK_FULL' ||
+      error.code === 'ERR_QUOTA_EXCEEDED'));

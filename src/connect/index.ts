@@ -90,6 +90,7 @@ export type {
   LogPosition,
   MemberChange,
   MemberHealth,
+  MemoryHealth,
   NodeHealth,
   NodeHome,
   NodeReport,

@@ -1,5 +1,5 @@
-import { ClusterError, type Lineage, type NodeId } from '../base/index.ts';
-import { type Members, pause } from '../client/index.ts';
+import { bytesText, ClusterError, type Lineage, type NodeId } from '../base/index.ts';
+import { type Health, type Members, pause } from '../client/index.ts';
 import { askLed } from './ask.ts';
 import type { LifeParts } from './types.ts';
 
@@ -23,7 +23,9 @@ const betweenMsMax = 2000;
 /** Told at once: trying again will not change the answer. */
 const isFinal = (error: unknown): error is ClusterError =>
   error instanceof ClusterError &&
-  (error.code === 'ERR_WRONG_CLUSTER' || error.code === 'ERR_ACCESS_DENIED');
+  (error.code === 'ERR_WRONG_CLUSTER' ||
+    error.code === 'ERR_ACCESS_DENIED' ||
+    error.code === 'ERR_QUOTA_EXCEEDED');
 
 /**
  * Asks the cluster behind the addresses to take this node in as a learner, again and again until it
@@ -84,7 +86,20 @@ const join = (
     const { clusterName } = options;
     // One that comes late, after this node was dropped again, must not bring it back: it names what it saw.
     const { membershipAt } = await client.members({ timeoutMs, signal });
+    const quotaBytes = options.memory?.quotaBytes ?? Number.POSITIVE_INFINITY;
+    if (lineage === null && Number.isFinite(quotaBytes)) {
+      checkQuota(quotaBytes, await client.health({ timeoutMs, signal }));
+    }
     const joiner = { nodeId, address, clusterName, lineage, seenAt: membershipAt.index };
     return client.join(joiner, { timeoutMs, signal });
   });
 };
+
+/** The smallest quota of all members applies, so a new member that is too small would stop the cluster's writes. */
+function checkQuota(quotaBytes: number, { memory }: Health): void {
+  if (!memory || quotaBytes >= memory.quotaBytes || quotaBytes > memory.usedBytes) return;
+  throw new ClusterError(
+    'ERR_QUOTA_EXCEEDED',
+    `its data uses ${bytesText(memory.usedBytes)} and this node's memory quota is ${bytesText(quotaBytes)}; start this node with more memory or a larger -quota`,
+  );
+}

@@ -17,6 +17,7 @@ import type { Clock, Logger, PeerEvents, PeerLinks } from '../ports/index.ts';
 import { decodeEntry, decodeSnapshotMeta, type PeerFrame } from '../protocol/index.ts';
 import type { Position } from '../raft/index.ts';
 import { Awaited } from './patience.ts';
+import { checkReplicaMemory, isReplicaFull, tooLargeFor } from './replica-memory.ts';
 import type { Sources } from './sources.ts';
 
 export type ReplicaFeedParts = {
@@ -178,13 +179,19 @@ export class ReplicaFeed implements PeerLinks {
     const { connect, node } = this.#parts;
     const client = await connect(address, this.#over.signal);
     try {
-      const { nodeId, replicas } = await client.health({ timeoutMs: askWithinMs });
+      const health = await client.health({ timeoutMs: askWithinMs });
+      const { nodeId, replicas } = health;
       if (nodeId === node().id) {
         const words = `${address} is this replica itself: name another node with -a`;
         throw new ClusterError('ERR_BAD_ARGUMENT', words);
       }
       if (replicas === null) {
         throw unfit(`${address} runs an older release: upgrade the members before the replicas`);
+      }
+      if (checkReplicaMemory(node(), health) === 'reload') {
+        const why = 'the data fits into this replica again';
+        this.#parts.beginAnew(why);
+        throw unfit(why);
       }
       return client;
     } catch (error) {
@@ -237,6 +244,7 @@ export class ReplicaFeed implements PeerLinks {
         throw unfit(`${address} knows of no leader`);
       }
       await this.#until(() => this.#held >= from.index);
+      if (isReplicaFull(this.#parts.node())) throw tooLargeFor(this.#parts.node());
       // It answers sooner than that: what comes later has waited, as while this machine slept.
       const saidMs = Math.min(atMs, askedMs + limits.replicaAskMs);
       from = this.#hand(found, from, address, saidMs);

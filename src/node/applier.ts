@@ -1,7 +1,6 @@
 import {
   assert,
   type LogIndex,
-  limits,
   logIndex,
   type Membership,
   must,
@@ -47,9 +46,9 @@ export class Applier {
     this.#history = new History({
       revisionsMax: parts.options.historyRevisions,
       viewSweeps: parts.options.historySeconds,
-      bytesMax: limits.historyBytesMax,
+      bytesMax: parts.memory.historyBytes,
       eventSweeps: parts.options.eventSeconds,
-      eventBytesMax: limits.historyEventBytesMax,
+      eventBytesMax: parts.memory.historyEventBytes,
     });
     this.#history.start(state);
     this.hub = new Hub(this.#history, (task) => parts.clock.soon(task));

@@ -177,7 +177,7 @@ export class Node {
     const refusal = this.#refusal();
     if (refusal !== null) return waiter.failed(refusal);
     const { reads } = this.#parts;
-    if (reads.full) return waiter.failed(overloaded('reads', limits.readsMax));
+    if (reads.full) return waiter.failed(overloaded('reads', this.#parts.memory.pendingRequests));
     reads.add(waiter, this.#deadlineMs());
     this.#loop.wake();
   }

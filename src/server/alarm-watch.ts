@@ -2,6 +2,7 @@ import { type Alarm, anyIndex, judgedNames, limits } from '../base/index.ts';
 import type { NodeHandle, NodeStatus } from '../node/index.ts';
 import type { Clock, Host, Timer } from '../ports/index.ts';
 import { judgementOf, troubleOf } from './health.ts';
+import { memoryAlarmNames, memoryAlarms } from './memory-alarms.ts';
 
 /** An alarm that counts once it has been so for `patienceMs`. */
 type Concern = Alarm & { readonly patienceMs: number };
@@ -12,6 +13,7 @@ type Concern = Alarm & { readonly patienceMs: number };
  */
 export const nodeAlarmNames = [
   ...judgedNames,
+  ...memoryAlarmNames,
   'condemned',
   'disk-full',
   'disk-slow',
@@ -67,6 +69,7 @@ export class AlarmWatch {
     const status = node.status();
     const concerns = [
       ...digestConcerns(status),
+      ...memoryAlarms(status).map((alarm): Concern => ({ ...alarm, patienceMs: 0 })),
       ...ownConcerns(status, host),
       ...(judgementOf(node, host)?.alarms ?? []).map(
         ({ name, cause, next }): Concern => ({

@@ -20,6 +20,7 @@ export type ServerLimits = {
   readonly pathBytesMax: number;
   readonly requestsPerConnectionMax: number;
   readonly watchersPerConnectionMax: number;
+  readonly watchersMax: number;
   readonly pageEntriesMax: number;
   readonly pageMs: number;
   readonly scanSliceSteps: number;
@@ -30,6 +31,7 @@ export const defaultServerLimits: ServerLimits = {
   pathBytesMax: limits.pathBytesMax,
   requestsPerConnectionMax: limits.requestsPerConnectionMax,
   watchersPerConnectionMax: limits.watchersPerConnectionMax,
+  watchersMax: limits.watchersMax,
   pageEntriesMax: limits.pageEntriesMax,
   pageMs: limits.pageMs,
   scanSliceSteps: limits.scanSliceSteps,
@@ -238,6 +240,7 @@ export class ClientConnection {
   /** Whether one more wait may hang here; if so it does, until `release`. */
   hold(wait: Abandonable): boolean {
     if (this.#waiting.size >= this.limits.watchersPerConnectionMax) return false;
+    if (this.#parts.waiting.waits >= this.limits.watchersMax) return false;
     this.#waiting.add(wait);
     this.#parts.waiting.waits += 1;
     assert(this.#waiting.size <= this.limits.watchersPerConnectionMax, 'N3: waits are bounded');

@@ -50,6 +50,7 @@ export function healthOf(
     replica: status.replica && { source: status.replica.source, ageMs: rounded(node.ageMs()) },
     replicas: [...replicas.values()].slice(0, limits.replicasShownMax),
     oldSecrets: null,
+    memory: status.memory,
   };
 }
 

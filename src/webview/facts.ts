@@ -63,6 +63,7 @@ export function clusterFactsOf(
     uptimeMs: health.uptimeMs,
     diskFreeBytes: health.diskFreeBytes,
     dataBytes: health.dataBytes,
+    memory: status.memory,
     backup: backupOf(health),
   };
 }

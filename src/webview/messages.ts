@@ -184,6 +184,7 @@ export type ClusterFacts = {
   readonly uptimeMs: number;
   readonly diskFreeBytes: number | null;
   readonly dataBytes: number | null;
+  readonly memory: { readonly usedBytes: number; readonly quotaBytes: number } | null;
   /**
    * How old the newest copy in the backup is, and for how long something has been missing in it; `null`: no copies are made
    * beside this node.

@@ -24,6 +24,7 @@ export const clusterStatus: Verb = {
   summary: 'print how the cluster is',
   help: `Asks all members at once how they are, each for two seconds at most. First come the answers to three questions: is what is
 written committed now, how many more voters may be lost, what is to be done next. Then every member, and its machine.
+The last line shows how much of the memory quota the data uses.
 While a secret is changed, it says who still shows the old one.
 Status 0: healthy. 1: it works, and somebody should look: a member does not answer or is behind, a slot is empty, too few vote,
 a disk is slow, an alarm stands. 2: nothing is written, because nobody leads or too few voters keep up, or no node answers.
@@ -36,7 +37,7 @@ a disk is slow, an alarm stands. 2: nothing is written, because nobody leads or 
   BEHIND how old the state of a replica may be; each stands below the one that feeds it
 
 With -json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
-"term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "members", "replicas" and "oldSecrets".`,
+"term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "members", "replicas", "oldSecrets" and "memory".`,
   run: async (context) => {
     const nodes = clusterStatusOf(await survey(context));
     // Without a leader nobody can tell.
@@ -73,7 +74,7 @@ function textOf(it: ClusterStatus): string {
 ${wrapped(leaderText(it), 0)}
 
 ${columns([['SLOT', 'NODE', 'ADDRESS', 'PART', 'STATE', 'LAG', 'HEARD'], ...it.members.map(memberRow)])}
-${columns([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...it.members.filter(({ reason }) => reason === null).map(machineRow)])}${replicasText(it.replicas)}`;
+${columns([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...it.members.filter(({ reason }) => reason === null).map(machineRow)])}${replicasText(it.replicas)}${memoryText(it)}`;
 }
 
 /** What is the matter in the same way at several nodes is told once, with all their addresses. */
@@ -87,6 +88,14 @@ export function alikeOnce(problems: readonly Problem[]) {
     if (first === undefined) return [];
     return [{ ...first, at: [first, ...others].flatMap(({ at }) => at ?? []) }];
   });
+}
+
+/** Printed last, so that the lines before it stay where scripts expect them. */
+function memoryText({ memory }: ClusterStatus): string {
+  if (memory === null) return '';
+  const { usedBytes, quotaBytes } = memory;
+  const percent = Math.floor((100 * usedBytes) / quotaBytes);
+  return `\nmemory: the data uses ${bytesText(usedBytes)} of the ${bytesText(quotaBytes)} quota (${percent} %)\n`;
 }
 
 const replicasText = (replicas: readonly ReplicaStatus[]): string =>

@@ -69,6 +69,8 @@ export type ClusterStatus = {
   readonly members: readonly MemberStatus[];
   readonly replicas: readonly ReplicaStatus[];
   readonly oldSecrets: readonly OldSecretStatus[];
+  /** `null`: the cluster runs a release without a memory quota. */
+  readonly memory: NonNullable<Health['memory']> | null;
 };
 
 /** The cluster as all that answered show it. */
@@ -131,6 +133,7 @@ export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
     upgradeWaits: best.upgradeWaits === true,
     members,
     replicas,
+    memory: [best, ...healths].find(({ memory, replica }) => memory && !replica)?.memory ?? null,
     oldSecrets: oldSecretsOfNodes(
       healths,
       [...members, ...replicas].map(({ address }) => address),

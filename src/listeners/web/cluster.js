@@ -50,6 +50,10 @@ function footOf({ cluster, welcome, now }) {
     `This node: ${welcome?.node ?? ''} at ${welcome?.address ?? ''}, doozerd ${welcome?.version ?? ''}, up ${span(cluster.uptimeMs)}.`,
     `${counted(now?.files ?? 0, 'file')}.`,
   ];
+  if (cluster.memory !== null) {
+    const { usedBytes, quotaBytes } = cluster.memory;
+    words.push(`The data uses ${size(usedBytes)} of the memory quota of ${size(quotaBytes)}.`);
+  }
   if (cluster.dataBytes !== null) words.push(`Its folder takes ${size(cluster.dataBytes)}.`);
   if (cluster.diskFreeBytes !== null)
     words.push(`${size(cluster.diskFreeBytes)} of its disk are free.`);

@@ -20,6 +20,7 @@ export type {
   LogPosition,
   MemberChange,
   MemberHealth,
+  MemoryHealth,
   NativeCompare,
   NativeEvent,
   NativeFile,

@@ -271,6 +271,17 @@ export type NodeHealth = {
   readonly replicas: readonly ReplicaReader[] | null;
   /** `null`: it accepts none, or tells only operators. */
   readonly oldSecrets: readonly OldSecret[] | null;
+  /** `null`: the node runs a release without a memory quota. */
+  readonly memory?: MemoryHealth | null;
+};
+
+/** The data's estimated memory usage, and its quota. */
+export type MemoryHealth = {
+  readonly usedBytes: number;
+  /** The smallest quota of all members. On a replica: the size at which it stops reading the log. */
+  readonly quotaBytes: number;
+  /** The node that has this quota. */
+  readonly limitedBy: NodeId;
 };
 
 /** How a replica is fed. */

@@ -261,7 +261,7 @@ const oldSecret: Part<OldSecret> = record({
   users: list(record({ program: text, address: text, connections: whole, agoMs: whole })),
 });
 
-export const health: Part<NodeHealth> = record({
+const fullHealth: Part<Required<NodeHealth>> = record({
   clusterName: text,
   uptimeMs: whole,
   logLevel: level,
@@ -282,4 +282,11 @@ export const health: Part<NodeHealth> = record({
   replica: later(9, replica),
   replicas: later(9, list(record({ address: text, index: logIndex }))),
   oldSecrets: later(10, list(oldSecret)),
+  memory: later(11, record({ usedBytes: whole, quotaBytes: whole, limitedBy: nodeId })),
 });
+
+/** `memory` is optional in the public type, so that programs that build a `NodeHealth` still compile. */
+export const health: Part<NodeHealth> = {
+  read: fullHealth.read,
+  write: (to, value) => fullHealth.write(to, { memory: null, ...value }),
+};
