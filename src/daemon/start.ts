@@ -331,6 +331,7 @@ class RunningDaemon implements Daemon {
         clock: systemClock(),
         logger: this.#logger,
         nodeAddress: () => this.address,
+        hosts: this.#options.browsers?.hosts ?? [],
         saveSeconds: this.#world?.saveSeconds ?? null,
         places: this.#places,
         tls: this.#tls,

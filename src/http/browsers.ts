@@ -45,16 +45,22 @@ export function checkOrigin(
 
 const nameIn = (host: string): string => host.replace(/:[0-9]*$/, '');
 
+/** Returns why a request without a secret may not use `host`, or `null` if it may. This prevents DNS rebinding. */
+export function hostRefusal(host: string, allowed: readonly string[]): string | null {
+  const name = nameIn(host.toLowerCase()).replace(/\.$/, '');
+  if (isOwnHost(host) || allowed.includes(name)) return null;
+  const why = `without a secret this node is not called "${name.slice(0, 200)}"`;
+  return `Refused: ${why}; if it is, start the nodes with -host`;
+}
+
 /**
  * Without a secret only pages of hosts that strangers cannot have may ask; see `isOwnHost`.
  *
  * @throws Problem for all others, who are asked for a secret where there is one.
  */
 export function checkHost(host: string, { hosts }: BrowserRules, guarded: boolean): void {
-  const name = nameIn(host.toLowerCase()).replace(/\.$/, '');
-  if (isOwnHost(host) || hosts.includes(name)) return;
-  const why = `without a secret this node is not called "${name.slice(0, 200)}"`;
+  const refusal = hostRefusal(host, hosts);
+  if (refusal === null) return;
   const told = guarded ? { status: 401, headers: challenge } : {};
-  const next = 'if it is, start the nodes with -host';
-  throw new Problem('ERR_ACCESS_DENIED', `Refused: ${why}; ${next}`, told);
+  throw new Problem('ERR_ACCESS_DENIED', refusal, told);
 }

@@ -1,3 +1,3 @@
-export type { BrowserRules } from './browsers.ts';
+export { type BrowserRules, hostRefusal } from './browsers.ts';
 export { HttpInterface, type NotWelcome } from './interface.ts';
 export { targetOf } from './target.ts';

@@ -17,6 +17,7 @@ export type WebSocketsParts = {
   readonly clock: Clock;
   readonly live: LiveView;
   readonly tickets: Tickets;
+  readonly isHostAllowed: (request: IncomingMessage) => boolean;
   readonly places: Places;
   readonly tls: ListenerTls | null;
 };
@@ -84,6 +85,8 @@ export class WebSockets {
       const isFull = over > 0 || this.#open.size >= limits.webViewsMax;
       if (tls?.clientsCertified === true && !isCertified(request.socket)) {
         refuse(socket, `403 ${certificateWanted}`);
+      } else if (!this.#parts.isHostAllowed(request)) {
+        refuse(socket, '403 Forbidden');
       } else if (isFull || places.refusal(request.socket) !== null) {
         refuse(socket, '503 Service Unavailable');
       } else {

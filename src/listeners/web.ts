@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type HistogramView, isVoter } from '../base/index.ts';
+import { hostRefusal, targetOf } from '../http/index.ts';
 import { type ClientNode, type NodeStatus, runScan } from '../node/index.ts';
 import { childOf, nameOf, parentOf, parsePath, rootPath } from '../paths/index.ts';
 import { plain } from '../platform/index.ts';
@@ -32,6 +33,8 @@ export type WebListenerParts = {
   readonly nodeAddress: () => string;
   /** How long it took to make a batch durable, for a chart. Absent: nobody measures it. */
   readonly saveSeconds?: HistogramView | null;
+  /** The names of `-host`, under which a node without secrets may also be opened. */
+  readonly hosts?: readonly string[];
   /** Shared with the node's own port. */
   readonly places?: Places;
   /** Absent: plain TCP. */
@@ -83,6 +86,7 @@ export class WebListener {
       clock,
       live: this.#live,
       tickets: this.#tickets,
+      isHostAllowed: (request) => this.#hostRefusal(request) === null,
       places,
       tls,
     });
@@ -117,7 +121,15 @@ export class WebListener {
     this.#port.destroyAll();
   }
 
+  /** A page on a rebound host name does not know the secret, so only a node without one needs the check. */
+  #hostRefusal(request: IncomingMessage): string | null {
+    const { hosts = [], server } = this.#parts;
+    return server.guarded ? null : hostRefusal(targetOf(request).host, hosts);
+  }
+
   #page(request: IncomingMessage, response: ServerResponse): void {
+    const refusal = this.#hostRefusal(request);
+    if (refusal !== null) return plain(response, 403, `${refusal}\n`);
     const path = pathOf(request);
     const answer = this.#answerTo(path, (request.url ?? '').endsWith('?plain'));
     if (request.method !== 'GET' && request.method !== 'HEAD') {
