@@ -28,7 +28,7 @@ export const folders = {
   links:     { kind: 'ported', may: ['base', 'raft', 'protocol', 'ports'], npm: [] },
   tls:       { kind: 'system', may: ['base', 'ports'], npm: [] },
   transport: { kind: 'system', may: ['base', 'raft', 'protocol', 'ports', 'links', 'tls'], npm: ['ws'] },
-  server:    { kind: 'ported', may: ['base', 'paths', 'tree', 'watch', 'protocol', 'ports', 'node'], npm: [] },
+  server:    { kind: 'ported', may: ['base', 'paths', 'services', 'tree', 'watch', 'protocol', 'ports', 'node'], npm: [] },
   members:   { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'protocol', 'ports', 'node'], npm: [] },
   naming:    { kind: 'ported', may: ['base', 'paths', 'ports', 'client'], npm: [] },
   webview:   { kind: 'ported', may: ['base', 'paths', 'services', 'tree', 'protocol', 'ports', 'node'], npm: [] },

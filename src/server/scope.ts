@@ -14,6 +14,7 @@ import {
   rootPath,
   seenFolder,
 } from '../paths/index.ts';
+import { coversWeights, isWeightPath } from '../services/index.ts';
 import type { Command, Operation, SeenLease } from '../tree/index.ts';
 
 /** What it takes to do what was refused; empty: nothing more is told. */
@@ -162,8 +163,12 @@ export class Scope {
 
   #toWrite(path: Path, text: string): ClusterError | null {
     if (isIn(path, controlFolder)) return denied(operatorNeeded);
-    if (this.#writable.some((glob) => glob.matches(path))) return null;
-    return denied(`a right to write "${shown(text)}"`);
+    const matching = this.#writable.filter((glob) => glob.matches(path));
+    if (matching.length === 0) return denied(`a right to write "${shown(text)}"`);
+    if (!isWeightPath(path) || matching.some(coversWeights)) return null;
+    return denied(
+      `a right to write all of /service, or one that ends in ".weight", for "${shown(text)}"`,
+    );
   }
 }
 

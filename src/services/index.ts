@@ -12,7 +12,9 @@ export type { ListedState } from './listed.ts';
 export { listedJson, listedState, readListed } from './listed.ts';
 export type { ServicePlace } from './names.ts';
 export {
+  coversWeights,
   instanceFile,
+  isWeightPath,
   nameLike,
   placeOf,
   serviceFolder,

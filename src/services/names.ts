@@ -1,4 +1,4 @@
-import { childOf, nameOf, type Path, parentOf, path } from '../paths/index.ts';
+import { childOf, type Glob, nameOf, type Path, parentOf, path } from '../paths/index.ts';
 
 /** /service/NAME/INSTANCE is one instance; /service/NAME/INSTANCE.weight what people decided of it. */
 export const servicesFolder: Path = path('/service');
@@ -31,6 +31,20 @@ export const instanceFile = (service: string, id: string): Path =>
   childOf(serviceFolder(service), id);
 export const weightFile = (service: string, id: string): Path =>
   childOf(serviceFolder(service), id + weightEnding);
+
+/** Whether `file` is a weight, or is below a directory that would take a weight's place. */
+export const isWeightPath = (file: Path): boolean =>
+  /^\/service\/[^/]+\/[^/]*\.weight(?:\/|$)/.test(file);
+
+/** The weight of a service that cannot exist. Only a pattern for the weights of all services matches it. */
+const anyWeight = path(`/service/_/_${weightEnding}`);
+
+/**
+ * Whether a write permission includes the weights that it matches. A weight overrides what an instance says of itself,
+ * so the permission must name weights or cover all services.
+ */
+export const coversWeights = (permission: Glob): boolean =>
+  permission.text.endsWith(weightEnding) || permission.matches(anyWeight);
 
 /** What a file below /service stands for. */
 export type ServicePlace = {
