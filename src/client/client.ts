@@ -16,6 +16,7 @@ import {
 } from './election.ts';
 import type { ClientEvents, ClientListener, Listeners } from './events.ts';
 import { type FollowedFile, follow } from './follow.ts';
+import { JoinLimiter } from './join-limiter.ts';
 import type { KeepAlives } from './keep-alives.ts';
 import { KeySpaces } from './key-spaces.ts';
 import type { KeyOf, Keys, KeysOptions } from './keys.ts';
@@ -118,6 +119,7 @@ export class Client {
     this.#watches = new Watches(requests, sessions);
     this.#leases = new Leases(requests, keepAlives);
     this.#queues = {
+      joins: new JoinLimiter(),
       grant: (...args) => this.grant(...args),
       create: (...args) => this.create(...args),
       transact: (...args) => this.transact(...args),

@@ -1,6 +1,7 @@
 import { ClusterError } from '../base/index.ts';
 import { mayPass } from './answer-errors.ts';
 import type { Event } from './bodies.ts';
+import type { JoinLimiter } from './join-limiter.ts';
 import type { Lease } from './lease.ts';
 import { offAbort, onAbort } from './on-abort.ts';
 import { childOf, entryBefore, headOf, type QueueReader, type SeenEntry } from './queue-search.ts';
@@ -9,6 +10,7 @@ import type { CallOptions, Created, Reading, WatchOptions } from './types.ts';
 
 /** What a queue needs of a client. */
 export type QueueClient = QueueReader & {
+  readonly joins: JoinLimiter;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
   create(
     prefix: string,
@@ -125,15 +127,17 @@ export class QueueEntry implements Lock {
   ): Promise<QueueEntry> {
     const { lengthMs = lengthMsByDefault, body = '', lease: given } = options;
     const prefix = childOf(folder, '');
-    const lease = given ?? (await client.grant(lengthMs, signal ? { signal } : {}));
-    try {
-      const file = await client.create(prefix, body, { lease });
-      return new QueueEntry(client, folder, file, lease, given === undefined);
-    } catch (error) {
-      // If the file was made all the same it goes with the lease.
-      if (given === undefined) await lease.release().catch(() => undefined);
-      throw error;
-    }
+    return client.joins.run(folder, signal, async () => {
+      const lease = given ?? (await client.grant(lengthMs, signal ? { signal } : {}));
+      try {
+        const file = await client.create(prefix, body, { lease });
+        return new QueueEntry(client, folder, file, lease, given === undefined);
+      } catch (error) {
+        // If the file was made all the same it goes with the lease.
+        if (given === undefined) await lease.release().catch(() => undefined);
+        throw error;
+      }
+    });
   }
 
   /** The entry whose file was made at revision `token`, by whichever process; it owns its lease from now on. */

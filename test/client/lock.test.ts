@@ -367,6 +367,35 @@ describe('a long queue', () => {
     expect(held().isLost).toBe(false);
   });
 
+  it('is joined by 64 calls of a client at a time, in the order of the calls', async () => {
+    const client = world.client();
+    await client.nop();
+    const held: (() => void)[] = [];
+    const grant = client.grant.bind(client);
+    let open = 0;
+    let mostOpen = 0;
+    client.grant = async (...args) => {
+      mostOpen = Math.max(mostOpen, ++open);
+      await new Promise<void>((resolve) => held.push(resolve));
+      open--;
+      return grant(...args);
+    };
+    const abort = new AbortController();
+    const calls = Array.from({ length: 200 }, (_, i) =>
+      outcomeOf(client.lock('/l', { body: `${i}`, ...(i === 150 && { signal: abort.signal }) })),
+    );
+    abort.abort();
+    await settle();
+    expect(calls[150]?.of()).toMatchObject({ code: 'ERR_CANCELLED' });
+    while (held.length > 0) {
+      for (const resolve of held.splice(0)) resolve();
+      await settle();
+    }
+    expect(mostOpen).toBe(64);
+    const order = cluster.paths('/l').map((path) => Number(cluster.textAt(path)));
+    expect(order).toEqual([...calls.keys()].filter((i) => i !== 150));
+  });
+
   it('ignores unrelated files that fill the first page', async () => {
     for (let i = 0; i < 30; i++) cluster.set(`/l/0.${i}`);
     const first = await waiter();

@@ -1,0 +1,51 @@
+import { ClusterError } from '../base/index.ts';
+import { offAbort, onAbort } from './on-abort.ts';
+
+/** A quarter of a session's window, so that the client's other writes still find room. */
+const concurrentMax = 64;
+
+type Line = { active: number; readonly waiting: Set<() => void> };
+
+/**
+ * Limits how many calls of one client join the same queue at a time, and admits the others in order. Otherwise
+ * thousands of calls would spend their request timeouts, and their new leases, waiting for each other.
+ */
+export class JoinLimiter {
+  readonly #lines = new Map<string, Line>();
+
+  /** Runs `join` when its turn has come. @throws ERR_CANCELLED if `signal` aborts before that. */
+  async run<T>(
+    folder: string,
+    signal: AbortSignal | undefined,
+    join: () => Promise<T>,
+  ): Promise<T> {
+    const line = this.#lines.get(folder) ?? { active: 0, waiting: new Set() };
+    this.#lines.set(folder, line);
+    if (line.active < concurrentMax) line.active++;
+    else await turnIn(line, folder, signal);
+    try {
+      return await join();
+    } finally {
+      const [next] = line.waiting;
+      if (next !== undefined) next();
+      else if (--line.active === 0) this.#lines.delete(folder);
+    }
+  }
+}
+
+function turnIn({ waiting }: Line, folder: string, signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const admit = (): void => {
+      waiting.delete(admit);
+      offAbort(signal, cancel);
+      resolve();
+    };
+    const cancel = (): void => {
+      waiting.delete(admit);
+      const message = `Cannot join the queue "${folder}": cancelled`;
+      reject(new ClusterError('ERR_CANCELLED', message, { cause: signal?.reason, effect: 'none' }));
+    };
+    onAbort(signal, cancel);
+    if (signal?.aborted !== true) waiting.add(admit);
+  });
+}
