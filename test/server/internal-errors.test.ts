@@ -131,14 +131,8 @@ describe('the apply loop of a real node', () => {
     const client = node.client();
     await node.settle(client.rev());
     const { files } = cluster.node('A').view();
-    const { get: lookUp } = files;
-    // Only apply looks this path up, in whichever version of the map is current by then.
-    const spy = vi.spyOn(Object.getPrototypeOf(files), 'get').mockImplementation(function (
-      this: typeof files,
-      path,
-    ) {
-      return path === '/a' ? boom() : lookUp.call(this, path as never);
-    });
+    // Only apply changes the map.
+    const spy = vi.spyOn(Object.getPrototypeOf(files), 'with').mockImplementation(boom);
     onTestFinished(() => spy.mockRestore());
     await expect(node.settle(client.set('/a', 'x', -1))).rejects.toThrow('boom');
     expect(cluster.fatals).toHaveLength(1);
