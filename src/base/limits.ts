@@ -153,7 +153,7 @@ export const limits = {
   pinLingerSeconds: 3,
   /** Revisions that listings keep at once. Beyond: the least recently used is released. */
   pinnedRevisionsMax: 64,
-  /** Writes that one pinned view copies out of the undo log after one entry. Beyond: the rest follows later. */
+  /** Writes that all pinned views together copy out of the undo log after one entry. Beyond: the rest follows later. */
   pinDetachWritesMax: 4096,
   /** Places kept of listings by offset, all clients together. Beyond: the oldest listing is scanned anew. */
   cursorPlacesMax: 262_144,
