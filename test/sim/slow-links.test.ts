@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../src/base/index.ts';
 import { write } from '../../src/sim/cut-off.ts';
-import { clientsWay } from '../../src/sim/net/network.ts';
+import { calmSettings, clientsWay } from '../../src/sim/net/network.ts';
 import { checkSlowLink } from '../../src/sim/slow-links.ts';
 import { ByHand } from './by-hand.ts';
 
@@ -36,6 +36,8 @@ test.each([
   await hand.write('after', 3);
   await hand.pass(2000);
   throttle(hand, 'C');
+  // Heartbeat replies are then in flight when the leader sends its probe.
+  hand.cluster.net.settings = { ...calmSettings, delayMs: 80 };
   const before = wayTo(hand, 'A', 'C').sentBytes;
   hand.start('C');
   await hand.until(() => hand.machine('C').isUp && hand.areLevel(), 22_000);
