@@ -23,6 +23,8 @@ export type MemoryBudget = {
   readonly historyEventBytes: number;
   readonly snapshotEveryBytes: number;
   readonly logKeptBytes: number;
+  /** The log since the last snapshot, beyond which large writes wait for the snapshot that is being written. */
+  readonly logBytes: number;
   /** Writes without an outcome; and, separately, reads that wait for the leader. */
   readonly pendingRequests: number;
   readonly proposalBytes: number;
@@ -72,6 +74,7 @@ export function memoryBudget(
     historyEventBytes: share(both / 32, limits.historyEventBytesMax),
     snapshotEveryBytes: share(both / 16, limits.snapshotEveryBytes, 2 * mib),
     logKeptBytes: share(both / 128, limits.logKeptBytes),
+    logBytes: share(Math.min(heap, buffers / 8), Number.POSITIVE_INFINITY, writeBytes),
     pendingRequests: share(both / 8 / proposalCost, limits.proposalsMax),
     proposalBytes: share(buffers / 32, limits.proposalBytesMax, writeBytes),
     uncommittedBytes: share(

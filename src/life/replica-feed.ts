@@ -243,7 +243,7 @@ export class ReplicaFeed implements PeerLinks {
         this.#leaderlessMs = Math.min(2 * this.#leaderlessMs, limits.replicaLookMs);
         throw unfit(`${address} knows of no leader`);
       }
-      await this.#until(() => this.#held >= from.index);
+      await this.#until(() => this.#held >= from.index && !this.#parts.node().status().isLogFull);
       if (isReplicaFull(this.#parts.node())) throw tooLargeFor(this.#parts.node());
       // It answers sooner than that: what comes later has waited, as while this machine slept.
       const saidMs = Math.min(atMs, askedMs + limits.replicaAskMs);

@@ -6,10 +6,11 @@ import {
   limits,
   type NodeId,
 } from '../base/index.ts';
-import type { PeerFrame } from '../protocol/index.ts';
-import type { Input, Output } from '../raft/index.ts';
+import { encodedEntryLength, type PeerFrame } from '../protocol/index.ts';
+import type { Entry, Input, Output } from '../raft/index.ts';
 import type { Components } from './components.ts';
 import type { Notifications } from './notifications.ts';
+import { isLargeBatch } from './refusals.ts';
 
 /** A read that nobody could answer is asked again after this. */
 const retryMs = limits.tickMs;
@@ -67,6 +68,8 @@ export class Loop {
     for (const message of messages) {
       // Whoever hands over does so for want of room, or will find another successor.
       if (message.kind === 'timeoutNow' && diskRoom.isFull) continue;
+      // The leader sends it again.
+      if (message.kind === 'appendRequest' && this.#mustWait(message.entries)) continue;
       if (message.kind !== 'snapshot') this.offer({ kind: 'message', from, boot, message });
       else void snapshotReceiver.arrived(from, boot, message);
     }
@@ -117,6 +120,10 @@ export class Loop {
     this.#isStopped = true;
     this.#inbox = [];
     if (this.#isTurning) await new Promise<void>((resolve) => this.#idle.push(resolve));
+  }
+
+  #mustWait(entries: readonly Entry[]): boolean {
+    return this.#parts.snapshotWriter.isLogFull && isLargeBatch(entries.map(encodedEntryLength));
   }
 
   async #run(): Promise<void> {

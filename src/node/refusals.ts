@@ -6,6 +6,12 @@ import type { Command } from '../tree/index.ts';
 export const overloaded = (what: string, max: number): ClusterError =>
   new ClusterError('ERR_OVERLOADED', `Too many ${what} wait on this node: the limit is ${max}`);
 
+export const leaderOverloaded = (): ClusterError =>
+  new ClusterError(
+    'ERR_OVERLOADED',
+    'The leader has too many uncommitted bytes, or its log is waiting for a snapshot; retry',
+  );
+
 /** A request that certainly did nothing. */
 export const unserved = (why: 'stopped' | 'quorum' | 'empty'): ClusterError =>
   why === 'stopped'
@@ -57,6 +63,12 @@ export function grows(command: Command): boolean {
       return false;
   }
 }
+
+/** Batches below this size cannot outrun a snapshot, so a full log still takes them. */
+const largeBatchBytes = 16 * 1024;
+
+export const isLargeBatch = (sizes: readonly number[]): boolean =>
+  sizes.reduce((sum, size) => sum + size, 0) >= largeBatchBytes;
 
 /** A write that a leader without room does not take. */
 export const diskFull = (): ClusterError =>

@@ -102,6 +102,11 @@ export class SnapshotWriter {
     return this.#bytesThrough(this.#parts.applier.applied.index) - this.#coveredBytes;
   }
 
+  /** Writes have outrun the running snapshot. Only its end frees the log's memory, so large writes must wait. */
+  get isLogFull(): boolean {
+    return this.busy && this.tailBytes >= this.#parts.memory.logBytes;
+  }
+
   /** Call after entries were applied. */
   applied(): void {
     this.#peakUsage = Math.max(this.#peakUsage, treeUsage(this.#parts.applier.state));

@@ -40,6 +40,7 @@ export function statusOf(life: NodeLife, parts: Components): NodeStatus {
     diskFull: parts.diskRoom.isFull,
     memory: parts.quota.status(),
     isSnapshotTooLarge: parts.snapshotReceiver.isTooLarge,
+    isLogFull: parts.snapshotWriter.isLogFull,
     waitsFor: starts.waitsFor,
     isOlderCopy: starts.isOlderCopy,
     replica: null,

@@ -91,6 +91,8 @@ export type NodeStatus = {
   readonly memory: MemoryStatus | null;
   /** It rejected the latest snapshot, which does not fit into its memory. */
   readonly isSnapshotTooLarge: boolean;
+  /** It takes no large writes until the snapshot that it is writing is done. */
+  readonly isLogFull: boolean;
   /** It takes no part yet: these members are still to say whether its data folder is the newest. `null`: it does. */
   readonly waitsFor: readonly NodeId[] | null;
   /** Others know later starts of this node than its data folder does. It takes no part until it has a new id. */

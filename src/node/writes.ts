@@ -22,7 +22,16 @@ import { type Forward, Forwards, type Open } from './forwards.ts';
 import { GroupCommit } from './group-commit.ts';
 import { type Batch, Proposals } from './proposals.ts';
 import { mayGrow, type Quota } from './quota.ts';
-import { diskFull, diverged, grows, outcomeError, overloaded, unserved } from './refusals.ts';
+import {
+  diskFull,
+  diverged,
+  grows,
+  isLargeBatch,
+  leaderOverloaded,
+  outcomeError,
+  overloaded,
+  unserved,
+} from './refusals.ts';
 import type { ProposalWaiter } from './types.ts';
 
 export type WritesParts = Common & {
@@ -30,6 +39,7 @@ export type WritesParts = Common & {
   readonly applier: { readonly state: TreeState };
   readonly wallMs: (() => number) | null;
   readonly quota: Quota;
+  readonly snapshotWriter: { readonly isLogFull: boolean };
   /** While this node leads and its disk has no room, it takes nothing that grows. */
   readonly diskRoom: { readonly isFull: boolean; readonly refusesGrowth: boolean };
 };
@@ -183,8 +193,7 @@ export class Writes {
   /** None of this batch of ours was appended, nor will be. */
   refused(batch: number, reason: RefusalReason, nowMs: number): void {
     if (reason === 'overloaded') {
-      const { uncommittedBytes } = this.#parts.memory;
-      this.#proposals.failBatch(batch, overloaded('uncommitted bytes', uncommittedBytes));
+      this.#proposals.failBatch(batch, leaderOverloaded());
       return;
     }
     if (reason === 'diskFull') {
@@ -319,6 +328,10 @@ export class Writes {
       // Older followers cannot read the reason `quota`; they treat `diskFull` the same way.
       const knowsQuota = (links.versionOf(from) ?? 0) >= quotaPeerVersion;
       return this.#refuse(forward, knowsQuota ? 'quota' : 'diskFull', nowMs);
+    }
+    const isLogFull = core.role === 'leader' && this.#parts.snapshotWriter.isLogFull;
+    if (isLogFull && isLargeBatch(commands.map(({ length }) => length))) {
+      return this.#refuse(forward, 'overloaded', nowMs);
     }
     const ref = ++this.#ref;
     this.#forwards.opened(ref, forward);

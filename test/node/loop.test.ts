@@ -89,7 +89,7 @@ class Stage {
         take: () => null,
         install: () => ({ state: emptyTree(), meta: metaAt(10, 1) }),
       },
-      snapshotWriter: { due: false, committed: () => {} },
+      snapshotWriter: { due: false, applied: () => {}, committed: () => {} },
       revisions: { reached: () => {} },
       feed: { heardCommitted: () => {}, progressed: () => {} },
       owner: { failed: (error: unknown) => this.failures.push(error) },

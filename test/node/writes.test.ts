@@ -45,6 +45,8 @@ class Desk {
       diskRoom: { isFull: false, refusesGrowth: false },
       applier: { state: emptyTree() },
       wallMs: null,
+      quota: { admit: () => 0, refresh: () => {}, rejectsForwarded: () => false },
+      snapshotWriter: { isLogFull: false },
     });
     this.writes = new Writes(parts, term(1));
   }

@@ -1,0 +1,161 @@
+import { readFileSync } from 'node:fs';
+import { bytesText, ClusterError } from '../../src/base/index.ts';
+import { type Client, connect } from '../../src/connect/index.ts';
+import { CannotRun } from '../support/cannot-run.ts';
+import { DrillCluster } from '../support/cluster.ts';
+import type { Doozerd, Scratch } from '../support/processes.ts';
+import type { Story } from '../support/story.ts';
+import { expect, until } from '../support/wait.ts';
+
+type Scenario = {
+  readonly name: string;
+  /** The command that starts a node under the limit. */
+  readonly via: readonly string[];
+  readonly valueBytes: number;
+  readonly writers: number;
+};
+
+const scenarios: readonly Scenario[] = [
+  {
+    name: 'a heap of 64 MiB and values of 100 bytes',
+    via: ['env', 'NODE_OPTIONS=--max-old-space-size=64'],
+    valueBytes: 100,
+    writers: 256,
+  },
+  {
+    name: '600 MiB of memory and values of 1 MiB',
+    via: ['sh', '-c', 'ulimit -d 614400 && exec "$0" "$@"'],
+    valueBytes: 1024 * 1024,
+    writers: 4,
+  },
+];
+
+const voters = [0, 1, 2];
+const replica = 3;
+const patienceMs = 60_000;
+const leaseMs = 15_000;
+
+/** Fills clusters with little memory until they reject writes, then restarts and empties them. */
+export async function drill(scratch: Scratch, story: Story): Promise<void> {
+  if (process.platform !== 'linux') throw new CannotRun('it reads memory limits from /proc');
+  for (const scenario of scenarios) {
+    story.tell(`three voters and a replica with ${scenario.name}`);
+    await run(scratch, story, scenario);
+  }
+}
+
+async function run(scratch: Scratch, story: Story, scenario: Scenario): Promise<void> {
+  const cluster = await DrillCluster.plan(scratch, 4);
+  for (const place of [...voters, replica]) cluster.viaAt.set(place, scenario.via);
+  cluster.argsAt.set(replica, ['-replica']);
+  const first = scratch.nodes.length;
+  const [a, b, c] = await cluster.three(story);
+  const follower = cluster.start(replica, 0);
+  const client = await connect({ addresses: [cluster.address(0), cluster.address(1)] });
+  scratch.atEnd(() => client.close());
+  const lease = await client.grant(leaseMs);
+  await client.set('/leased', 'kept', { lease });
+
+  const names = await fill(client, scenario);
+  const count = names.length;
+  story.figure(`${scenario.name}: ${count} files, then ERR_QUOTA_EXCEEDED`);
+  await expectAlarm(cluster);
+
+  await c.kill();
+  await write(client, scenario, 2 * count, (i) => `/data/${names[i % count]}`);
+  const restarted = cluster.start(2);
+  await caughtUp(cluster, await client.rev());
+  const isBySnapshot = readFileSync(restarted.logFile, 'utf8').includes('snapshot installed');
+  expect(isBySnapshot, 'the restarted voter received a snapshot beside its own full tree');
+  story.tell('at the quota: every file was overwritten twice, and a voter caught up by snapshot');
+  expect(!lease.isLost, 'the lease is kept alive at the quota');
+
+  const running = [a, b, restarted, follower];
+  story.figure(`${scenario.name}: peak resident memory ${peaks(running)}`);
+  await Promise.all(running.map((node) => node.kill()));
+  const again = [...voters.map((place) => cluster.start(place)), cluster.start(replica, 0)];
+  for (const place of voters) await cluster.ready(place, patienceMs);
+  const { length: files } = await cluster.ask([0], namesIn);
+  expect(files === count, `all ${count} files survive a restart, not ${files}`);
+
+  const deleted = await cluster.doozer(voters, ['del', '-recursive', '-yes', '/data']);
+  expect(deleted.status === 0, `del -recursive succeeds (${deleted.stderr.trim()})`);
+  await caughtUp(cluster, await client.set('/after', 'there is room again'));
+  story.tell('after a restart of all nodes and del -recursive, writes succeed again');
+  for (const node of scratch.nodes.slice(first)) {
+    expect(!node.endedByItself, `${node.address} did not crash:\n${node.tail()}`);
+  }
+  await client.close();
+  await Promise.all(again.map((node) => node.kill()));
+}
+
+/** Creates files until every writer is rejected, and returns their names. */
+async function fill(client: Client, scenario: Scenario): Promise<string[]> {
+  const errors = await write(
+    client,
+    scenario,
+    Number.POSITIVE_INFINITY,
+    (i) => `/data/${i}`,
+    'ERR_QUOTA_EXCEEDED',
+  );
+  expect(errors === scenario.writers, 'every writer is rejected');
+  return namesIn(client);
+}
+
+async function namesIn(client: Client): Promise<string[]> {
+  const names: string[] = [];
+  for await (const name of client.list('/data')) names.push(name);
+  return names;
+}
+
+/** Writes `total` values concurrently. Returns the number of writers that `expected` stopped. */
+async function write(
+  client: Client,
+  { valueBytes, writers }: Scenario,
+  total: number,
+  pathOf: (i: number) => string,
+  expected?: string,
+): Promise<number> {
+  const value = Buffer.alloc(valueBytes, 'x');
+  let next = 0;
+  let stopped = 0;
+  const writer = async (): Promise<void> => {
+    try {
+      while (next < total) await client.set(pathOf(next++), value, { timeoutMs: patienceMs });
+    } catch (error) {
+      if (!(error instanceof ClusterError) || error.code !== expected) throw error;
+      stopped++;
+    }
+  };
+  await Promise.all(Array.from({ length: writers }, writer));
+  return stopped;
+}
+
+async function expectAlarm(cluster: DrillCluster): Promise<void> {
+  await until('`doozer status` to report memory-full', 20_000, async () => {
+    const { status, stdout } = await cluster.doozer(voters, ['status']);
+    return status === 2 && stdout.includes('memory-full') ? true : null;
+  });
+}
+
+async function caughtUp(cluster: DrillCluster, revision: number): Promise<void> {
+  for (const place of [...voters, replica]) {
+    await until(
+      `${cluster.address(place)} to reach revision ${revision}`,
+      patienceMs,
+      async () => {
+        const status = await cluster.ask([place], (client) => client.status());
+        return status.revision >= revision ? true : null;
+      },
+      200,
+    );
+  }
+}
+
+function peaks(nodes: readonly Doozerd[]): string {
+  const peak = ({ pid }: Doozerd): string => {
+    const [, kib] = /^VmHWM:\s+([0-9]+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1')) ?? [];
+    return bytesText(Number(kib) * 1024);
+  };
+  return nodes.map(peak).join(', ');
+}
