@@ -17,6 +17,7 @@ export const serverOf = (
     logger,
     secrets: options.secrets,
     audit: options.audit,
+    ...(options.serverLimits && { limits: options.serverLimits }),
     ...(options.memory && { limits: { watchersMax: options.memory.watches } }),
     rethrows: world.rethrows,
     ...(world.sha256 && { sha256: world.sha256 }),

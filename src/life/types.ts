@@ -13,7 +13,7 @@ import type {
   Random,
   TlsFiles,
 } from '../ports/index.ts';
-import type { Secrets, Server } from '../server/index.ts';
+import type { Secrets, Server, ServerLimits } from '../server/index.ts';
 import type { WalOptions } from '../wal/index.ts';
 
 /** What the parts of a node take as it is given. */
@@ -47,6 +47,8 @@ export type LifeOptions = PassedOn & {
    * first one founds it. Absent: members join one after the other.
    */
   readonly founders?: ReadonlyMap<NodeId, string>;
+  /** Other than the defaults, in the simulator. */
+  readonly serverLimits?: Partial<ServerLimits>;
   /** No member: it reads the log from a node of `attach`, or any other, and counts in no majority. */
   readonly isReplica?: boolean;
   /** `doozer:` URI of the cluster where clusters are announced and found. */

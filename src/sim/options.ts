@@ -15,6 +15,14 @@ const smallSegments = {
 /** Large entries stand in one sync with what comes before them. */
 const largeSegments = { ...smallSegments, segmentBytes: 2 ** 21, firstSegmentBytes: 2 ** 21 };
 
+/** By seed. With tiny slices and pages, even the small trees of a run make reads pause and pin their revisions. */
+const readLimits = [
+  {},
+  { scanSliceSteps: 10, pageEntriesMax: 2 },
+  { scanSliceSteps: 12, pageEntriesMax: 3, pageMs: 0 },
+  {},
+];
+
 /** With a backup all are told where the first of them are. */
 export function optionsOf({ seed, shape, steps, loss }: Plan): LifeOptions {
   return {
@@ -35,6 +43,7 @@ export function optionsOf({ seed, shape, steps, loss }: Plan): LifeOptions {
     wal: steps.some(({ kind }) => kind === 'overrule') ? largeSegments : smallSegments,
     // A run has too few entries for the usual number.
     packedEntries: 5,
+    serverLimits: readLimits[seed % readLimits.length] ?? {},
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),
     ...(loss && { seeds: firstAddresses.slice(0, shape.voters) }),
   };
