@@ -167,7 +167,7 @@ describe('doozer find', () => {
     expect(await run(['find', '/none'])).toMatchObject(said(0, '', ending('NOENT')));
     expect(await run(['find', '/*'])).toMatchObject(said(0, '', ending('NOENT')));
     cluster.oldest = 5;
-    expect(await run(['find', '-r', '1', '/'])).toMatchObject(said(1, '', ending('TOO_LATE')));
+    expect(await run(['find', '-r', '1', '/'])).toMatchObject(said(2, '', ending('TOO_LATE')));
   });
 });
 

@@ -1,6 +1,6 @@
 // `history -at`: files as they were, made of what changed since. So it reaches as far back as changes are known.
 import { ClusterError } from '../../base/index.ts';
-import type { Client } from '../../client/index.ts';
+import type { Client, WalkedFile } from '../../client/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { oldestOf, revisionAt } from '../known-history.ts';
 import { bytesField, jsonLine } from '../output.ts';
@@ -18,7 +18,14 @@ export async function printAsItWas(
 ): Promise<number> {
   const { isJson, note, terminal } = context;
   const client = await context.connect();
-  const to = await client.rev();
+  // The first page pins the revision, which a busy cluster would otherwise compact before the walk.
+  const listing = client.walk(path);
+  const first = await listing.next();
+  const to = listing.at ?? 0;
+  async function* current(): AsyncGenerator<WalkedFile> {
+    if (first.done !== true) yield first.value;
+    yield* listing;
+  }
   const known = { from: to === 0 ? 1 : await oldestOf(client), to };
   const revision = /^[0-9]+$/.test(when)
     ? Math.min(Number(when), to)
@@ -29,7 +36,7 @@ export async function printAsItWas(
       `Cannot tell what was there at revision ${revision}: changes before ${known.from} are forgotten`,
     );
   }
-  const files = await filesAt(client, path, revision, known);
+  const files = await filesAt(client, path, revision, known, current());
   const isGlob = /[*?]/.test(path);
   for (const [at, { body, lease }] of files) {
     if (isJson) await terminal.write(jsonLine({ path: at, lease, ...bytesField('body', body) }));
@@ -51,6 +58,7 @@ async function filesAt(
   path: string,
   revision: number,
   { from, to }: { readonly from: number; readonly to: number },
+  current: AsyncIterable<WalkedFile>,
 ): Promise<readonly (readonly [path: string, file: Then])[]> {
   const leases = new Map<string, number>();
   const files = new Map<string, Then | null>();
@@ -63,7 +71,7 @@ async function filesAt(
       files.set(at, previous && { body: previous, lease: leases.get(at) ?? 0 });
     }
   }
-  for await (const { body, lease, path: at } of client.walk(path, { revision: to })) {
+  for await (const { body, lease, path: at } of current) {
     if (!files.has(at)) files.set(at, { body, lease: Number(lease ?? 0) });
   }
   return [...files]
