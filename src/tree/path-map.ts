@@ -235,7 +235,7 @@ export class PathMap<V> {
         yield null;
       }
       const batch = this.#batch(from, excludes, count);
-      yield* batch;
+      for (let i = 0; i < batch.length; i++) yield batch[i] as ScanStep<V>;
       const last = batch.at(-1);
       if (last === undefined || batch.length < count) return;
       [from, excludes] = [last[0], true];

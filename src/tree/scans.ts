@@ -1,4 +1,4 @@
-// Reads whose cost depends on the size of the tree. Each is a generator that yields after every step,
+// Reads whose cost depends on the size of the tree. Each is a generator that yields every few steps,
 // so that its caller decides when to let other work run.
 import { must } from '../base/index.ts';
 import {
@@ -14,7 +14,7 @@ import { lengthOf } from './kept.ts';
 import type { View } from './state.ts';
 import type { Found, Stat } from './views.ts';
 
-/** Yields the cost of each step, where 1 is about one examined file, and returns the result. */
+/** Yields the cost of the work since the last yield, where 1 is about one examined file, and returns the result. */
 export type Scan<T> = Generator<number, T, undefined>;
 
 /** Every path up to and including `after` was examined. `null`: work that did not move the position. */
@@ -90,6 +90,9 @@ function* nameSteps({ files }: View, directory: Path, after: Path | null): Gener
   }
 }
 
+/** A yield passes through every enclosing generator, which costs about as much as a step. */
+const stepsPerYield = 8;
+
 export type PageReader<T> = {
   /** The number of items to skip. Ignored if `after` is given. */
   readonly offset: number;
@@ -114,6 +117,7 @@ export function* scanPage<T>(
   let { offset: passed, after: position } = from;
   // A reader may ask for the next page by path.
   let last: T | null = null;
+  let steps = 0;
   try {
     if (cursor.count !== null && offset >= cursor.count) return false;
     for (const step of source.steps(position)) {
@@ -124,7 +128,7 @@ export function* scanPage<T>(
       }
       position = step?.after ?? position;
       if (reader.isComplete?.() === true) return true;
-      yield 1;
+      if (++steps % stepsPerYield === 0) yield stepsPerYield;
     }
     cursor.count = passed;
     return false;
@@ -144,6 +148,7 @@ function* scanPageAfter<T>(
 ): Scan<boolean> {
   const cursor = cursors.open(source.view.files, source.key);
   let last = after;
+  let steps = 0;
   let position = cursor.skipGap(after);
   try {
     for (const step of source.steps(position)) {
@@ -153,7 +158,7 @@ function* scanPageAfter<T>(
       }
       position = step?.after ?? position;
       if (reader.isComplete?.() === true) return true;
-      yield 1;
+      if (++steps % stepsPerYield === 0) yield stepsPerYield;
     }
     return false;
   } finally {
