@@ -78,6 +78,7 @@ export class History {
    */
   push(state: TreeState, events: readonly Event[]): void {
     const before = this.current;
+    const bytesBefore = this.#bytes;
     let newest = before.revision;
     for (const event of events) {
       newest++;
@@ -92,7 +93,7 @@ export class History {
     }
     // Also after a change without events: it may be one of leases.
     this.#current = state;
-    this.#pins.update(this.#oldest);
+    this.#pins.update(this.#oldest, this.#bytes - bytesBefore);
     const bytesMax = this.#options.bytesMax - this.#pins.bytes;
     while (this.#bytes > bytesMax && this.#oldest < newest) this.#forgetView();
   }
@@ -137,7 +138,8 @@ export class History {
     if (view === null && revision >= oldest) {
       view = revision >= this.#currentFrom ? this.#past.of(current) : this.#past.at(revision);
     }
-    if (view !== null) this.#pins.hold(revision, view, step === 'begin', oldest);
+    if (view === null) return;
+    this.#pins.hold(revision, view, step === 'begin', { oldest, bytes: this.#bytes });
   }
 
   /** The event at a revision; less than 1 counts as 1. */

@@ -10,6 +10,9 @@ export type PinStep = 'begin' | 'continue' | 'end';
 /** While the history retains the writes anyway, a pinned view takes them in once per so many. */
 const lagMax = 512;
 
+/** The oldest revision that is readable without a pin, and the bytes of the history from there on. */
+type Retained = { readonly oldest: number; readonly bytes: number };
+
 type Pin = {
   /** The view answers for this revision and up to its own: a transaction is seen as a whole. */
   from: number;
@@ -18,6 +21,10 @@ type Pin = {
   listings: number;
   /** Sweeps since the view was last read. */
   idleSweeps: number;
+  /** An upper bound on what the view still retains through the undo log. */
+  lagBytes: number;
+  /** What the pin counted at the last update. */
+  bytes: number;
 };
 
 /**
@@ -53,19 +60,20 @@ export class Pins {
     return pin?.view ?? null;
   }
 
-  /** @param oldest  the oldest revision that is readable without a pin. */
-  hold(revision: number, view: PastView, isNewListing: boolean, oldest: number): void {
+  hold(revision: number, view: PastView, isNewListing: boolean, history: Retained): void {
     const pin = this.#pins.get(view.revision) ?? {
       from: revision,
       view,
       listings: 0,
       idleSweeps: 0,
+      lagBytes: lags(view) ? history.bytes : 0,
+      bytes: 0,
     };
     pin.from = Math.min(pin.from, revision);
     pin.listings = isNewListing ? pin.listings + 1 : Math.max(1, pin.listings);
     pin.idleSweeps = 0;
     this.#pins.delete(view.revision);
-    if (this.#pins.size >= limits.pinnedRevisionsMax) this.#evict(oldest);
+    if (this.#pins.size >= limits.pinnedRevisionsMax) this.#evict(history.oldest);
     this.#pins.set(view.revision, pin);
   }
 
@@ -80,23 +88,32 @@ export class Pins {
     if (pin.listings === 0 && !lingers) this.#pins.delete(pin.view.revision);
   }
 
-  /** Called after every write. Drops the largest pins while all together exceed their limit. */
-  update(oldest: number): void {
+  /**
+   * Called after every entry. Drops the largest pins while all together exceed their limit.
+   *
+   * @param writtenBytes  what the entry added to the history.
+   */
+  update(oldest: number, writtenBytes: number): void {
     this.#bytes = 0;
     if (this.#pins.size === 0) return;
-    for (const { view } of this.#pins.values()) {
-      for (const map of [view.files, view.directories.shallow, view.directories.deep]) {
-        // A view that lags by more is still being detached by its scan, in slices.
-        if (view.revision < oldest || map.lag >= lagMax) map.detach(limits.pinDetachWritesMax);
+    let left: number = limits.pinDetachWritesMax;
+    for (const pin of this.#pins.values()) {
+      const { view } = pin;
+      const isCompacted = view.revision < oldest;
+      for (const map of mapsOf(view)) {
+        const writes = isCompacted || map.lag >= lagMax ? Math.min(map.lag, left) : 0;
+        if (writes > 0) map.detach(writes);
+        left -= writes;
       }
-      this.#bytes += bytesOf(view);
+      pin.lagBytes = lags(view) ? pin.lagBytes + writtenBytes : 0;
+      // Until the history compacts the revision, it counts the undo log itself.
+      pin.bytes = bytesOf(view) + (isCompacted ? pin.lagBytes : 0);
+      this.#bytes += pin.bytes;
     }
     while (this.#bytes > this.#bytesMax) {
-      const { view } = [...this.#pins.values()].reduce((a, b) =>
-        bytesOf(b.view) > bytesOf(a.view) ? b : a,
-      );
-      this.#pins.delete(view.revision);
-      this.#bytes -= bytesOf(view);
+      const largest = [...this.#pins.values()].reduce((a, b) => (b.bytes > a.bytes ? b : a));
+      this.#pins.delete(largest.view.revision);
+      this.#bytes -= largest.bytes;
     }
   }
 
@@ -129,5 +146,9 @@ export class Pins {
   }
 }
 
-const bytesOf = ({ files, directories }: PastView): number =>
-  files.retainedBytes + directories.shallow.retainedBytes + directories.deep.retainedBytes;
+const mapsOf = ({ files, directories }: PastView) => [files, directories.shallow, directories.deep];
+
+const lags = (view: PastView): boolean => mapsOf(view).some(({ lag }) => lag > 0);
+
+const bytesOf = (view: PastView): number =>
+  mapsOf(view).reduce((sum, { retainedBytes }) => sum + retainedBytes, 0);

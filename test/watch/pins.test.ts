@@ -107,3 +107,15 @@ test('many new listings evict each other, not one that depends on its pin', () =
   const kept = others.filter((revision) => read(revision) !== 'compacted');
   expect(kept).toHaveLength(limits.pinnedRevisionsMax - 1);
 });
+
+test('one entry detaches a bounded number of writes, however many pins lag', () => {
+  const { history, set } = begin();
+  for (let i = 0; i < 1000; i++) set('/busy');
+  const revisions = Array.from({ length: 50 }, (_, i) => i + 1);
+  for (const revision of revisions) history.pin(revision, 'begin');
+  const lag = () => revisions.reduce((sum, at) => sum + history.viewAt(at).files.lag, 0);
+  const before = lag();
+  set('/busy');
+  expect(before - lag()).toBeGreaterThan(0);
+  expect(before - lag()).toBeLessThanOrEqual(limits.pinDetachWritesMax);
+});
