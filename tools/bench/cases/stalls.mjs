@@ -43,18 +43,18 @@ export const stallsCase = {
 
 /** A scenario that fails counts as an error of the round, and the others still run. */
 async function runScenarios(stage) {
-  const figures = { errors: 0 };
+  const figures = {};
+  const failures = [];
   for (const scenario of scenarios) {
     const probe = new Probe(stage, scenario, figures);
     try {
       await probe.start();
       await scenario.run(probe);
     } catch (error) {
-      figures.errors++;
-      figures.firstError ??= `${scenario.name}: ${error.message.slice(0, 300)}`;
+      failures.push(`${scenario.name}: ${error.message.slice(0, 300).trim()}`);
     } finally {
       await probe.close();
     }
   }
-  return figures;
+  return { ...figures, errors: failures.length, firstError: failures.join('; ') };
 }

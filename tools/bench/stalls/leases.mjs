@@ -47,7 +47,7 @@ export const leaseScenarios = [
         1,
       );
       await probe.stall('revokeDeepFilesMs', () => raw.run([{ kind: 'revoke', lease }]));
-      const leases = await grant(raw, 20_000, 15_000);
+      const leases = await grant(raw, 20_000, 30_000);
       await raw.run(leases.map((id) => ({ kind: 'set', path: `/e/${id}`, lease: id })));
       await probe.stall('expire20000LeasesMs', () =>
         until('the files were not deleted', isGone(probe, '/e')),

@@ -81,6 +81,8 @@ export class Probe {
 
   /** Adds a named client that has `flag` (`-read` or `-write`) for each of `patterns`, and connects as that. */
   async connectAs(name, flag, patterns) {
+    // A directory made for the benchmark starts at an older behaviour version.
+    await this.client.admin.finishUpgrade();
     const doozer = join(dirname(this.#stage.contender.stand.doozerd), 'doozer.js');
     const words = [doozer, 'access', 'add', name, ...patterns.flatMap((each) => [flag, each])];
     const env = {
