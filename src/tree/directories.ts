@@ -1,5 +1,5 @@
 import { must } from '../base/index.ts';
-import { isBelow, type Path, parentOf, rootPath } from '../paths/index.ts';
+import { commonPrefixLength, isBelow, type Path, parentOf, rootPath } from '../paths/index.ts';
 import { PathMap } from './path-map.ts';
 
 /** Directories up to this depth always have an entry, so ordinary paths take one hash lookup. */
@@ -41,6 +41,13 @@ export function newEntries(existing: Path, path: Path): Path[] {
     entries.push(directoryAt(path, end));
   }
   return entries;
+}
+
+/** Returns where the lowest directory above `path` ends that is, or contains, `directory`. */
+function endOfSharedDirectory(path: Path, directory: Path | null): number {
+  if (directory === null) return 0;
+  if (isBelow(path, directory)) return directory.length;
+  return path.lastIndexOf('/', commonPrefixLength(path, directory) - 1);
 }
 
 /**
@@ -86,25 +93,28 @@ export class Directories {
   /** Returns the lowest existing directory above `path`, which is not the root. */
   nearestAbove(path: Path): Path {
     const parent = must(parentOf(path), 'only the root has no parent');
-    if (this.has(parent)) return parent;
-    const ends: number[] = [];
-    for (let at = path.indexOf('/', 1); at !== -1; at = path.indexOf('/', at + 1)) ends.push(at);
-    // The directory that ends at `ends[low]` exists (-1: the root), the one at `ends[high]` does not.
-    let low = -1;
-    let high = ends.length - 1;
-    while (high - low > 1) {
-      // Most deep paths leave the existing tree near the top, where a probe is cheapest.
-      const middle = low < shallowDepthMax ? low + 1 : (low + high) >>> 1;
-      if (this.has(path.slice(0, ends[middle]) as Path)) low = middle;
-      else high = middle;
+    if (this.#entry(parent) !== undefined) return parent;
+    if (isDeep(parent)) {
+      // Every deep directory has an entry at or below it, so one of the two neighbours leads to it.
+      const neighbours = [
+        this.deep.lastBefore(path),
+        this.deep.has(path) ? path : this.deep.nextAfter(path),
+      ];
+      const end = Math.max(...neighbours.map((entry) => endOfSharedDirectory(path, entry)));
+      if (isDeep(path.slice(0, end) as Path)) return directoryAt(path, end);
     }
-    return directoryAt(path, ends[low] ?? 0);
+    let end = 0;
+    for (let next = path.indexOf('/', 1); next !== -1; next = path.indexOf('/', next + 1)) {
+      if (!this.shallow.has(path.slice(0, next) as Path)) break;
+      end = next;
+    }
+    return directoryAt(path, end);
   }
 
   /** Returns the directories after a file was created at `path`. */
   withFile(path: Path): Directories {
     const parent = must(parentOf(path), 'the root is no file');
-    const count = this.get(parent);
+    const count = this.#entry(parent);
     if (count !== undefined) return this.withCount(parent, count + 1);
     const nearest = this.nearestAbove(path);
     let result = this.withCount(nearest, (this.get(nearest) ?? 0) + 1);
@@ -142,6 +152,10 @@ export class Directories {
       this.deep.detach(indexStepWrites);
       yield;
     }
+  }
+
+  #entry(directory: Path): number | undefined {
+    return (isDeep(directory) ? this.deep : this.shallow).get(directory);
   }
 
   #without(directory: Path): Directories {

@@ -221,6 +221,17 @@ export class PathMap<V> {
     return null;
   }
 
+  /** The last path before `place`, which need not be in the map. */
+  lastBefore(place: Path): Path | null {
+    const lost = this.#isNewest() ? null : this.#gathered().lost.before(place);
+    const { order } = this.#newest;
+    for (let path = order.before(place); path !== null; path = order.before(path)) {
+      if (lost !== null && comparePaths(path, lost) <= 0) break;
+      if (this.has(path)) return path;
+    }
+    return lost;
+  }
+
   /** All that stands at `from` or later, in walk order. Others may write before the reader goes on. */
   *entries(from: Path = '/' as Path): Generator<[Path, V], void> {
     for (const step of this.scan(from, false)) if (step?.[1] !== undefined) yield step as [Path, V];

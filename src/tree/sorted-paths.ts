@@ -61,6 +61,17 @@ export class SortedPaths<V> {
     return new PathCursor(this.#pieces, nth, after && isAt(piece, at, place) ? at + 1 : at);
   }
 
+  /** Returns the last path before `place`. */
+  before(place: Path): Path | null {
+    const nth = this.#pieceOf(place);
+    const at = firstFrom(this.#pieces[nth] ?? [], place);
+    if (at > 0) return new PathCursor(this.#pieces, nth, at - 1).path;
+    const previous = this.#pieces[nth - 1];
+    return previous === undefined
+      ? null
+      : new PathCursor(this.#pieces, nth - 1, previous.length - 1).path;
+  }
+
   /** The list in which `path` stands, or would, and its place. It is made where there is none yet. */
   open(path: Path): [number, Path[]] {
     const pieces = this.#pieces;

@@ -40,6 +40,9 @@ describe('a persistent map', () => {
           expect([...old.entries(seek)]).toEqual(later);
           const after = later.find(([path]) => path !== seek);
           expect(old.nextAfter(seek)).toBe(after?.[0] ?? null);
+          expect(old.lastBefore(seek)).toBe(
+            entries[entries.length - later.length - 1]?.[0] ?? null,
+          );
           expect(old.get(seek)).toBe(entries.find(([path]) => path === seek)?.[1]);
         }
       }),
