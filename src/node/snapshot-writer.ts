@@ -117,10 +117,13 @@ export class SnapshotWriter {
    * member and a replica would otherwise need memory for the deleted data.
    */
   get due(): boolean {
+    const hasGrown = this.coverableBytes >= this.#parts.options.snapshotEveryBytes;
+    return (hasGrown || this.#hasShrunk) && this.#mayWrite && !this.#isWaiting;
+  }
+
+  get #hasShrunk(): boolean {
     const usage = treeUsage(this.#parts.applier.state);
-    const hasShrunk = this.#peakUsage - usage >= Math.max(usage, shrunkBytesMin);
-    if (!hasShrunk && this.coverableBytes < this.#parts.options.snapshotEveryBytes) return false;
-    return this.#mayWrite && !this.#isWaiting;
+    return this.#peakUsage - usage >= Math.max(usage, shrunkBytesMin);
   }
 
   #bytesThrough(index: LogIndex): number {
@@ -150,6 +153,8 @@ export class SnapshotWriter {
         this.#running = null;
         this.#isCancelled = false;
         this.#isAwaited = false;
+        // The last deletes may have been applied meanwhile, and no entry may follow them.
+        if (this.#hasShrunk && this.due) this.write();
       });
   }
 

@@ -282,7 +282,7 @@ export class NativeSession implements Answerer<NativeRequest> {
       },
     });
     if (!client.hold(stream)) {
-      return this.refuse(request, tooManyWaits(client.limits.watchersPerConnectionMax));
+      return this.refuse(request, tooManyWaits(client));
     }
     this.#keep(request, stream);
     this.#watches.set(tag, stream);

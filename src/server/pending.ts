@@ -42,8 +42,13 @@ export const isLatest = (node: ClientNode, rev: number | null): boolean =>
 export const revisionSteps = 2;
 export const eventSteps = 16;
 
-export const tooManyWaits = (max: number): ClusterError =>
-  new ClusterError('ERR_OVERLOADED', `Cannot wait: this connection has ${max} waits already`);
+export const tooManyWaits = ({ limits, waits }: Answerer<unknown>['client']): ClusterError =>
+  new ClusterError(
+    'ERR_OVERLOADED',
+    waits >= limits.watchersPerConnectionMax
+      ? `Cannot wait: this connection has ${limits.watchersPerConnectionMax} waits already`
+      : `Cannot wait: this node has ${limits.watchersMax} watches, the most that its memory allows; use another node or fewer watches`,
+  );
 
 /** Puts `command` into the log and answers when its outcome is known. */
 export function propose<R>(
@@ -291,7 +296,7 @@ class Wait<R> implements ViewWaiter, Abandonable {
   start(begin: (wait: this) => Cancel): Abandonable | null {
     const { client } = this.#answerer;
     if (!client.hold(this)) {
-      this.#answerer.refuse(this.#request, tooManyWaits(client.limits.watchersPerConnectionMax));
+      this.#answerer.refuse(this.#request, tooManyWaits(client));
       return null;
     }
     this.guard(() => {
