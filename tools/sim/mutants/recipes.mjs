@@ -56,8 +56,8 @@ export const recipes = [
     file: 'src/node/leases.js',
     edits: [
       [
-        '!isUnused(lease, endMs - nowMs))\n                leadership.queue.add(id, endMs);',
-        '!isUnused(lease, endMs - nowMs))\n                continue;',
+        'leadership.queue.add(id, endMs);\n            if (this.#lacksDeadline(lease))',
+        'if (this.#lacksDeadline(lease))',
       ],
     ],
   },
