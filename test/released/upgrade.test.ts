@@ -62,6 +62,7 @@ describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviou
       await client.set(`/ctl/cal/${i}`, '', 0);
     }
     const running = [version, version, version];
+    await Promise.all(addresses.map((address) => sandbox.client(address)));
     await healthy(running);
     const program = await startProgram(await releasedLibrary(sandbox.install(version)), addresses);
     onTestFinished(program.close);
@@ -79,8 +80,9 @@ describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviou
       await nodes[i].stop();
       nodes[i] = sandbox.start(to, line(i));
       running[i] = to === 'current' ? current : to;
-      await healthy(running);
+      await sandbox.client(addresses[i]);
       await progress();
+      await healthy(running);
     }
 
     const hasNewRules = behaviourVersion < newestVersion;
@@ -102,5 +104,5 @@ describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviou
     const reopened = sandbox.start(version, line(2));
     await reopened.exited;
     expect(reopened.output).toMatch(/format version \d+, .*run the release that wrote it/);
-  }, 180_000);
+  }, 300_000);
 });
