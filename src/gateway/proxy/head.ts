@@ -23,7 +23,8 @@ const bad = (text: string): Refusal => ({ status: 400, text });
 /** As RFC 3986 has it, without a user. */
 const authorityForm = /^(?:\[[0-9a-f:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]{0,5})?$/i;
 
-const wholeForm = /^https?:\/\/([^/?#]+)(.*)$/i;
+/** The groups cannot overlap, so a failed match takes linear time. */
+const wholeForm = /^https?:\/\/([^/?#]+)([/?#].*|)$/i;
 
 /** Node's parser refuses whatever is framed in two ways; what it leaves open is decided here. */
 export function readHead(request: IncomingMessage): Head | Refusal {
