@@ -1,12 +1,5 @@
-import {
-  comparePaths,
-  controlFolder,
-  endOfSubtree,
-  type Path,
-  parentOf,
-  rootPath,
-} from '../paths/index.ts';
-import type { File, ScanStep, SeenDirectories, SeenFiles, SeenLease, View } from '../tree/index.ts';
+import { comparePaths, controlFolder, endOfSubtree, type Path, rootPath } from '../paths/index.ts';
+import type { File, SeenDirectories, SeenFiles, SeenLease, View } from '../tree/index.ts';
 import { hiddenFolders, type Scope } from './scope.ts';
 
 /** Views as one scope has them. Of the same files it makes the same map, by which listings are found again. */
@@ -60,12 +53,12 @@ class FilesInScope implements SeenFiles {
     return this.#files.index();
   }
 
-  *scan(place: Path, isAfter: boolean, within: string): Generator<ScanStep<File>, void> {
+  *scan(place: Path, isAfter: boolean, within: string): Generator<Path | null, void> {
     for (const { head, isExact } of this.#scope.stretches) {
       if (!head.startsWith(within) && !within.startsWith(head)) continue;
       const order = comparePaths(head, place);
       if (isExact) {
-        if (order > 0 || (order === 0 && !isAfter)) yield [head, this.get(head)];
+        if (order > 0 || (order === 0 && !isAfter)) yield head;
       } else if (order > 0) {
         yield* this.#stretch(head, head, false, within);
       } else if (place.startsWith(head)) {
@@ -74,37 +67,29 @@ class FilesInScope implements SeenFiles {
     }
   }
 
-  *#stretch(head: string, from: Path, isAfter: boolean, within: string): Generator<ScanStep<File>> {
-    /** Only some of its files may be read: here is nothing to jump over. */
-    let mixed: Path | null = null;
+  *#stretch(head: string, from: Path, isAfter: boolean, within: string): Generator<Path | null> {
+    /** A directory, with its slash, that may contain readable files and so cannot be skipped. */
+    let mixed = '';
     for (let next: Path | null = from; next !== null; ) {
-      const steps: Iterable<ScanStep<File>> = this.#files.scan(
-        next,
-        isAfter || next !== from,
-        within,
-      );
+      const paths: Iterable<Path | null> = this.#files.scan(next, isAfter || next !== from, within);
       next = null;
-      for (const step of steps) {
-        if (step === null) {
-          yield null;
-          continue;
+      for (const path of paths) {
+        if (path !== null && (!path.startsWith(head) || !path.startsWith(within))) return;
+        yield path;
+        if (path === null || isChildOf(mixed, path)) continue;
+        const hidden = this.#scope.hiddenAbove(path);
+        if (hidden !== null) {
+          next = endOfSubtree(hidden);
+          break;
         }
-        const [path] = step;
-        if (!path.startsWith(head) || !path.startsWith(within)) return;
-        if (this.#scope.mayRead(path)) {
-          yield step;
-          continue;
-        }
-        const parent = parentOf(path);
-        const hidden: Path | null = parent === mixed ? null : this.#scope.hiddenAbove(path);
-        if (hidden === null) mixed = parent;
-        else next = endOfSubtree(hidden);
-        yield [path, undefined];
-        if (next !== null) break;
+        mixed = path.slice(0, path.lastIndexOf('/') + 1);
       }
     }
   }
 }
+
+const isChildOf = (prefix: string, path: Path): boolean =>
+  path.lastIndexOf('/') + 1 === prefix.length && path.startsWith(prefix);
 
 /** Directories below which something may be readable. */
 class DirectoriesInScope implements SeenDirectories {

@@ -18,7 +18,6 @@ export {
 } from './keys.ts';
 export type { Lease, Session } from './lease.ts';
 export { isForOneFile, leaseKey, mayUse } from './lease.ts';
-export type { ScanStep } from './path-map.ts';
 export { decodeReply, encodeReply } from './replies.ts';
 export type { ChildAt, Scan, Source } from './scans.ts';
 export {

@@ -14,12 +14,6 @@ const differenceBytes = 64;
 /** The same for the object of a value that only an old map references. */
 const oldValueBytes = 160;
 
-/**
- * One step of a scan: a path with its value, or with `undefined` if the reader has to skip that path.
- * `null`: work that did not move the position.
- */
-export type ScanStep<V> = readonly [Path, V | undefined] | null;
-
 const weightless = (): number => 0;
 
 /** Values that were there from the start, each with a number, in a form that takes less room and can only become less. */
@@ -217,7 +211,7 @@ export class PathMap<V> {
 
   /** The first path after `place`, which need not be in the map. */
   nextAfter(place: Path): Path | null {
-    for (const step of this.scan(place, true)) if (step?.[1] !== undefined) return step[0];
+    for (const path of this.scan(place, true)) if (path !== null && this.has(path)) return path;
     return null;
   }
 
@@ -234,22 +228,35 @@ export class PathMap<V> {
 
   /** All that stands at `from` or later, in walk order. Others may write before the reader goes on. */
   *entries(from: Path = '/' as Path): Generator<[Path, V], void> {
-    for (const step of this.scan(from, false)) if (step?.[1] !== undefined) yield step as [Path, V];
+    let [place, isAfter] = [from, false];
+    for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
+      const values: (V | undefined)[] = [];
+      const paths = this.#batch(place, isAfter, count, values);
+      for (let i = 0; i < paths.length; i++) {
+        const value = values[i];
+        if (value !== undefined) yield [paths[i] as Path, value];
+      }
+      if (paths.length < count) return;
+      [place, isAfter] = [paths[count - 1] as Path, true];
+    }
   }
 
-  /** Like `entries`, but with bounded work between two steps. `isAfter` excludes `place` itself. */
-  *scan(place: Path, isAfter: boolean): Generator<ScanStep<V>, void> {
+  /**
+   * Yields the paths from `place` on, or after it, with bounded work between two steps. Paths that were
+   * created later may be among them, so the caller has to `get` those it wants. `null`: work that did not
+   * move the position.
+   */
+  *scan(place: Path, isAfter: boolean): Generator<Path | null, void> {
     let [from, excludes] = [place, isAfter];
     for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
       while (this.lag > detachStepWrites) {
         this.detach(detachStepWrites);
         yield null;
       }
-      const batch = this.#batch(from, excludes, count);
-      for (let i = 0; i < batch.length; i++) yield batch[i] as ScanStep<V>;
-      const last = batch.at(-1);
-      if (last === undefined || batch.length < count) return;
-      [from, excludes] = [last[0], true];
+      const paths = this.#batch(from, excludes, count, null);
+      for (let i = 0; i < paths.length; i++) yield paths[i] as Path;
+      if (paths.length < count) return;
+      [from, excludes] = [paths[count - 1] as Path, true];
     }
   }
 
@@ -304,21 +311,22 @@ export class PathMap<V> {
     this.#differences = null;
   }
 
-  /** Up to `count` paths from `place` on, or after it. Those that were created later have no value. */
-  #batch(place: Path, after: boolean, count: number): [Path, V | undefined][] {
+  /** Up to `count` paths from `place` on, or after it. Appends their values to `values`: none for one created later. */
+  #batch(place: Path, after: boolean, count: number, values: (V | undefined)[] | null): Path[] {
     const { order } = this.#newest;
     const differences = this.#isNewest() ? null : this.#gathered();
     const theirs = order.from(place, after);
     const lost = differences?.lost.from(place, after) ?? null;
-    const batch: [Path, V | undefined][] = [];
+    const batch: Path[] = [];
     while (batch.length < count) {
       const path = lesser(theirs.path, lost?.path ?? null);
       if (path === null) break;
       // What is still packed was never written.
-      const value =
+      values?.push(
         (theirs.path === path ? theirs.value : undefined) ??
-        (differences?.values.has(path) ? differences.values.get(path) : this.#newest.get(path));
-      batch.push([path, value]);
+          (differences?.values.has(path) ? differences.values.get(path) : this.#newest.get(path)),
+      );
+      batch.push(path);
       if (theirs.path === path) theirs.next();
       if (lost?.path === path) lost.next();
     }

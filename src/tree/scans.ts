@@ -47,14 +47,14 @@ function* matchSteps({ files }: View, glob: Glob, after: Path | null): Generator
     if (file !== undefined) yield { after: head, item: { path: head, file } };
     return;
   }
-  for (const entry of files.scan(isResumed ? after : head, isResumed, head)) {
-    if (entry === null) {
+  for (const path of files.scan(isResumed ? after : head, isResumed, head)) {
+    if (path === null) {
       yield null;
       continue;
     }
-    const [path, file] = entry;
     if (!path.startsWith(head)) return;
-    yield { after: path, item: file !== undefined && glob.matches(path) ? { path, file } : null };
+    const file = glob.matches(path) ? files.get(path) : undefined;
+    yield { after: path, item: file === undefined ? null : { path, file } };
   }
 }
 
@@ -69,18 +69,18 @@ export const namesOf = (view: View, directory: Path): Source<string> => ({
 function* nameSteps({ files }: View, directory: Path, after: Path | null): Generator<Step<string>> {
   const prefix = directory === rootPath ? '/' : `${directory}/`;
   for (let next: Path | null = after ?? directory; next !== null; ) {
-    const entries = files.scan(next, true, prefix);
+    const paths = files.scan(next, true, prefix);
     next = null;
-    for (const entry of entries) {
-      if (entry === null) {
+    for (const path of paths) {
+      if (path === null) {
         yield null;
         continue;
       }
-      const [path, file] = entry;
       if (!path.startsWith(prefix)) return;
       const end = path.indexOf('/', prefix.length);
-      if (file === undefined || end === -1) {
-        yield { after: path, item: file === undefined ? null : path.slice(prefix.length) };
+      const exists = files.has(path);
+      if (!exists || end === -1) {
+        yield { after: path, item: exists ? path.slice(prefix.length) : null };
         continue;
       }
       next = endOfSubtree(path.slice(0, end) as Path);

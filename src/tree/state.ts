@@ -17,7 +17,7 @@ import { noDigest } from './digest.ts';
 import { Directories } from './directories.ts';
 import { lengthOf } from './kept.ts';
 import { type Lease, weighLease } from './lease.ts';
-import { PathMap, type ScanStep } from './path-map.ts';
+import { PathMap } from './path-map.ts';
 import type { Digest, Event, File, TreeLimits } from './types.ts';
 
 /**
@@ -73,8 +73,11 @@ export type View = {
 };
 
 export type SeenFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
-  /** See `PathMap.scan`. The scan may end at the first path that does not start with `within`. */
-  readonly scan: (place: Path, isAfter: boolean, within: string) => Iterable<ScanStep<File>>;
+  /**
+   * See `PathMap.scan`. It may end at the first path that does not start with `within`. It also yields
+   * hidden paths, as positions: show a path only if `get` or `has` finds it.
+   */
+  readonly scan: (place: Path, isAfter: boolean, within: string) => Iterable<Path | null>;
 };
 
 export type SeenDirectories = Pick<Directories, 'index'> & {

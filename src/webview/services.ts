@@ -108,14 +108,13 @@ export class Services {
     const table = this.#table;
     let left: number = limits.webScanInstances;
     let before: string | null = null;
-    for (const step of view.files.scan(from, false, `${servicesFolder}/`)) {
-      yield step?.[1] === undefined ? 1 : fileSteps;
+    for (const file of view.files.scan(from, false, `${servicesFolder}/`)) {
+      yield fileSteps;
       // `forget` was called meanwhile.
       if (table !== this.#table) return;
-      if (step === null || step[0] === servicesFolder) continue;
-      const [file, value] = step;
+      if (file === null || file === servicesFolder) continue;
       if (!file.startsWith(`${servicesFolder}/`)) break;
-      if (value === undefined) continue;
+      if (!view.files.has(file)) continue;
       if (left-- === 0) {
         this.#next = file;
         return;
