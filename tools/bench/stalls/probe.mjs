@@ -74,7 +74,8 @@ export class Probe {
 
   async connect(secret) {
     const { connect } = await room('connect');
-    const client = await connect({ addresses: [this.address], secret, openTimeoutMs: patienceMs });
+    const timeouts = { openTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
+    const client = await connect({ addresses: [this.address], secret, ...timeouts });
     this.#connections.push(client);
     return client;
   }
