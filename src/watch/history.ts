@@ -212,6 +212,7 @@ export class History {
   #forgetView(): void {
     const size = this.#events.sizeAt(this.#oldest);
     this.#past.forget(this.#oldest++);
+    if (this.#oldest >= this.#currentFrom) this.#past.clear();
     this.#bytes -= viewBytes + size;
     this.#eventBytes += eventBytes + size;
     while (this.#eventBytes > this.#options.eventBytesMax) this.#forgetEvent();

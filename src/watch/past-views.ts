@@ -35,8 +35,8 @@ export class PastViews {
 
   /** The next view, which answers for all revisions from `from` to its own. */
   push(from: number, view: WholeView): void {
-    const last = this.#keptAt(this.#kept.end - 1).view;
-    if (from === view.revision && isFoundFrom(last, view)) return;
+    const last = this.#kept.at(this.#kept.end - 1);
+    if (last !== null && from === view.revision && isFoundFrom(last.view, view)) return;
     this.#kept.push({ from, view: ownCopy(view) });
   }
 
@@ -70,6 +70,11 @@ export class PastViews {
       if (this.#keptAt(this.#kept.first + 1).from > revision + 1) return;
       this.#kept.shift();
     }
+  }
+
+  /** No pushed view will be read again. The last one would retain every value that was replaced after it. */
+  clear(): void {
+    while (this.#kept.first < this.#kept.end) this.#kept.shift();
   }
 
   /** The last one that is kept and does not begin after `revision`. */

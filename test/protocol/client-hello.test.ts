@@ -40,7 +40,7 @@ describe('native hellos', () => {
   test('a welcome in a version the client does not speak is refused, naming both', () => {
     const hello = encodeServerHello({ ...welcome, version: nativeProtocol.newest + 1 });
     expect(failureOf(() => decodeServerHello(hello))).toBe(
-      'ERR_BAD_FRAME Cannot speak version 11 of the native protocol: this client speaks 4 to 10',
+      'ERR_BAD_FRAME Cannot speak version 12 of the native protocol: this client speaks 4 to 11',
     );
   });
 

@@ -1,4 +1,6 @@
 // Most revisions keep no view of their own, and are read all the same as they were.
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { textOf, utf8 } from '../../src/base/index.ts';
@@ -115,4 +117,31 @@ test('who comes back to a revision finds the view that he knows, and its place i
   for (let i = 0; i < 200; i++) write('/n/8');
   history.sweep();
   expect(history.viewAt(120)).toBe('compacted');
+});
+
+test('the values that a large transaction deletes are released without a further write', async () => {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc');
+  const driver = new Driver(undefined, false);
+  const history = new History({ ...roomy, bytesMax: 1000, eventBytesMax: 0 });
+  const paths = Array.from({ length: 8 }, (_, i) => path(`/d/${i}`));
+  const take = ({ state, events }) => history.push(state, events);
+  // In a function of its own, so that no stack slot of this one references an old state.
+  const fillAndDelete = () => {
+    driver.found({}, { valueBytesMax: 300_000 }, 2);
+    history.start(driver.state);
+    for (const at of paths) take(driver.set(at, new Uint8Array(300_000)));
+    const file = new WeakRef(driver.state.files.get(paths[0]));
+    const ifTrue = paths.map((at) => ({ kind: 'delete', path: at, guard: -1 }));
+    take(driver.command({ kind: 'transaction', compares: [], ifTrue, ifFalse: [] }));
+    return file;
+  };
+  const first = fillAndDelete();
+  expect(driver.state.files.has(paths[0])).toBe(false);
+  // A WeakRef keeps its target until the end of the job that created it.
+  await new Promise(setImmediate);
+  collect();
+  expect(first.deref()).toBeUndefined();
+  take(driver.set('/later'));
+  expect(history.viewAt(driver.state.revision)).toBe(driver.state);
 });
