@@ -154,7 +154,7 @@ export class Leases {
       }
       leadership.queue.add(id, endMs);
       if (this.#lacksDeadline(lease)) ends.set(id, endMs);
-      if (this.#isLong(lease)) leadership.stampUntilMs = nowMs + 2 * lookMsMax;
+      if (this.#needsStamps(lease)) leadership.stampUntilMs = nowMs + 2 * lookMsMax;
     }
     // After a failure the next look at these leases tries again.
     if (ends.size > 0 || this.#isStampDue(leadership, nowMs)) {
@@ -188,6 +188,12 @@ export class Leases {
     return lease.deadline === null && this.#isLong(lease);
   }
 
+  /** A client's session alone does not keep an idle cluster writing: nothing waits for it to expire. */
+  #needsStamps(lease: Lease): boolean {
+    const isBareSession = lease.session !== null && !isForOneFile(lease) && lease.files.size === 0;
+    return !isBareSession && this.#isLong(lease);
+  }
+
   /** The next leader continues from the time of the last entry, so time since then would not count for any deadline. */
   #isStampDue({ recorder, stampUntilMs }: Leadership, nowMs: number): boolean {
     const { applier, clusterTime } = this.#parts;
@@ -215,7 +221,7 @@ export class Leases {
       const [, lease] = value;
       const lookMs = this.#lacksDeadline(lease) ? leadership.sinceMs : endOf(leadership, lease);
       leadership.queue.add(lease.id, lookMs);
-      if (this.#isLong(lease)) leadership.stampUntilMs = leadership.sinceMs + 2 * lookMsMax;
+      if (this.#needsStamps(lease)) leadership.stampUntilMs = leadership.sinceMs + 2 * lookMsMax;
     }
     this.#parts.clock.soon(() => this.#takeOver(leadership, leases));
   }
