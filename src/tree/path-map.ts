@@ -262,7 +262,7 @@ export class PathMap<V> {
 
   /** Builds the indexes that `get` needs in an old map, and yields after each. */
   *index(): Generator<void, void> {
-    for (let piece = this.#undo.next; piece?.next != null; piece = piece.next) {
+    for (let piece = this.#undo.next; piece !== null && piece.next !== null; piece = piece.next) {
       if (piece.buildIndex()) yield;
     }
   }
