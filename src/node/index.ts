@@ -1,8 +1,9 @@
 export type { EventWatcher, PastEvent, PinStep } from '../watch/index.ts';
 export { changeOf } from './change.ts';
+export type { ClientNode } from './client-node.ts';
 export type { NodeCounts } from './counts.ts';
 export type { FeedPiece, FeedPosition, LogFeed } from './feed.ts';
-export { type ClientNode, Node, type NodeHandle } from './node.ts';
+export { Node, type NodeHandle } from './node.ts';
 export type { OlderCopyPlan } from './older-copy-plan.ts';
 export type { NodeEvents, NodeOptions, NodeParts, Timing } from './options.ts';
 export { usualOptions, usualTiming } from './options.ts';

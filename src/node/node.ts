@@ -36,26 +36,6 @@ export type NodeHandle = Omit<
   'start' | 'stop' | 'drain' | 'superseded' | 'olderCopyPlan' | 'otherAddresses' | 'toldMembers'
 >;
 
-/** What a client may ask of a node: the node itself, or as much of it as the client may see and change. */
-export type ClientNode = Pick<
-  NodeHandle,
-  | 'id'
-  | 'propose'
-  | 'read'
-  | 'keepAlive'
-  | 'ageMs'
-  | 'viewAt'
-  | 'pin'
-  | 'oldestRevision'
-  | 'whenRevision'
-  | 'pastEvent'
-  | 'watch'
-  | 'serves'
-  | 'onDiverged'
-  | 'onMembers'
-  | 'status'
-> & { readonly view: () => View & Pick<TreeState, 'limits'> };
-
 /**
  * One node, as the rest of the program holds it: what is asked of it, and what it does as time passes. All of it
  * belongs to one loop; nothing here blocks.
