@@ -18,7 +18,7 @@ import {
 } from '../life/index.ts';
 import type { NodeHandle } from '../node/index.ts';
 import { compileGlob } from '../paths/index.ts';
-import type { Logger, PeerLinks } from '../ports/index.ts';
+import type { Logger } from '../ports/index.ts';
 import type { TreeState } from '../tree/index.ts';
 import { copierBeside } from './copier.ts';
 import type { SimDisk } from './disk/disk.ts';
@@ -28,6 +28,7 @@ import type { End } from './net/connection.ts';
 import { SimListener } from './net/entrance.ts';
 import { SimLinks } from './net/links.ts';
 import type { SimNet } from './net/net.ts';
+import { observedLinks } from './observed-links.ts';
 import { observed } from './observed-log.ts';
 import { type Pace, Process } from './process.ts';
 import type { SimStore } from './store.ts';
@@ -357,7 +358,7 @@ export class Machine {
         name = { node: of.nodeId, boot: of.boot, on: this.name, openedMs };
         links = new SimLinks(net, { ...of, process });
         net.isAt(process, of.address);
-        return this.#linksOf(links, name, process);
+        return observedLinks(links, name, witness, process);
       },
       observeLog: (log) => (name === null ? log : observed(log, name, witness)),
       entrance: ({ server, logger }) => {
@@ -371,33 +372,6 @@ export class Machine {
         return new SimListener({ net, server, address, process, logger, peer });
       },
       connect: (wanted) => connected(net, process, chance, wanted),
-    };
-  }
-
-  #linksOf(links: PeerLinks, name: LifeName, process: Process): PeerLinks {
-    const { witness } = this.#parts;
-    return {
-      start: (events) =>
-        links.start({
-          ...events,
-          frame: (from, boot, frame) => {
-            witness.heard(name, from, process.cameMs);
-            events.frame(from, boot, frame);
-          },
-          reported: (peer, ...what) => {
-            witness.met(name, peer);
-            return events.reported(peer, ...what);
-          },
-        }),
-      setPeers: (addresses) => links.setPeers(addresses),
-      versionOf: (peer) => links.versionOf(peer),
-      unsentBytes: (to) => links.unsentBytes(to),
-      stop: () => links.stop(),
-      send: (to, frame) => {
-        // Without a link it reaches nobody.
-        if (links.versionOf(to) !== null) witness.sent(name, to, frame);
-        links.send(to, frame);
-      },
     };
   }
 

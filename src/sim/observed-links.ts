@@ -1,0 +1,35 @@
+import type { PeerLinks } from '../ports/index.ts';
+import type { Process } from './process.ts';
+import type { LifeName, Witness } from './witness.ts';
+
+/** Wraps a node's links so that the witness sees every frame that it sends or receives. */
+export function observedLinks(
+  links: PeerLinks,
+  name: LifeName,
+  witness: Witness,
+  process: Process,
+): PeerLinks {
+  return {
+    start: (events) =>
+      links.start({
+        ...events,
+        frame: (from, boot, frame) => {
+          witness.heard(name, from, process.cameMs);
+          events.frame(from, boot, frame);
+        },
+        reported: (peer, ...what) => {
+          witness.met(name, peer);
+          return events.reported(peer, ...what);
+        },
+      }),
+    setPeers: (addresses) => links.setPeers(addresses),
+    versionOf: (peer) => links.versionOf(peer),
+    unsentBytes: (to) => links.unsentBytes(to),
+    stop: () => links.stop(),
+    send: (to, frame) => {
+      // Without a link the frame is dropped.
+      if (links.versionOf(to) !== null) witness.sent(name, to, frame);
+      links.send(to, frame);
+    },
+  };
+}
