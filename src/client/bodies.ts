@@ -36,7 +36,11 @@ export abstract class BodyReader {
   }
 }
 
-/** The base class of results that have a body. Programs may build such results without the methods. */
+/**
+ * The base class of results that have a body. Programs may build such results without the methods.
+ *
+ * @alias
+ */
 export const WithBody: abstract new () => Added<Omit<BodyReader, 'body'>> = BodyReader;
 
 /*

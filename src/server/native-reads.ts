@@ -82,7 +82,9 @@ export function* readReply(request: NativeRequest, read: NativeRead): Scan<Outco
       return wrongPage(request) ?? (yield* files(request, read));
     case 'lease': {
       const reply = wrongPage(request) ?? leaseFiles(request, read.view);
-      yield 'paths' in reply ? request.offset + reply.paths.length : 1;
+      yield 'paths' in reply
+        ? Math.min(request.offset + reply.paths.length, limits.leaseFilesMax)
+        : 1;
       return reply;
     }
     default:

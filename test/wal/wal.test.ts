@@ -282,10 +282,10 @@ describe('the log', () => {
     const file = must(await disk.open('node', 'write'), 'it is there');
     const bytes = disk.peek('node');
     const view = new DataView(bytes.buffer);
-    view.setUint32(8, 4, true);
+    view.setUint32(8, 99, true);
     view.setUint32(16, crc32(bytes.subarray(24), crc32(bytes.subarray(0, 16))), true);
     await file.write(0, [bytes]);
-    await expect(open(disk)).rejects.toThrow('format version 4, which this release does not know');
+    await expect(open(disk)).rejects.toThrow('format version 99, which this release does not know');
   });
 
   test('bytes of a record inside a value are not evidence of anything', async () => {
