@@ -272,6 +272,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await textAt(page, '[data-slot="1"]')).toContain('empty');
     expect(await page.locator('svg[role=img]').count()).toBe(3);
     expect(await textAt(page, '.foot')).toContain('in the backup is 3.0 s old; nothing is missing');
+    expect(await textAt(page, '.foot')).toMatch(/uses 2.* of the memory quota of 1/);
     alarms.raise({ name: 'slot-empty', cause: 'slot 1 is empty', next: '`doozer promote ID`' });
     await page.waitForSelector('.alarms code:has-text("doozer promote ID")');
     node.set('/ctl/cal/1', otherId);

@@ -44,6 +44,11 @@ const words = [
     'The name of the machine that this member runs on, as it calls itself.',
   ],
   [
+    /^\/ctl\/node\/[^/]+\/quota$/,
+    'its memory quota',
+    'The memory quota of this member, in bytes. The smallest quota of all members applies to the cluster.',
+  ],
+  [
     /^\/ctl\/node\/[^/]+\/version$/,
     'the program it runs',
     'The version of doozerd that this member runs.',
