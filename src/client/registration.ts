@@ -359,7 +359,10 @@ export class Registered implements Registration {
     if (lease === 0) return;
     this.#instance = { ...this.#instance, state: 'draining', reason: '' };
     try {
-      await this.#client.set(this.#path, this.#text, -1, { lease, timeoutMs });
+      await this.#client.set(this.#path, this.#text, -1, { lease, timeoutMs }).catch((error) => {
+        // A full cluster still revokes leases.
+        if (!isFull(error)) throw error;
+      });
       await this.#client.revoke(lease, { timeoutMs });
     } catch {
       // It goes with its lease.
@@ -369,8 +372,8 @@ export class Registered implements Registration {
 
 /** Whether asking again may help. */
 const isPassing = (error: unknown): boolean =>
-  mayPass(error) ||
-  (error instanceof ClusterError &&
-    (error.effect === 'unknown' ||
-      error.code === 'ERR_DISK_FULL' ||
-      error.code === 'ERR_QUOTA_EXCEEDED'));
+  mayPass(error) || isFull(error) || (error instanceof ClusterError && error.effect === 'unknown');
+
+const isFull = (error: unknown): boolean =>
+  error instanceof ClusterError &&
+  (error.code === 'ERR_DISK_FULL' || error.code === 'ERR_QUOTA_EXCEEDED');

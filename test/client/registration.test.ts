@@ -86,6 +86,15 @@ describe('a registration', () => {
     }
   });
 
+  it('is removed at once when it closes, although the cluster is full', async () => {
+    const { cluster, registration, world } = await registered();
+    for (const node of world.nodes) {
+      node.refuse = ({ kind }) => (kind === 'set' ? 'ERR_QUOTA_EXCEEDED' : null);
+    }
+    await registration.close();
+    expect(cluster.paths('/service/web/')).toEqual([]);
+  });
+
   it('is written anew when its lease is gone, each at another time within a third of a length', async () => {
     const world = new World();
     const all = Array.from({ length: 30 }, async (_, i) =>
