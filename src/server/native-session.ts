@@ -54,6 +54,9 @@ type Kept = { readonly request: NativeRequest; readonly wait: Abandonable };
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type ReadRequest = OfKind<'get' | 'stat' | 'list' | 'walk'>;
 
+/** The first version of the protocol whose clients know `ERR_QUOTA_EXCEEDED`. */
+const quotaVersion = 11;
+
 /** One connection that speaks the native protocol. Replies come in any order, paired by tag. */
 export class NativeSession implements Answerer<NativeRequest> {
   readonly client: ClientConnection;
@@ -396,7 +399,10 @@ export class NativeSession implements Answerer<NativeRequest> {
 
   refuse(request: NativeRequest, error: ClusterError): void {
     this.#over(request);
-    this.#answer(errorReply(this.client.node, request.tag, error));
+    const reply = errorReply(this.client.node, request.tag, error);
+    // Older clients take an unknown code for ERR_BAD_ARGUMENT, which ends their service registrations for good.
+    const isUnknown = error.code === 'ERR_QUOTA_EXCEEDED' && this.#version < quotaVersion;
+    this.#answer(isUnknown ? { ...reply, code: 'ERR_DISK_FULL' } : reply);
   }
 
   threw(request: NativeRequest, error: unknown, effect: Effect): void {
