@@ -16,6 +16,7 @@ import {
   type Command,
   commandGrowth,
   type InSession,
+  type Operation,
   replyGrowth,
   type TreeState,
   treeUsage,
@@ -77,10 +78,10 @@ export class Quota {
     const { state } = this.#deps.applier;
     const quota = this.#bytes;
     const used = treeUsage(state);
-    // The last write may cross the quota by this much, and each node has at most this much in flight.
-    const margin = Math.max(2 * limits.valueBytesMax, quota / 16);
+    const margin = this.#margin;
     const growth = commandGrowth(state, command);
-    if (growth > 0 && (used >= quota || used + growth > quota + margin)) return this.exceeded();
+    const limit = growth > 0 ? this.#limitFor(command) : quota;
+    if (growth > 0 && (used >= limit || used + growth > limit + margin)) return this.exceeded();
     const retained = inSession.session === noSession ? 0 : replyGrowth(state, command);
     const isSessionBudgetSpent = used >= quota && state.leaseBytes >= quota / 4 + margin;
     if (isSessionBudgetSpent && (retained > 0 || growsSession(command, inSession))) {
@@ -88,15 +89,19 @@ export class Quota {
     }
     const bytes = growth + Math.min(retained, state.limits.sessionReplyBytesMax);
     if (bytes === 0 || reserved === 0) return bytes;
-    const mustWait = reserved + bytes > margin || (growth > 0 && used + reserved >= quota);
+    const mustWait = reserved + bytes > margin || (growth > 0 && used + reserved >= limit);
     return mustWait ? tooMuchPending(reserved) : bytes;
   }
 
   /** The leader's check of a forwarded batch: the follower may lag, or run a release without a quota. */
   rejectsForwarded(commands: readonly Uint8Array[]): boolean {
     const { state } = this.#deps.applier;
-    if (treeUsage(state) < this.#bytes) return false;
-    return commands.some((bytes) => commandGrowth(state, decodeEnvelope(bytes).command) > 0);
+    const used = treeUsage(state);
+    if (used < this.#bytes) return false;
+    return commands.some((bytes) => {
+      const { command } = decodeEnvelope(bytes);
+      return commandGrowth(state, command) > 0 && used >= this.#limitFor(command);
+    });
   }
 
   exceeded(): ClusterError {
@@ -110,6 +115,30 @@ export class Quota {
       `memory quota exceeded: ${figures}; delete files, or restart each node with more memory or a larger -quota`,
     );
   }
+
+  /** The last write may cross the quota by this much, and each node has at most this much in flight. */
+  get #margin(): number {
+    return Math.max(2 * limits.valueBytesMax, this.#bytes / 16);
+  }
+
+  /** Reporting `failing` or `draining` enlarges an instance's file. If that failed, gateways would keep using it. */
+  #limitFor(command: Command): number {
+    const isReport = updatesInstance(this.#deps.applier.state, command);
+    return isReport ? this.#bytes + 2 * this.#margin : this.#bytes;
+  }
+}
+
+function updatesInstance(state: TreeState, command: Command | Operation): boolean {
+  if (command.kind === 'transaction') {
+    const operations = [...command.ifTrue, ...command.ifFalse];
+    return operations.every((operation) => updatesInstance(state, operation));
+  }
+  return (
+    command.kind === 'set' &&
+    command.path.startsWith('/service/') &&
+    command.body.length <= limits.serviceFileBytesMax &&
+    state.files.has(command.path)
+  );
 }
 
 /** Returns true if `command` adds data in some state. A follower fails these commands of a rejected batch. */

@@ -10,6 +10,27 @@ export type SavedReply = {
   readonly bytes: number;
 };
 
+/** Estimated memory of one result of a transaction, and of the file that a read found, without its value. */
+export const resultBytes = 64;
+const readFileBytes = 256;
+
+/** Estimates the parts of a response whose size varies, except the values that it read. */
+function detailBytesOf(reply: Reply): number {
+  if (reply.kind === 'refused') return reply.detail.length;
+  if (reply.kind !== 'decided') return 0;
+  let bytes = 0;
+  for (const result of reply.results) {
+    bytes += resultBytes + (result.kind === 'read' && result.file !== null ? readFileBytes : 0);
+  }
+  return bytes;
+}
+
+function detailBytesOfAll(replies: readonly SavedReply[]): number {
+  let bytes = 0;
+  for (const { reply } of replies) bytes += detailBytesOf(reply);
+  return bytes;
+}
+
 /** So many that are acknowledged may stay in the array beside as many as are kept. */
 const spare = 64;
 
@@ -22,8 +43,11 @@ export class SavedReplies {
   readonly #shared: SavedReply[];
   readonly #from: number;
   readonly #to: number;
+  /** Estimated memory of their results and error messages, for the quota. */
+  readonly detailBytes: number;
 
-  private constructor(shared: SavedReply[], from: number, to: number) {
+  private constructor(shared: SavedReply[], from: number, to: number, detailBytes: number) {
+    this.detailBytes = detailBytes;
     this.#shared = shared;
     this.#from = from;
     this.#to = to;
@@ -31,7 +55,7 @@ export class SavedReplies {
 
   /** `replies` rise by number, and are this one's from now on. */
   static of(replies: SavedReply[] = []): SavedReplies {
-    return new SavedReplies(replies, 0, replies.length);
+    return new SavedReplies(replies, 0, replies.length, detailBytesOfAll(replies));
   }
 
   get length(): number {
@@ -60,14 +84,15 @@ export class SavedReplies {
     const to = this.#to;
     // Who asks one thing at a time.
     if (from === to) return SavedReplies.of([added]);
+    const detailBytes = this.detailBytes + detailBytesOf(added.reply) - detailBytesOfAll(gone);
     const isLean = from <= to - from + spare && gone.every(holdsNothing);
     if (isLean && at === to && to === this.#shared.length) {
       this.#shared.push(added);
-      return new SavedReplies(this.#shared, from, to + 1);
+      return new SavedReplies(this.#shared, from, to + 1, detailBytes);
     }
     const own = this.#shared.slice(from, to);
     own.splice(at - from, 0, added);
-    return SavedReplies.of(own);
+    return new SavedReplies(own, 0, own.length, detailBytes);
   }
 
   /** Where the first stands whose number is `seq` or above. */

@@ -5,6 +5,7 @@ import { isSlot, keySpaceFile, type Path, rootPath, slotsFolder } from '../paths
 import { isDeep, newEntries } from './directories.ts';
 import { lengthOf } from './kept.ts';
 import type { Lease } from './lease.ts';
+import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
 import type { Command, File, Operation } from './types.ts';
 
@@ -23,9 +24,10 @@ export const fileUsage = (path: Path, file: File): number =>
   overheadBytes.file + path.length + lengthOf(file);
 
 export function leaseUsage({ files, session }: Lease): number {
-  const replies =
-    session === null ? 0 : session.replies.length * overheadBytes.reply + session.replyBytes;
-  return overheadBytes.lease + files.size * overheadBytes.leasedFile + replies;
+  const bytes = overheadBytes.lease + files.size * overheadBytes.leasedFile;
+  if (session === null) return bytes;
+  const { replies, replyBytes } = session;
+  return bytes + replies.length * overheadBytes.reply + replies.detailBytes + replyBytes;
 }
 
 /** Estimated bytes of all files, directories, leases and sessions. Takes constant time. */
@@ -65,10 +67,14 @@ export function commandGrowth(state: TreeState, command: Command | Operation): n
   }
 }
 
-/** Returns an upper bound of the values that the response to `command` retains if it is sent in a session. */
+/** A response with this many results is as small as any other, so that a full cluster accepts small transactions. */
+const smallResults = 4;
+
+/** Estimates the values and results that the response to `command` retains if it is sent in a session. */
 export function replyGrowth({ files }: TreeState, command: Command): number {
   if (command.kind !== 'transaction') return 0;
-  let bytes = 0;
+  const results = Math.max(command.ifTrue.length, command.ifFalse.length);
+  let bytes = Math.max(0, results - smallResults) * resultBytes;
   for (const operation of [...command.ifTrue, ...command.ifFalse]) {
     if (operation.kind === 'get') bytes += lengthOf(files.get(operation.path));
   }

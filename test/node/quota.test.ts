@@ -157,6 +157,52 @@ test('sessions cannot grow without bound at the quota', () => {
   expect(quota.admit(remove, { session, seq: 100, ackedBelow: 1 }, 0).code).toBe('ERR_OVERLOADED');
 });
 
+test('the results of retained responses count, and cannot grow without bound', () => {
+  const driver = new Driver(undefined, false);
+  driver.members({ voters: 'A' });
+  driver.found({}, usualLimits, 3);
+  const quota = new Quota({ id: idOf('A'), memory: budget({ quotaBytes: mib }), applier: driver });
+  const grant = { kind: 'grant', lengthMs: 5000, window: 1024 };
+  const [session, other] = [grant, grant].map((it) => driver.command(it).reply.lease);
+  const ifTrue = Array.from({ length: 128 }, () => ({ kind: 'get', path: pathOf('/missing') }));
+  const reads = { kind: 'transaction', compares: [], ifTrue, ifFalse: [] };
+  const admits = (inSession) => typeof quota.admit(reads, inSession, 0) === 'number';
+  const empty = treeUsage(driver.state);
+  let seq = 1;
+  for (; seq < 1000 && admits({ session, seq, ackedBelow: 1 }); seq++) {
+    expect(driver.ask(reads, session, seq).kind).toBe('decided');
+  }
+  // A result occupies about 48 bytes.
+  expect(seq * 128 * 48).toBeLessThan(3 * mib);
+  expect(admits({ session: other, seq: 1, ackedBelow: 1 })).toBe(false);
+  driver.ask({ kind: 'nop' }, session, seq, seq);
+  expect(treeUsage(driver.state) - empty).toBeLessThan(kib);
+});
+
+test('a registered instance can enlarge its file at the quota, up to a bound', async () => {
+  const cluster = await Cluster.of('ABC', withQuota(100 * kib));
+  await outcomeOf(cluster, 'A', set('/service/web/a', 30));
+  await fill(cluster, 'A');
+  await cluster.converge();
+  const guarded = (ifTrue) => ({ kind: 'transaction', compares: [], ifTrue, ifFalse: [] });
+  expect(await outcomeOf(cluster, 'B', set('/service/web/a', 50))).toBe('applied');
+  expect(await outcomeOf(cluster, 'B', guarded([set('/service/web/a', 250)]))).toBe('decided');
+  for (const command of [
+    set('/service/web/b', 30),
+    set('/service/web/a', limits.serviceFileBytesMax + 1),
+    guarded([set('/service/web/a', 300), set('/new', 0)]),
+  ]) {
+    expect(await outcomeOf(cluster, 'B', command)).toBe('ERR_QUOTA_EXCEEDED');
+  }
+  const quotaFile = `/ctl/node/${idOf('C')}/quota`;
+  const roomy = await Cluster.of('ABC', withQuota(100 * mib));
+  await outcomeOf(roomy, 'A', set('/service/web/a', 30));
+  for (let i = 0; i < 5; i++) await outcomeOf(roomy, 'A', set(`/f/${i}`, mib));
+  await roomy.write('A', quotaFile, String(100 * kib));
+  await roomy.run(100);
+  expect(await outcomeOf(roomy, 'A', set('/service/web/a', 50))).toBe('ERR_QUOTA_EXCEEDED');
+});
+
 /** Blocks the node's snapshots until the returned function is called. */
 function holdSnapshots(cluster, letter) {
   const { snapshots } = cluster.store(letter);
