@@ -164,10 +164,11 @@ function* names(request: OfKind<'list'>, read: NativeRead): Scan<Outcome> {
   if (path !== null && view.files.has(path)) {
     return new ClusterError('ERR_NOT_DIRECTORY', `Cannot list "${path}": it is a file`);
   }
-  if (path === null || view.directories.get(path) === undefined) return noDirectory(request);
+  if (path === null) return noDirectory(request);
   const last = request.after === null ? null : parsePath(childOf(path, request.after));
   if (request.after !== null && (last === null || request.after.includes('/')))
     return badAfter(request);
+  if (view.directories.get(path) === undefined) return noDirectory(request);
   const after = last === null ? null : endOfSubtree(last);
   const { items, more } = yield* page(
     namesOf(view, path),
@@ -176,9 +177,10 @@ function* names(request: OfKind<'list'>, read: NativeRead): Scan<Outcome> {
     read,
     (name) => name.length,
   );
-  if (items.length === 0 && !more && after === null) {
-    const isEmpty =
-      request.offset === 0 ? path !== rootPath : !(yield* scanIsDirectory(view, path));
+  // A directory without a readable name must look like a missing one.
+  if (items.length === 0 && !more) {
+    const isFromStart = request.offset === 0 && after === null;
+    const isEmpty = isFromStart ? path !== rootPath : !(yield* scanIsDirectory(view, path));
     if (isEmpty) return noDirectory(request);
   }
   const { tag } = request;

@@ -181,9 +181,10 @@ class Read<R, A> implements Task {
     const { answerer, handler } = this.#parts;
     const { node } = answerer.client;
     const page = handler.pageOf(this.request, outcome);
-    if (page !== null && !page.isLast) node.pin(page.revision, page.isFirst ? 'begin' : 'continue');
-    else if (page !== null && !page.isFirst) node.pin(page.revision, 'end');
+    if (page?.isFirst === true && !page.isLast) node.pin(page.revision, 'begin');
     this.end();
+    // After `end`, or a listing that began on another node would be released with this read's own pin.
+    if (page?.isFirst === false) node.pin(page.revision, page.isLast ? 'end' : 'continue');
     handler.respond(this.request, outcome);
   }
 

@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../src/base/index.ts';
 import { nativeProtocol } from '../../src/protocol/client/index.ts';
+import { Pins } from '../../src/watch/pins.ts';
 import { Conversation } from './support/doozer.ts';
 import { accessFile } from './support/names.ts';
 import { NativeConversation, request, describe as text } from './support/native.ts';
@@ -169,6 +170,31 @@ test('a listing starts after a name or path, and rejects an invalid one', () => 
     expect(ask('list', { path: '/app', after }).code).toBe('ERR_BAD_ARGUMENT');
   }
   expect(ask('walk', { glob: '/**', after: 'x' }).code).toBe('ERR_BAD_ARGUMENT');
+});
+
+test('a listing after a name does not reveal that a hidden directory exists', () => {
+  const { ask } = serve().connect('app.one');
+  for (const after of ['1000', 'a/b']) {
+    const [hidden, missing] = ['/app', '/none'].map((path) => ask('list', { path, after }));
+    expect(hidden.code).toBe(missing.code);
+  }
+  expect(ask('list', { path: '/z', after: 'public' })).toMatchObject({ names: [], more: false });
+});
+
+test('a listing that moves to this node keeps its revision between slow pages', () => {
+  const { connect, node } = serve({ pageEntriesMax: 150 });
+  const at = node.state.revision;
+  const pins = new Pins(1e9);
+  node.pin = (revision, step) =>
+    step === 'end'
+      ? pins.release(revision, false)
+      : pins.hold(revision, node.viewAt(revision), step === 'begin', { oldest: 1, bytes: 0 });
+  const { ask } = connect();
+  const pinned = ['1049', '1199', '1349'].map((after) => {
+    ask('list', { path: '/app', limit: 1000, after, rev: at });
+    return pins.viewAt(at) !== null;
+  });
+  expect(pinned).toEqual([true, true, false]);
 });
 
 test('a listing pins its revision from its first page to its last', () => {
