@@ -50,6 +50,8 @@ export type Answerer<R> = {
   readonly viewed: (request: R, view: View) => void;
   readonly happened: (request: R, event: Event) => void;
   readonly refuse: (request: R, error: ClusterError) => void;
+  /** A wait found nothing in the history. It is no longer in flight, although it has no response. */
+  readonly waiting?: () => void;
   /**
    * Fails the request after an unexpected exception. Every callback that runs on behalf of a request
    * must catch and call this, since its caller may be the apply loop or a timer.

@@ -48,6 +48,9 @@ export class DoozerConnection implements Connection {
           if (this.#isFinished) this.#endSoon();
         },
         drop: (reason) => this.#drop(reason),
+        waiting: () => {
+          if (this.#isFinished) this.#endSoon();
+        },
       },
       () => this.#requests.goOn(),
       wire.address,

@@ -33,6 +33,8 @@ export type DoozerSink = {
   readonly answer: (response: DoozerResponse, pinBytes: number) => void;
   /** Closes the connection, so that the client goes to another node; what is unanswered stays so. */
   readonly drop: (reason: string) => void;
+  /** See `Answerer.waiting`. */
+  readonly waiting?: () => void;
 };
 
 export type DoozerSessionParts = {
@@ -294,6 +296,10 @@ export class DoozerSession implements Answerer<DoozerRequest> {
 
   happened(request: DoozerRequest, event: Event): void {
     this.#sink.answer(eventIs(request.tag, event), event.body.length);
+  }
+
+  waiting(): void {
+    this.#sink.waiting?.();
   }
 
   refuse(request: DoozerRequest, error: ClusterError): void {

@@ -197,7 +197,10 @@ export function awaitEvent<R>(
       endSearch();
       if (past.kind === 'found') watcher.event(past.event);
       else if (past.kind === 'compacted') watcher.compacted(past.oldest);
-      else cancelWatch = node.watch(glob, past.next, watcher);
+      else {
+        cancelWatch = node.watch(glob, past.next, watcher);
+        answerer.waiting?.();
+      }
     };
     const cancelSearch = runScan(lane, scanPast(node, glob, from), found, (error) =>
       wait.threw(error),

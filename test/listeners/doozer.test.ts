@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Alarms } from '../../src/base/index.ts';
+import { Alarms, limits } from '../../src/base/index.ts';
 import { Places } from '../../src/listeners/index.ts';
 import { encodeDoozerRequest } from '../../src/protocol/doozer/index.ts';
 import { type Asked, request } from '../server/support/doozer.ts';
@@ -111,6 +111,16 @@ test('a client that closes its own side once it has asked gets its answers, and 
   served.node.releaseReads();
   await client.until(() => client.closed);
   expect(client.answers).toEqual(['tag=2 rev=0', 'tag=3 rev=0 value=""']);
+  expect(served.node.watches.size).toBe(0);
+});
+
+test('a half-closed connection ends once its WAIT has searched the history in vain', async () => {
+  const served = await Served.open({ limits: { scanSliceSteps: 20 } });
+  for (let i = 0; i < 16 * limits.catchUpRevisions; i++) served.node.set('/busy', '');
+  const client = await served.dial();
+  client.socket.end(frame('WAIT', { tag: 1, path: '/never*', rev: 1 }));
+  await client.until(() => client.closed);
+  expect(client.answers).toEqual([]);
   expect(served.node.watches.size).toBe(0);
 });
 
