@@ -99,3 +99,12 @@ export const isOutOfReach = (machine: Machine, core: readonly Machine[]): boolea
   const known = [...machine.attach, ...members];
   return !core.some((one) => one !== machine && known.includes(one.address));
 };
+
+/** A member that is gone published an exceeded quota, which applies until an operator removes that member. */
+export function isFullForGood(core: readonly Machine[]): boolean {
+  return core.some(({ node }) => {
+    const memory = node?.status().memory ?? null;
+    if (memory === null || memory.usedBytes < memory.quotaBytes) return false;
+    return !core.some((other) => other.node?.id === memory.limitedBy);
+  });
+}

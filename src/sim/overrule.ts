@@ -10,6 +10,8 @@ const lookMs = 0.2;
 const electionsMax = 4;
 /** Two do not go in one append: so what the first leader kept goes without its next no-op. */
 const bodyBytes = 600_000;
+/** Slow enough that the first append is acknowledged before the second arrives. */
+const bytesPerSecond = 10_000_000;
 
 /**
  * The leader is cut off and takes in writes. The machine with the bad disk leads next, is cut off in its turn
@@ -52,6 +54,7 @@ export function overrule(cluster: Cluster, _: Machine, step: Step): void {
   };
   const replace = (openBad: () => void): void => {
     const before = lastTerm(bad);
+    world.after(waitMs, net.throttle(first.address, bytesPerSecond));
     openBad();
     when(() => lastTerm(bad) < before && isPromised(), spoil, openBad);
   };

@@ -1,6 +1,12 @@
 import type { NodeId } from '../base/index.ts';
 import { askAges } from './ask-ages.ts';
-import { areOnlyCopies, isAloneTwice, isBlockedByChange, isOutOfReach } from './blocked.ts';
+import {
+  areOnlyCopies,
+  isAloneTwice,
+  isBlockedByChange,
+  isFullForGood,
+  isOutOfReach,
+} from './blocked.ts';
 import { doAgree } from './checkers/states.ts';
 import { Cluster } from './cluster.ts';
 import { addCounts, type Counts } from './coverage.ts';
@@ -365,7 +371,10 @@ export class Run {
   #isExcused(core: readonly Machine[]): boolean {
     const haveForgotten = this.#cluster.happened.oldCopies > 0;
     const isBlocked =
-      isBlockedByChange(core, haveForgotten) || areOnlyCopies(core) || isAloneTwice(core);
+      isBlockedByChange(core, haveForgotten) ||
+      areOnlyCopies(core) ||
+      isAloneTwice(core) ||
+      isFullForGood(core);
     const isLost = this.#cluster.isLost(this.#away(core)) || isBlocked;
     if (!this.#isUnlucky && !isLost) return false;
     this.#world.say(() => '-- the quorum is lost for good');

@@ -51,7 +51,9 @@ test('a node tells who is connected, by which protocol and program, and what eac
   await until(() => served.node.watches.size > 0);
   const { port } = served;
   const headers = { authorization: 'Bearer w', 'user-agent': 'curl/8' };
-  get({ port, path: '/v1/tree/a', headers }, (answer) => answer.resume());
+  await new Promise((resolve) => {
+    get({ port, path: '/v1/tree/a', headers }, (answer) => resolve(answer.resume()));
+  });
   get({ port, path: '/v1/watch?glob=/a', headers, agent: false }, (answer) => {
     onTestFinished(() => void answer.destroy());
   });

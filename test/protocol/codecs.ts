@@ -72,6 +72,7 @@ export const codecs: Record<string, Codec> = {
   ),
   replies: codec(encodeReplies, decodeReplies),
   'fourth-replies': codec((replies: never) => encodeReplies(replies, 4), decodeReplies),
+  'tenth-replies': codec((replies: never) => encodeReplies(replies, 10), decodeReplies),
   'ninth-replies': codec((replies: never) => encodeReplies(replies, 9), decodeReplies),
   'eighth-replies': codec((replies: never) => encodeReplies(replies, 8), decodeReplies),
   'sixth-replies': codec((replies: never) => encodeReplies(replies, 6), decodeReplies),

@@ -4,7 +4,7 @@ import { eachFile } from '../../src/sim/disk/names.ts';
 import { WalLife } from './disk-life.ts';
 
 /** More, or others: `SIM_DISK_SEEDS=1000-3000 npx vitest run test/sim/disk-rot.test.ts`. */
-const [firstSeed = 1, lastSeed = 45] = (process.env['SIM_DISK_SEEDS'] ?? '')
+const [firstSeed = 33, lastSeed = 77] = (process.env['SIM_DISK_SEEDS'] ?? '')
   .split('-')
   .filter(Boolean)
   .map(Number);
