@@ -30,6 +30,10 @@ export class Replay {
 
   take(record: ReadRecord, file: string): void {
     const index = logIndex(record.index);
+    if (record.kind === truncateKind && index === 0) {
+      const expected = 'a truncation from index 1 or later';
+      throw corrupt({ file, offset: record.at, expected, found: 'index 0' });
+    }
     if (record.kind === entryKind) this.#entry(index, record, file);
     else if (record.kind === truncateKind) this.#truncate(index, term(record.term));
     else if (record.kind === restartKind) this.#restart({ index, term: term(record.term) });

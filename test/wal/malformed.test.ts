@@ -1,6 +1,8 @@
 // Files with correct checksums and malformed contents.
 import { describe, expect, test } from 'vitest';
 import { checkFolder } from '../../src/wal/index.ts';
+import { truncateKind } from '../../src/wal/record.ts';
+import { Replay } from '../../src/wal/replay.ts';
 import { regionsOf, reseal } from '../../tools/fuzz/data-directory.mjs';
 import { lineage } from '../../tools/fuzz/history.mjs';
 import { memoryDisk } from '../../tools/fuzz/memory-disk.mjs';
@@ -63,6 +65,14 @@ describe('a start names the file and sets nothing aside', () => {
     });
     expect(await disk.exists('damaged')).toBe(false);
   });
+});
+
+test('a truncation from index 0 is reported as corruption', () => {
+  const start = { index: 0, term: 0 };
+  const record = { kind: truncateKind, index: 0, term: 0, at: 64 };
+  expect(() => new Replay(start, start, 0).take(record, segment)).toThrow(
+    expect.objectContaining({ code: 'ERR_DISK_CORRUPT' }),
+  );
 });
 
 test('a ring slot with an impossible index is ignored', async () => {
