@@ -36,6 +36,8 @@ export class Quota {
   readonly #deps: QuotaDeps;
   #bytes: number;
   #limitedBy: NodeId;
+  /** The least that leases and sessions have used since the quota was reached; infinite below the quota. */
+  #leaseBytesWhenFull = Number.POSITIVE_INFINITY;
 
   constructor(deps: QuotaDeps) {
     this.#deps = deps;
@@ -67,6 +69,7 @@ export class Quota {
       this.#bytes = bytes;
       this.#limitedBy = member;
     }
+    this.#noteLeaseBytes();
   }
 
   /**
@@ -83,7 +86,8 @@ export class Quota {
     const limit = growth > 0 ? this.#limitFor(command) : quota;
     if (growth > 0 && (used >= limit || used + growth > limit + margin)) return this.exceeded();
     const retained = inSession.session === noSession ? 0 : replyGrowth(state, command);
-    const isSessionBudgetSpent = used >= quota && state.leaseBytes >= quota / 4 + margin;
+    this.#noteLeaseBytes();
+    const isSessionBudgetSpent = state.leaseBytes >= this.#leaseBytesWhenFull + margin;
     if (isSessionBudgetSpent && (retained > 0 || growsSession(command, inSession))) {
       return sessionsFull();
     }
@@ -114,6 +118,15 @@ export class Quota {
       'ERR_QUOTA_EXCEEDED',
       `memory quota exceeded: ${figures}; delete files, or restart each node with more memory or a larger -quota`,
     );
+  }
+
+  /** Deletes need sessions, so these get a reserve on top of whatever filled the quota, which may be leases. */
+  #noteLeaseBytes(): void {
+    const { state } = this.#deps.applier;
+    this.#leaseBytesWhenFull =
+      treeUsage(state) < this.#bytes
+        ? Number.POSITIVE_INFINITY
+        : Math.min(this.#leaseBytesWhenFull, state.leaseBytes);
   }
 
   /** The last write may cross the quota by this much, and each node has at most this much in flight. */
@@ -157,7 +170,7 @@ const growsSession = (command: Command, { session, seq, ackedBelow }: InSession)
 const sessionsFull = (): ClusterError =>
   new ClusterError(
     'ERR_OVERLOADED',
-    'The memory quota is reached and sessions use over a quarter of it; close idle clients, or delete files over HTTP, which needs no session',
+    'The memory quota is reached and sessions have used up their reserve; close idle clients, or delete files over HTTP, which needs no session',
   );
 
 const tooMuchPending = (reserved: number): ClusterError =>

@@ -212,6 +212,7 @@ export class One {
     const { note } = this.#plan;
     const isNew = this.#noted === null && nowMs() - this.#beganAtMs < typedMs;
     if (why !== null && refusals.has(why.code) && isNew) this.#refusal = why;
+    else if (why?.code === 'ERR_QUOTA_EXCEEDED') note(`${why.message}; retrying`);
     else if (why !== null) note(`no cluster: ${why.message}; waiting for it`);
     else if (this.#isAway) note('the cluster answers again');
     this.#isAway = why !== null;

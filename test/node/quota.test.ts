@@ -151,10 +151,25 @@ test('sessions cannot grow without bound at the quota', () => {
   while (quota.admit(grant, alone, 0) === 0 && driver.state.leases.size < 10_000) {
     session = driver.command(grant).reply.lease;
   }
-  expect(treeUsage(driver.state)).toBeLessThan(3 * mib);
+  expect(treeUsage(driver.state)).toBeLessThan(3.1 * mib);
   const remove = { kind: 'delete', path: pathOf('/a'), guard: -1 };
   expect(quota.admit(remove, { session, seq: 1, ackedBelow: 1 }, 0)).toBe(0);
   expect(quota.admit(remove, { session, seq: 100, ackedBelow: 1 }, 0).code).toBe('ERR_OVERLOADED');
+});
+
+test('a cluster that is full of leases still opens a session and takes a large delete in it', () => {
+  const driver = new Driver(undefined, false);
+  driver.members({ voters: 'A' });
+  driver.found({}, usualLimits, 3);
+  const memory = budget({ quotaBytes: 8 * mib });
+  const quota = new Quota({ id: idOf('A'), memory, applier: driver });
+  const alone = { session: 0, seq: 0, ackedBelow: 0 };
+  const lease = { kind: 'grant', lengthMs: 5000, window: 0 };
+  while (typeof quota.admit(lease, alone, 0) === 'number') driver.command(lease);
+  expect(quota.admit({ ...lease, window: 1024 }, alone, 0)).toBe(0);
+  const ifTrue = Array(128).fill({ kind: 'delete', path: pathOf('/a'), guard: -1 });
+  const deletes = { kind: 'transaction', compares: [], ifTrue, ifFalse: [] };
+  expect(quota.admit(deletes, { session: 9, seq: 1, ackedBelow: 1 }, 0)).toBeTypeOf('number');
 });
 
 test('the results of retained responses count, and cannot grow without bound', () => {
