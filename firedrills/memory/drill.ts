@@ -134,7 +134,7 @@ async function write(
 async function expectAlarm(cluster: DrillCluster): Promise<void> {
   await until('`doozer status` to report memory-full', 20_000, async () => {
     const { status, stdout } = await cluster.doozer(voters, ['status']);
-    return status === 2 && stdout.includes('memory-full') ? true : null;
+    return status === 2 && /memory-full.*NO new data.*1 of 3 voters/s.test(stdout) ? true : null;
   });
 }
 

@@ -74,14 +74,15 @@ export function judge(view: ClusterView): Judgement {
   const needed = majority(voters.length);
   const there = voters.filter((voter) => isHeard(voter) && !isBehind(voter));
   const commits = view.leaderAddress !== null && (view.uncommittedMs ?? 0) < limits.uncommittedMs;
-  const writes =
-    commits && view.alarms.every(({ name }) => name !== 'disk-full' && name !== 'memory-full');
+  const has = (wanted: string): boolean => view.alarms.some(({ name }) => name === wanted);
+  const writes = commits && !has('disk-full') && !has('memory-full');
   if (!commits) {
     return { writes, failureTolerance: 0, alarms: [blocked(view, voters, needed)] };
   }
   return {
     writes,
-    failureTolerance: writes ? Math.max(0, there.length - needed) : 0,
+    // At the memory quota the cluster still commits, and tolerates failures as before.
+    failureTolerance: has('disk-full') ? 0 : Math.max(0, there.length - needed),
     alarms: [
       ...silentVoters(view, voters),
       ...laggingVoters(voters),

@@ -18,8 +18,8 @@ export function memoryLimits(): MemoryLimits {
 }
 
 /**
- * V8 reports only the sum of both generations, and the young one cannot hold data. Its size varies
- * from 3 to 192 MiB with the version of Node, so an explicit limit of the old one takes precedence.
+ * V8 reports only the sum of both generations, and the young one cannot hold data. By default it is
+ * at most a sixteenth of the sum, but it does not shrink with an explicit limit of the old one.
  */
 export function oldSpaceBytes(options: string, heapLimit: number): number {
   const given = (name: string): number => {
@@ -28,7 +28,7 @@ export function oldSpaceBytes(options: string, heapLimit: number): number {
   };
   const old = given('old') || (resourceLimits.maxOldGenerationSizeMb ?? 0) * mib;
   if (old > 0) return Math.min(old, heapLimit);
-  const young = 3 * given('semi') || Math.min(192 * mib, heapLimit / 2);
+  const young = 3 * given('semi') || Math.min(192 * mib, heapLimit / 16);
   return heapLimit - young;
 }
 

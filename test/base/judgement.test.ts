@@ -66,6 +66,12 @@ test.each([
     [false, 0, ''],
   ],
   [
+    'a cluster at its memory quota',
+    [member(1), member(2), member(3)],
+    { alarms: [{ name: 'memory-full', cause: '', next: '' }] },
+    [false, 1, ''],
+  ],
+  [
     'a cluster with a successor, to which a voter has gone',
     [member(1), member(2), member(3, silent)],
     { alarms: [{ name: 'superseded', cause: '', next: '' }] },

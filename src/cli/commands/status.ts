@@ -27,7 +27,8 @@ written committed now, how many more voters may be lost, what is to be done next
 The last line shows how much of the memory quota the data uses.
 While a secret is changed, it says who still shows the old one.
 Status 0: healthy. 1: it works, and somebody should look: a member does not answer or is behind, a slot is empty, too few vote,
-a disk is slow, an alarm stands. 2: nothing is written, because nobody leads or too few voters keep up, or no node answers.
+a disk is slow, an alarm stands. 2: nothing is written, because nobody leads or too few voters keep up, or no node answers; or the memory
+quota is reached.
 
   LAG    entries a member is behind what is committed
   HEARD  how long ago the leader heard of it
@@ -103,7 +104,15 @@ const replicasText = (replicas: readonly ReplicaStatus[]): string =>
     ? ''
     : `\n${columns([['REPLICA', 'READS FROM', 'BEHIND', 'LAG', 'VERSION'], ...replicas.map(replicaRow)])}`;
 
-function writesText({ writes, sinceCommitMs }: ClusterStatus): string {
+/** The cluster commits, and only its memory quota rejects writes. */
+function isOnlyFull({ problems }: ClusterStatus): boolean {
+  const has = (wanted: string): boolean => problems.some(({ name }) => name === wanted);
+  return has('memory-full') && !['no-leader', 'no-commit', 'disk-full', 'superseded'].some(has);
+}
+
+function writesText(it: ClusterStatus): string {
+  const { writes, sinceCommitMs } = it;
+  if (isOnlyFull(it)) return 'NO new data: deletes and overwrites are committed';
   if (!writes) return 'NO: what is written now does not take effect';
   if (sinceCommitMs === null) return 'are committed';
   const isLately = sinceCommitMs < 60_000;
@@ -111,9 +120,10 @@ function writesText({ writes, sinceCommitMs }: ClusterStatus): string {
   return `are committed, the last one ${since} ago`;
 }
 
-function lossesText({ writes, failureTolerance: count, members }: ClusterStatus): string {
+function lossesText(it: ClusterStatus): string {
+  const { writes, failureTolerance: count, members } = it;
   const voters = members.filter(({ part }) => part === 'voter' || part === 'leader').length;
-  if (!writes) return 'none: it is down already';
+  if (!writes && !isOnlyFull(it)) return 'none: it is down already';
   if (count === 0) return 'none now: with one voter less nothing is written';
   return `${count} of ${voters} voters, whichever ${count === 1 ? 'it is' : 'they are'}`;
 }

@@ -83,7 +83,7 @@ function leaderLine({ now, cluster, timeline, timelineAtMs, sinceMs }, nowMs) {
 /** @param {ClusterFacts['judgement']} judgement */
 function judgementText(judgement) {
   if (judgement === null) return '';
-  if (!judgement.writes) return ' Nothing that is written takes effect.';
+  if (!judgement.writes) return ' New data is not accepted.';
   const { failureTolerance: count } = judgement;
   return ` Writes are committed; ${count === 0 ? 'no voter' : counted(count, 'more voter')} may be lost now.`;
 }
