@@ -96,6 +96,7 @@ class Read<R, A> implements Task {
   readonly #parts: ReadQueueParts<R, A>;
   readonly #ended: (read: Read<R, A>) => void;
   readonly #startMs: number;
+  readonly #wantsLatest: boolean;
   /** `null` until a read of the latest state starts. */
   #revision: Revision | null;
   #scan: Scan<A> | null = null;
@@ -113,6 +114,7 @@ class Read<R, A> implements Task {
     this.request = request;
     this.#parts = parts;
     this.#ended = ended;
+    this.#wantsLatest = rev === null;
     this.#revision = rev === null ? null : revisionAsked(rev);
     this.#startMs = parts.clock.now();
     parts.answerer.client.begin();
@@ -166,6 +168,13 @@ class Read<R, A> implements Task {
     const why = handler.check(this.request);
     if (why !== null) return why;
     const view = this.#revision === null ? node.view() : node.viewAt(this.#revision);
+    if (typeof view === 'string' && this.#wantsLatest) {
+      // A snapshot or the memory limit dropped the pin. Any later state answers this read as well.
+      this.#stopScan();
+      this.#revision = null;
+      this.#isPinned = false;
+      return this.#resume();
+    }
     if (typeof view === 'string') return compacted(this.#revision ?? 0, node.oldestRevision());
     // Before the first write there is no revision to come back to.
     if (view.revision > 0) this.#revision ??= view.revision;

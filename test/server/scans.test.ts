@@ -72,6 +72,18 @@ describe('a long scan', () => {
     expect(replies[0].files.map(({ path }) => path)).toEqual(['/z/public/a']);
   });
 
+  test('restarts at the latest state if it named no revision and loses its own', () => {
+    const { clock, connect, node } = serve();
+    const [latest, fixed] = [connect(), connect()];
+    latest.send('walk', { glob: '/**/public/*' });
+    fixed.send('walk', { glob: '/**/public/*', rev: node.state.revision });
+    node.set('/z/public/b', '');
+    node.forget(node.state.revision);
+    clock.runAll();
+    expect(latest.replies[0].files.map(({ path }) => path)).toEqual(['/z/public/a', '/z/public/b']);
+    expect(fixed.replies[0].code).toBe('ERR_COMPACTED');
+  });
+
   test('delays neither pings nor short reads, on its own connection or another', () => {
     const { clock, connect } = serve();
     const [busy, other] = [connect(), connect()];
@@ -114,16 +126,6 @@ describe('a long scan', () => {
     node.set('/ctl/access/app', accessFile({ read: ['/z/**'] }, 'app.one'));
     clock.runAll();
     expect(replies[0].files.map(({ path }) => path)).toEqual(['/z/public/a']);
-  });
-
-  test('fails if its revision is lost', () => {
-    const { clock, connect, node } = serve();
-    const { replies, send } = connect();
-    send('walk', { glob: '/**/none' });
-    node.set('/later', '');
-    node.oldest = node.state.revision;
-    clock.runAll();
-    expect(replies).toMatchObject([{ code: 'ERR_COMPACTED' }]);
   });
 
   test('that throws after a pause fails only its own request', () => {
