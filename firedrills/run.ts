@@ -35,6 +35,7 @@ const onlyByName: ReadonlySet<string> = new Set([
   'hostile',
   'immortal',
   'keys',
+  'memory',
   'registry-down',
   'replicas',
   'sizes',

@@ -108,3 +108,10 @@ export function isFullForGood(core: readonly Machine[]): boolean {
     return !core.some((other) => other.node?.id === memory.limitedBy);
   });
 }
+
+/** Returns true if the machines that stay cannot take writes without an operator. */
+export const isBlocked = (core: readonly Machine[], haveForgotten: boolean): boolean =>
+  isBlockedByChange(core, haveForgotten) ||
+  areOnlyCopies(core) ||
+  isAloneTwice(core) ||
+  isFullForGood(core);

@@ -1,12 +1,6 @@
 import type { NodeId } from '../base/index.ts';
 import { askAges } from './ask-ages.ts';
-import {
-  areOnlyCopies,
-  isAloneTwice,
-  isBlockedByChange,
-  isFullForGood,
-  isOutOfReach,
-} from './blocked.ts';
+import { isBlocked, isOutOfReach } from './blocked.ts';
 import { doAgree } from './checkers/states.ts';
 import { Cluster } from './cluster.ts';
 import { addCounts, type Counts } from './coverage.ts';
@@ -370,12 +364,7 @@ export class Run {
   /** Nobody could go on: see docs/simulator.md. */
   #isExcused(core: readonly Machine[]): boolean {
     const haveForgotten = this.#cluster.happened.oldCopies > 0;
-    const isBlocked =
-      isBlockedByChange(core, haveForgotten) ||
-      areOnlyCopies(core) ||
-      isAloneTwice(core) ||
-      isFullForGood(core);
-    const isLost = this.#cluster.isLost(this.#away(core)) || isBlocked;
+    const isLost = this.#cluster.isLost(this.#away(core)) || isBlocked(core, haveForgotten);
     if (!this.#isUnlucky && !isLost) return false;
     this.#world.say(() => '-- the quorum is lost for good');
     this.#cluster.happened.excused++;
