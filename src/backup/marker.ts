@@ -1,6 +1,6 @@
 // What `doozer backup init` leaves in a store. Without it nothing is copied, restored or founded: a folder that is not
 // mounted, or a name that was mistyped, is an empty store too.
-import { ClusterError, lineForShell, textOf, utf8 } from '../base/index.ts';
+import { ClusterError, lineForShell, parseRecord, textOf, utf8 } from '../base/index.ts';
 import type { Vault } from './catalogue.ts';
 import { markerName } from './names.ts';
 
@@ -45,14 +45,14 @@ export async function checkStore({ store, key }: Vault): Promise<Marker> {
 }
 
 function markerIn(bytes: Uint8Array): Marker | null {
-  try {
-    const found = JSON.parse(textOf(bytes)) as Partial<Marker> | null;
-    if (typeof found?.format !== 'number') return null;
-    const { keyFingerprint = null, holdsClaims = false } = found;
-    return { format: found.format, keyFingerprint, holdsClaims };
-  } catch {
-    return null;
-  }
+  const {
+    format: found,
+    keyFingerprint = null,
+    holdsClaims = false,
+  } = parseRecord(textOf(bytes)) ?? {};
+  if (typeof found !== 'number' || typeof holdsClaims !== 'boolean') return null;
+  if (keyFingerprint !== null && typeof keyFingerprint !== 'string') return null;
+  return { format: found, keyFingerprint, holdsClaims };
 }
 
 const refused = (why: string): ClusterError =>
