@@ -15,7 +15,7 @@ type Scenario = {
   readonly writers: number;
 };
 
-const scenarios: readonly Scenario[] = [
+const scenarios = (): readonly Scenario[] => [
   {
     name: 'a heap of 64 MiB and values of 100 bytes',
     via: ['env', 'NODE_OPTIONS=--max-old-space-size=64'],
@@ -24,7 +24,7 @@ const scenarios: readonly Scenario[] = [
   },
   {
     name: '600 MiB of memory and values of 1 MiB',
-    via: ['sh', '-c', 'ulimit -d 614400 && exec "$0" "$@"'],
+    via: ['sh', '-c', `ulimit -d ${600 * 1024 + reservedKib()} && exec "$0" "$@"`],
     valueBytes: 1024 * 1024,
     writers: 4,
   },
@@ -38,7 +38,7 @@ const leaseMs = 15_000;
 /** Fills clusters with little memory until they reject writes, then restarts and empties them. */
 export async function drill(scratch: Scratch, story: Story): Promise<void> {
   if (process.platform !== 'linux') throw new CannotRun('it reads memory limits from /proc');
-  for (const scenario of scenarios) {
+  for (const scenario of scenarios()) {
     story.tell(`three voters and a replica with ${scenario.name}`);
     await run(scratch, story, scenario);
   }
@@ -152,10 +152,14 @@ async function caughtUp(cluster: DrillCluster, revision: number): Promise<void> 
   }
 }
 
-function peaks(nodes: readonly Doozerd[]): string {
-  const peak = ({ pid }: Doozerd): string => {
-    const [, kib] = /^VmHWM:\s+([0-9]+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1')) ?? [];
-    return bytesText(Number(kib) * 1024);
-  };
-  return nodes.map(peak).join(', ');
+function statusKib(pid: number, name: string): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'latin1');
+  return Number(new RegExp(`^${name}:\\s+([0-9]+)`, 'm').exec(status)?.[1]);
 }
+
+/** `ulimit -d` also counts pages that Node reserves and never touches: over 500 MiB on recent versions. */
+const reservedKib = (): number =>
+  statusKib(process.pid, 'VmData') - statusKib(process.pid, 'RssAnon');
+
+const peaks = (nodes: readonly Doozerd[]): string =>
+  nodes.map(({ pid }) => bytesText(statusKib(pid, 'VmHWM') * 1024)).join(', ');

@@ -24,10 +24,10 @@ test('subtracts the young generation where no option names the old one', () => {
 });
 
 test.runIf(process.platform === 'linux')('respects ulimit -d', () => {
-  const shell = ['-c', 'ulimit -d 614400; exec "$0" "$@"', process.execPath];
+  const shell = ['-c', 'ulimit -d 2097152; exec "$0" "$@"', process.execPath];
   const { processBytes } = limitsOf('/bin/sh', shell);
-  expect(processBytes).toBeGreaterThan(200 * mib);
-  expect(processBytes).toBeLessThan(600 * mib);
+  expect(processBytes).toBeGreaterThan(1024 * mib);
+  expect(processBytes).toBeLessThan(2048 * mib);
 });
 
 test('assumes no ulimit where /proc is missing', () => {

@@ -123,6 +123,7 @@ export class Station {
   async start(port = 0): Promise<this> {
     onTestFinished(() => this.stop());
     this.links.start({
+      progress: () => {},
       frame: (from, boot, frame) => this.heard.push({ from, boot, frame }),
       closed: (peer) => this.closed.push(peer),
       report: () => this.report,
