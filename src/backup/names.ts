@@ -55,7 +55,8 @@ export const logNamesFrom = (lineage: Lineage, index: number): string =>
 export function parseLogName(name: string): LogName | null {
   const [, first, last, wallMs, final] =
     /\/log\/(\d{16})-(\d{16})-(\d{15})-[0-9a-f]{16}(-final)?$/.exec(name) ?? [];
-  if (first === undefined) return null;
+  // Beyond 2^53, adding 1 does not change an index, so a restore would never get past it.
+  if (first === undefined || !Number.isSafeInteger(Number(last))) return null;
   const isFinal = final !== undefined;
   return { first: Number(first), last: Number(last), wallMs: Number(wallMs), isFinal };
 }
