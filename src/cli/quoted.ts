@@ -25,29 +25,32 @@ export type Unquoted =
 
 /** Reads what stands between the quote at `start` and the next one. `end`: behind that. */
 export function unquote(line: string, start: number): Unquoted {
-  const parts: Uint8Array[] = [];
+  let close = start + 1;
+  while (close < line.length && line[close] !== '"') close += line[close] === '\\' ? 2 : 1;
+  // A UTF-16 code unit takes at most three bytes.
+  const bytes = Buffer.allocUnsafe(3 * (close - start));
+  let length = 0;
   let plainFrom = start + 1;
   let at = plainFrom;
   while (at < line.length) {
     const character = line.charAt(at);
     if (character === '"') {
-      parts.push(utf8(line.slice(plainFrom, at)));
-      return { kind: 'bytes', bytes: Buffer.concat(parts), end: at + 1 };
+      length += bytes.write(line.slice(plainFrom, at), length);
+      return { kind: 'bytes', bytes: Buffer.from(bytes.subarray(0, length)), end: at + 1 };
     }
     if (character !== '\\') {
       at += 1;
       continue;
     }
-    parts.push(utf8(line.slice(plainFrom, at)));
+    if (at > plainFrom) length += bytes.write(line.slice(plainFrom, at), length);
     const escaped = /^(?:x([0-9a-fA-F]{2})|([nrt"\\]))/.exec(line.slice(at + 1, at + 4));
     if (escaped === null) {
       const reason = 'after a backslash there may be n, r, t, a quote, a backslash, or xNN';
       return { kind: 'wrong', at, reason };
     }
     const [text, hex, name = ''] = escaped;
-    parts.push(
-      hex === undefined ? utf8(named[name] ?? '') : Uint8Array.of(Number.parseInt(hex, 16)),
-    );
+    bytes[length++] =
+      hex === undefined ? (named[name] ?? '').charCodeAt(0) : Number.parseInt(hex, 16);
     at += 1 + text.length;
     plainFrom = at;
   }
@@ -61,8 +64,13 @@ export function quote(bytes: Uint8Array): string {
     if (text === null) return hexOf(one.charCodeAt(0));
     return escapeControls(one) === one ? one : Array.from(utf8(one), hexOf).join('');
   };
+  const cache = new Map(Object.entries(names));
+  const cached = (one: string): string => {
+    if (!cache.has(one)) cache.set(one, escaped(one));
+    return cache.get(one) ?? one;
+  };
   const plain = text ?? Buffer.from(bytes).toString('latin1');
-  return `"${plain.replaceAll(/["\\]|[^ -~]/g, (one) => names[one] ?? escaped(one))}"`;
+  return `"${plain.replaceAll(/["\\]|[^ -~]/g, cached)}"`;
 }
 
 const hexOf = (byte: number): string => `\\x${byte.toString(16).padStart(2, '0')}`;
