@@ -112,7 +112,7 @@ export const limits = {
   scanSlices: 4,
   /** Reads of one native connection that scan at once. Beyond: they wait for one to end. */
   scansPerConnectionMax: 8,
-  /** Paths examined to tell a restricted client that a directory blocks its write. Beyond: it is told "denied". */
+  /** Paths examined to tell a restricted client that a directory blocks its write. Beyond: ERR_ACCESS_DENIED. */
   refusalScanSteps: 256,
   /**
    * Glob matching while one change is published, in the units of `Glob.cost`: a base amount plus some per event.
