@@ -401,12 +401,17 @@ export const limits = {
   /** With a majority there, a node that starts waits so long for the other members to say what they know of it. */
   startConfirmMs: 1000,
   /**
-   * A call to the store of backups tries again within this, and one try ends within that; a ms more for so many bytes.
-   * Beyond: the store counts as unreachable.
+   * Time without progress after which a request to a backup store is no longer retried, and after which one attempt
+   * is aborted. Beyond: the store counts as unreachable.
    */
   storeCallMs: 30_000,
   storeTryMs: 10_000,
-  storeBytesPerMs: 256,
+  /**
+   * Progress cannot be observed for bytes in socket buffers (at most `storeBufferedBytesMax`) or in a file system
+   * call. They extend the timeout as if they moved at this rate, 256 kbit/s.
+   */
+  storeBytesPerMs: 32,
+  storeBufferedBytesMax: 8 * mib,
   storeTriesMax: 6,
   /** The pause before the next try: up to the least, and twice as long each time, up to the most. */
   storePauseMsMin: 100,

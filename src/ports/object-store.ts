@@ -12,7 +12,7 @@ export type StoredObject = {
  * Where backups are kept: a folder or a bucket. Objects come whole or not at all, and a name is never given to other
  * bytes. Names are words of `A-Za-z0-9._=-` joined by `/`; none begins with a dot, and none is another one's folder.
  *
- * Every call ends within a bounded time, retries included.
+ * Every call fails after a bounded time without progress, retries included.
  *
  * @throws ERR_STORE_UNREACHABLE for what may pass by itself, ERR_STORE_REFUSED where somebody has to change something.
  */
@@ -28,7 +28,11 @@ export type ObjectStore = {
    * @throws ERR_OUTCOME_UNKNOWN when an answer was lost and the name cannot be read back.
    */
   readonly claim: (name: string, bytes: Uint8Array) => Promise<boolean>;
-  /** The whole object, or so many bytes of it from `from` on; `null`: there is none. */
+  /**
+   * The whole object, or so many bytes of it from `from` on; `null`: there is none.
+   *
+   * @throws ERR_STORE_REFUSED with the cause `{ isArchived: true }` if the object is in cold storage.
+   */
   readonly read: (
     name: string,
     range?: { readonly from: number; readonly bytes: number },

@@ -226,18 +226,29 @@ export class FolderStore implements ObjectStore {
   }
 }
 
-/** So few calls at once; one that hangs keeps its turn until it ends. */
+/** Limits concurrent calls. A call that hangs keeps its slot until it ends. */
 class Turns {
   #free = limits.storeFolderCallsMax;
+  /** Running calls that have not exceeded their timeout. */
+  #live = 0;
   readonly #waiting: (() => void)[] = [];
 
   take<T>(run: () => Promise<T>, boundMs: number): Promise<T> {
     return new Promise((resolve, reject) => {
+      let isLive = false;
+      const endLive = () => {
+        if (isLive) this.#live--;
+        isLive = false;
+      };
       const begin = () => {
         this.#free--;
+        this.#live++;
+        isLive = true;
+        timer.refresh();
         run()
           .finally(() => {
             clearTimeout(timer);
+            endLive();
             this.#free++;
             this.#waiting.shift()?.();
           })
@@ -245,7 +256,10 @@ class Turns {
       };
       const timer = setTimeout(() => {
         const at = this.#waiting.indexOf(begin);
+        // Waiting behind a slow transfer is not a hang.
+        if (at !== -1 && this.#live > 0) return void timer.refresh();
         if (at !== -1) this.#waiting.splice(at, 1);
+        endLive();
         reject(Object.assign(new Error(`no answer within ${boundMs} ms`), { code: 'ETIMEDOUT' }));
       }, boundMs);
       if (this.#free > 0) begin();

@@ -4,7 +4,6 @@ import { AwsV4Signer } from 'aws4fetch';
 import { ClusterError, limits, textOf } from '../base/index.ts';
 import { type Bucket, encoded, placeOf, urlOf } from './bucket.ts';
 import type { CredentialSource, Credentials } from './credentials.ts';
-import { callMs } from './failure.ts';
 import {
   answerFailure,
   credentialCodes,
@@ -12,6 +11,7 @@ import {
   networkFailure,
   type S3Answer,
 } from './s3-failure.ts';
+import { Download, ProgressWatchdog, uploadOptions } from './s3-transfer.ts';
 import { bodyOf } from './web.ts';
 import { parseXml, textIn } from './xml.ts';
 
@@ -30,6 +30,8 @@ export type S3Call = {
 
 /** What can be put right at once, and only once in a call. */
 type Mended = Set<'region' | 'clock' | 'credentials'>;
+
+type Transfer = { readonly watchdog: ProgressWatchdog; readonly download: Download };
 
 /** AWS takes what was signed up to 15 minutes before or after. */
 const clockOffMs = 300_000;
@@ -57,25 +59,35 @@ export class S3Calls {
    * @throws ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED; with effect `unknown` if it may be done all the same
    */
   async ask(call: S3Call): Promise<S3Answer> {
-    const until = performance.now() + callMs(call.body?.length ?? 0);
+    let until = performance.now() + limits.storeCallMs;
+    const download = new Download();
     const mended: Mended = new Set();
     let isSent = false;
     for (let tries = 1; ; tries++) {
-      const tried = await this.#try(call, mended);
+      const { furthestBytes } = download;
+      const transfer = { watchdog: new ProgressWatchdog(this.#tryMs), download };
+      const tried = await this.#try(call, mended, transfer).finally(() => transfer.watchdog.stop());
+      // Only time and attempts without progress count towards the limits.
+      until += transfer.watchdog.activeMs;
+      if (download.furthestBytes > furthestBytes) {
+        tries = 1;
+        until = performance.now() + limits.storeCallMs;
+      }
       if (tried === null) continue;
       if ('status' in tried) return tried;
       isSent ||= tried.isSent && call.method !== 'GET';
       const pauseMs = limits.storePauseMsMin * 2 ** (tries - 1);
       const waitMs = Math.random() * Math.min(pauseMs, limits.storePauseMsMax);
       if (!tried.isPassing || tries >= limits.storeTriesMax || performance.now() + waitMs > until)
-        throw this.#error(tried, tries, isSent);
+        throw this.#error(call, tried, tries, isSent);
       await pause(waitMs);
     }
   }
 
-  #error(failure: Failure, tries: number, isSent: boolean): ClusterError {
+  #error(call: S3Call, failure: Failure, tries: number, isSent: boolean): ClusterError {
     const often = tries > 1 ? ` (${tries} tries)` : '';
-    const message = `Cannot use ${placeOf(this.#bucket)}: ${failure.message}${often}`;
+    const object = failure.isAboutObject ? `"${call.key}" in ` : '';
+    const message = `Cannot use ${object}${placeOf(this.#bucket)}: ${failure.message}${often}`;
     return new ClusterError(failure.code, message, {
       cause: failure.cause,
       effect: isSent ? 'unknown' : 'none',
@@ -83,7 +95,7 @@ export class S3Calls {
   }
 
   /** `null`: something was put right, and the call may work now. */
-  async #try(call: S3Call, mended: Mended): Promise<S3Answer | Failure | null> {
+  async #try(call: S3Call, mended: Mended, transfer: Transfer): Promise<S3Answer | Failure | null> {
     let credentials: Credentials;
     try {
       credentials = await this.#credentials.get();
@@ -93,7 +105,7 @@ export class S3Calls {
     let answer: S3Answer;
     const region = this.#region;
     try {
-      answer = await this.#send(call, credentials);
+      answer = await this.#send(call, credentials, transfer);
     } catch (error) {
       return networkFailure(error);
     }
@@ -139,13 +151,20 @@ export class S3Calls {
     );
   }
 
-  async #send(call: S3Call, credentials: Credentials): Promise<S3Answer> {
+  async #send(
+    call: S3Call,
+    credentials: Credentials,
+    { watchdog, download }: Transfer,
+  ): Promise<S3Answer> {
+    watchdog.start();
     const { method, body } = call;
     const url = urlOf(this.#bucket, this.#region, call.key);
     url.search = Object.entries(call.query ?? {})
       .map(([name, value]) => `${name}=${encoded(value)}`)
       .join('&');
     const headers: Record<string, string> = { ...call.headers };
+    const { resumeRange } = download;
+    if (resumeRange !== null) headers['range'] = resumeRange;
     // Signed too, so that a plain connection can change nothing unnoticed; not every server compares it.
     headers['x-amz-content-sha256'] = createHash('sha256')
       .update(body ?? '')
@@ -166,34 +185,26 @@ export class S3Calls {
     }).sign();
     // Not signed: proxies change it. Objects come as they were stored.
     signed.headers.set('accept-encoding', 'identity');
-    const stop = new AbortController();
-    const within = (bytes: number) =>
-      setTimeout(
-        () => stop.abort(new Error('it took too long')),
-        this.#tryMs + bytes / limits.storeBytesPerMs,
-      );
-    let timer = within(body?.length ?? 0);
-    try {
-      const response = await fetch(signed.url, {
-        method,
-        headers: signed.headers,
-        ...(body !== undefined && { body: body as Uint8Array<ArrayBuffer> }),
-        redirect: 'manual',
-        signal: stop.signal,
-      });
-      clearTimeout(timer);
-      timer = within(Number(response.headers.get('content-length') ?? 0));
-      return await this.#read(call, response);
-    } finally {
-      clearTimeout(timer);
-    }
+    // A streamed body would be sent in chunked encoding, which S3 rejects.
+    if (body !== undefined) signed.headers.set('content-length', String(body.length));
+    const response = await fetch(signed.url, {
+      method,
+      headers: signed.headers,
+      ...(body !== undefined && uploadOptions(body, watchdog)),
+      redirect: 'manual',
+      signal: watchdog.signal,
+    });
+    watchdog.progressed();
+    const isObject = call.isObject === true && response.ok && response.headers.has('etag');
+    if (isObject || (resumeRange !== null && response.status === 416))
+      return { ...(await download.read(response, watchdog)), code: '', message: '', region: null };
+    return this.#read(response, watchdog);
   }
 
-  async #read(call: S3Call, response: Response): Promise<S3Answer> {
+  async #read(response: Response, watchdog: ProgressWatchdog): Promise<S3Answer> {
     const { status, headers } = response;
-    const isObject = call.isObject === true && response.ok && headers.has('etag');
-    const body = await bodyOf(response, isObject ? Infinity : limits.storeAnswerBytesMax);
-    const xml = isObject || body.length === 0 ? null : parseXml(textOf(body));
+    const body = await bodyOf(response, limits.storeAnswerBytesMax, () => watchdog.progressed());
+    const xml = body.length === 0 ? null : parseXml(textOf(body));
     const error = xml?.name === 'Error' ? xml : null;
     const region = headers.get('x-amz-bucket-region') ?? textIn(error, 'Region') ?? '';
     return {

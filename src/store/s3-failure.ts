@@ -17,6 +17,8 @@ export type Failure = {
   readonly code: ErrorCode;
   readonly message: string;
   readonly cause?: unknown;
+  /** Other objects of the bucket may be usable, so the error names this one. */
+  readonly isAboutObject?: boolean;
   /** It may pass: worth another try. */
   readonly isPassing: boolean;
   /** The server may have done it, or may do it yet. */
@@ -46,6 +48,10 @@ const advice = new Map([
   ['InvalidAccessKeyId', 'it does not know the access key: correct the credentials'],
   ['SignatureDoesNotMatch', 'the secret key does not fit the access key: correct the credentials'],
   ['ExpiredToken', 'the credentials have expired: log in again, or give this machine a role'],
+  [
+    'InvalidObjectState',
+    'the object is in cold storage: restore it there first (aws s3api restore-object), and exclude this prefix from lifecycle rules',
+  ],
   ['RequestTimeTooSkewed', "this machine's clock is off: correct it"],
 ]);
 
@@ -65,6 +71,7 @@ export function answerFailure(answer: S3Answer, region: string, source: string):
   return {
     code: isPassing ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
     message: why ?? `it answers ${code || `status ${status}`}${said(answer.message)}`,
+    ...(code === 'InvalidObjectState' && { cause: { isArchived: true }, isAboutObject: true }),
     isPassing,
     isSent: isPassing && status !== 503 && status !== 429,
   };

@@ -1,10 +1,15 @@
 import { joined, limits, textOf } from '../base/index.ts';
 
 /** The body of an answer. @throws when it is cut, or longer than `bytesMax` */
-export async function bodyOf(response: Response, bytesMax: number): Promise<Uint8Array> {
+export async function bodyOf(
+  response: Response,
+  bytesMax: number,
+  onChunk?: () => void,
+): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
   for await (const piece of response.body ?? []) {
+    onChunk?.();
     pieces.push(piece);
     bytes += piece.length;
     if (bytes > bytesMax) throw new Error(`an answer of more than ${bytesMax} bytes`);

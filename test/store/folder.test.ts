@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { utf8 } from '../../src/base/index.ts';
 import { FolderStore } from '../../src/store/folder.ts';
 import { folderFailure } from '../../src/store/folder-failure.ts';
@@ -115,6 +115,29 @@ describe('a folder', () => {
     await expect(store.claim('c', utf8('x'))).rejects.toMatchObject(late);
     for (const pipe of pipes) closeSync(openSync(pipe, 'r+'));
     await expect.poll(() => store.claim('c', utf8('x')).catch(() => null)).toBe(true);
+  });
+
+  test('does not time out a call that waits behind slow transfers', async () => {
+    const folder = newFolder();
+    const pipes = ['a', 'b'].map((name) => join(folder, name));
+    execFileSync('mkfifo', pipes);
+    const writers = pipes.map((pipe) => openSync(pipe, 'r+'));
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const boundMs = vi.fn((bytes: number) => (bytes === 1 ? 100 : 60_000));
+    const store = new FolderStore(folder, boundMs);
+    const slow = Promise.all(['a', 'b'].map((name) => store.read(name)));
+    // Each read makes two calls, and the second blocks.
+    await vi.waitFor(() => expect(boundMs).toHaveBeenCalledTimes(4));
+    const queued = store.create('c', utf8('x'));
+    await vi.advanceTimersByTimeAsync(1000);
+    // A reader that opens its pipe late needs another writer.
+    const release = setInterval(() => {
+      for (const writer of writers.splice(0)) closeSync(writer);
+      for (const pipe of pipes) closeSync(openSync(pipe, 'r+'));
+    }, 10);
+    await Promise.all([slow, queued]).finally(() => clearInterval(release));
+    expect(await store.read('c')).toEqual(utf8('x'));
   });
 
   test.each([

@@ -144,12 +144,13 @@ describe('S3', () => {
     server.fault = () => 'stall';
     const error = await failureOf(store.read('a'));
     expect(error.code).toBe('ERR_STORE_UNREACHABLE');
-    expect(error.message).toContain('it took too long');
+    expect(error.message).toContain('no progress for 50 ms');
   });
 
   test.each([
     [{ status: 403, code: 'AccessDenied' }, /s3:PutObject/],
     [{ status: 404, code: 'NoSuchBucket' }, /create it/],
+    [{ status: 403, code: 'InvalidObjectState' }, /"some\/where\/a" in .* cold storage/],
     [{ status: 403, code: 'QuotaExceeded' }, /no room/],
     [{ status: 400, code: 'ExpiredToken' }, /expired: .* \(from AWS_ACCESS_KEY_ID/],
     [{ status: 403, code: 'SignatureDoesNotMatch' }, /secret key/],
