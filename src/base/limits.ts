@@ -541,9 +541,11 @@ export const limits = {
   proxyWaitMs: 5000,
   /** Requests that wait so for one service. Beyond: 503 at once. */
   proxyWaitingMax: 1000,
-  /** Idle connections kept to one instance, and for how long. Beyond: closed. */
+  /** Idle connections kept to one instance, and for how long: briefly, since they use up its connection limit. Beyond: closed. */
   proxyIdleMax: 256,
-  proxyIdleMs: 60_000,
+  proxyIdleMs: 1000,
+  /** Surplus connections to one instance that are closed normally, per minute. Beyond: reset, which frees the local port at once. */
+  proxyClosesPerMinuteMax: 5000,
   /** Bad answers and broken connections of an instance, one after the other. Beyond: it is left out for a while. */
   proxyFailuresMax: 5,
   /** That while doubles from the least to the most. */
