@@ -5,6 +5,7 @@ import { whyNoName } from '../services/index.ts';
 import { Admin } from './admin.ts';
 import { aBody, aText, aWhole, sizeOf } from './arguments.ts';
 import { type Event, FileContent, WalkedFile } from './bodies.ts';
+import { Cleanups } from './cleanups.ts';
 import { componentsOf } from './components.ts';
 import {
   type CampaignOptions,
@@ -97,6 +98,7 @@ export class Client {
   readonly admin: Admin;
   readonly #requests: Requests;
   readonly #leases: Leases;
+  readonly #cleanups: Cleanups;
   readonly #sessions: SessionManager;
   readonly #keepAlives: KeepAlives;
   readonly #keys: KeySpaces;
@@ -117,9 +119,12 @@ export class Client {
     this.#requests = requests;
     this.#keys = new KeySpaces(requests);
     this.#watches = new Watches(requests, sessions);
-    this.#leases = new Leases(requests, keepAlives);
+    this.#cleanups = new Cleanups(requests.parts);
+    this.#leases = new Leases(requests, keepAlives, this.#cleanups);
     this.#queues = {
       joins: new JoinLimiter(),
+      cleanups: this.#cleanups,
+      floor: () => this.floor,
       grant: (...args) => this.grant(...args),
       create: (...args) => this.create(...args),
       transact: (...args) => this.transact(...args),
@@ -600,7 +605,7 @@ export class Client {
     options: WaitOptions = {},
   ): Promise<Registration> {
     const checked = checkedInstance(service, instance);
-    const parts = { ...this.#requests.parts, keepAlives: this.#keepAlives };
+    const parts = { ...this.#requests.parts, keepAlives: this.#keepAlives, leases: this.#leases };
     const registered = new Registered(this, parts, service, checked);
     this.#registered.add(registered);
     onAbort(registered.lost, () => this.#registered.delete(registered));
@@ -670,6 +675,7 @@ export class Client {
 
   async #close(): Promise<void> {
     await Promise.all([...this.#registered].map((registered) => registered.close(closeMs)));
+    this.#cleanups.close();
     this.#sessions.close();
     const leases = this.#keepAlives.close();
     await this.#requests.parts.connections.close(

@@ -6,8 +6,8 @@ import type { CallOptions } from './types.ts';
 
 type LeaseParts = {
   readonly clock: Clock;
-  /** Ends it in the cluster. */
-  readonly revoke: (id: LeaseId, options: CallOptions) => Promise<unknown>;
+  /** Ends it in the cluster, unless it has ended already. */
+  readonly release: (id: LeaseId, options: CallOptions) => Promise<void>;
   /** Called once, when it is lost, released or over with its client. */
   readonly over?: (id: LeaseId) => void;
 };
@@ -33,7 +33,7 @@ export type Lease = {
    * Ends the lease, and its files with it. The holder takes it for lost at once; one that ended already is
    * no error.
    *
-   * @throws ERR_UNREACHABLE and the like: it ends by itself within its length.
+   * @throws ERR_UNREACHABLE and the like. The client then keeps retrying in the background until it is closed.
    */
   readonly release: (options?: CallOptions) => Promise<void>;
 } & Added<Releasable>;
@@ -81,11 +81,7 @@ export class HeldLease implements Lease, KeptLease {
 
   async release(options: CallOptions = {}): Promise<void> {
     this.end('released');
-    try {
-      await this.#parts.revoke(this.id, options);
-    } catch (error) {
-      if (!(error instanceof ClusterError) || error.code !== 'ERR_NO_LEASE') throw error;
-    }
+    await this.#parts.release(this.id, options);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,5 +1,6 @@
 import { ClusterError, type LeaseId } from '../base/index.ts';
 import { aLeaseLength } from './arguments.ts';
+import type { Cleanups } from './cleanups.ts';
 import type { KeepAlives } from './keep-alives.ts';
 import { HeldLease, idOf, type Lease } from './lease.ts';
 import { pageLimit } from './listing.ts';
@@ -10,8 +11,10 @@ import type { CallOptions, GrantOptions, LeaseReport } from './types.ts';
 export class Leases {
   readonly #requests: Requests;
   readonly #keepAlives: KeepAlives;
+  readonly #cleanups: Cleanups;
 
-  constructor(requests: Requests, keepAlives: KeepAlives) {
+  constructor(requests: Requests, keepAlives: KeepAlives, cleanups: Cleanups) {
+    this.#cleanups = cleanups;
     this.#requests = requests;
     this.#keepAlives = keepAlives;
   }
@@ -30,7 +33,7 @@ export class Leases {
   held(id: LeaseId, lengthMs: number, goodUntilMs: number, isKept: boolean): HeldLease {
     const parts = {
       clock: this.#requests.parts.clock,
-      revoke: this.revoke.bind(this),
+      release: this.release,
       // One that is not kept by itself may be kept by a registration.
       ...(isKept && { over: () => this.#keepAlives.forget(id) }),
     };
@@ -47,6 +50,19 @@ export class Leases {
     if (lease instanceof HeldLease) lease.end('revoked');
     return revision;
   }
+
+  /** Revokes a lease that its holder has given up. `options` bound the first attempt, but not the retries. */
+  readonly release = (id: LeaseId, options: CallOptions): Promise<void> => {
+    const revoke = (bounds: CallOptions) =>
+      this.revoke(id, bounds).catch((error: unknown) => {
+        if (!(error instanceof ClusterError) || error.code !== 'ERR_NO_LEASE') throw error;
+      });
+    return this.#cleanups.run(
+      `lease ${id}`,
+      () => revoke(options),
+      () => revoke({}),
+    );
+  };
 
   /** How long a lease lasts from now on at least; `null`: it is not there. */
   async leftMs(

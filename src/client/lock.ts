@@ -41,7 +41,7 @@ async function orRelease<T>(entry: QueueEntry, waiting: Promise<T>): Promise<T> 
   try {
     return await waiting;
   } catch (error) {
-    // If this fails, the lease ends by itself.
+    // If this fails, it is retried in the background.
     await entry.release().catch(() => undefined);
     throw error;
   }

@@ -29,7 +29,7 @@ const pageSize = 10;
 const nameDigits = 16;
 const sequenceName = /\/[0-9]{16}$/;
 
-const isEntry = ({ path }: QueueFile): boolean => sequenceName.test(path);
+export const isEntry = ({ path }: QueueFile): boolean => sequenceName.test(path);
 
 /** Reads the first few matches of `glob`, linearizably. */
 export async function firstPage(

@@ -1,16 +1,21 @@
 import { ClusterError } from '../base/index.ts';
 import { mayPass } from './answer-errors.ts';
 import type { Event } from './bodies.ts';
+import type { Cleanups } from './cleanups.ts';
 import type { JoinLimiter } from './join-limiter.ts';
 import type { Lease } from './lease.ts';
 import { offAbort, onAbort } from './on-abort.ts';
 import { childOf, entryBefore, headOf, type QueueReader, type SeenEntry } from './queue-search.ts';
+import { createEntry, forgetEntry } from './shared-lease.ts';
 import { type Compare, type Decision, del, type Transaction, when } from './transaction.ts';
 import type { CallOptions, Created, Reading, WatchOptions } from './types.ts';
 
 /** What a queue needs of a client. */
 export type QueueClient = QueueReader & {
   readonly joins: JoinLimiter;
+  readonly cleanups: Cleanups;
+  /** The highest revision that the client has seen. */
+  floor(): number;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
   create(
     prefix: string,
@@ -65,7 +70,8 @@ export type Lock = {
    * Lets the next one in. Deletes its own file and never a later holder's (etcd#22082). May be called twice,
    * and on a lock that is lost.
    *
-   * @throws what `transact` throws. The lock ends all the same, with its lease, unless that was given.
+   * @throws what `transact` throws. After an outage or a timeout the client keeps retrying in the background until
+   *   it is closed.
    */
   readonly release: () => Promise<void>;
   /** `await using`: as `release`. */
@@ -94,6 +100,8 @@ export class QueueEntry implements Lock {
   readonly #lost = new AbortController();
   /** Lost or released: its file is not watched any more. */
   readonly #over = new AbortController();
+  #isReleased = false;
+  /** The release that is under way or has succeeded. */
   #releasing: Promise<void> | null = null;
 
   private constructor(
@@ -128,13 +136,17 @@ export class QueueEntry implements Lock {
     const { lengthMs = lengthMsByDefault, body = '', lease: given } = options;
     const prefix = childOf(folder, '');
     return client.joins.run(folder, signal, async () => {
-      const lease = given ?? (await client.grant(lengthMs, signal ? { signal } : {}));
+      if (given !== undefined) {
+        const file = await createEntry(client, folder, body, given);
+        return new QueueEntry(client, folder, file, given, false);
+      }
+      const lease = await client.grant(lengthMs, signal ? { signal } : {});
       try {
         const file = await client.create(prefix, body, { lease });
-        return new QueueEntry(client, folder, file, lease, given === undefined);
+        return new QueueEntry(client, folder, file, lease, true);
       } catch (error) {
         // If the file was made all the same it goes with the lease.
-        if (given === undefined) await lease.release().catch(() => undefined);
+        await lease.release().catch(() => undefined);
         throw error;
       }
     });
@@ -155,8 +167,8 @@ export class QueueEntry implements Lock {
   }
 
   get isLost(): boolean {
-    if (this.#releasing === null && this.lease.isLost) this.#leaseLost();
-    return this.#releasing !== null || this.lost.aborted;
+    if (!this.#isReleased && this.lease.isLost) this.#leaseLost();
+    return this.#isReleased || this.lost.aborted;
   }
 
   get guard(): Compare {
@@ -196,7 +208,10 @@ export class QueueEntry implements Lock {
   }
 
   release(): Promise<void> {
-    this.#releasing ??= this.#release();
+    this.#releasing ??= this.#release().catch((error: unknown) => {
+      this.#releasing = null;
+      throw error;
+    });
     return this.#releasing;
   }
 
@@ -205,9 +220,13 @@ export class QueueEntry implements Lock {
   }
 
   async #release(): Promise<void> {
+    this.#isReleased = true;
     offAbort(this.lease.lost, this.#leaseLost);
     this.#over.abort();
-    const deleted = this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] });
+    forgetEntry(this.lease, this.path);
+    const deleted = this.#client.cleanups.run(this.path, () =>
+      this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
+    );
     if (!this.#ownsLease) {
       await deleted;
       return;
@@ -272,13 +291,14 @@ export class QueueEntry implements Lock {
   readonly #leaseLost = (): void => this.#lose('its lease is lost');
 
   #lose(why: string, cause?: unknown): void {
-    if (this.#releasing !== null || this.#lost.signal.aborted) return;
+    if (this.#isReleased || this.#lost.signal.aborted) return;
     const text = `The place "${this.path}" is lost: ${why}`;
     this.#lost.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
     this.#over.abort();
     // Else it would be kept alive, with all that is to go with the lock. If this fails it ends by itself. While the file
     // may still be there it holds off the next one, until the program has heard.
     const isGone = cause === undefined;
+    if (isGone) forgetEntry(this.lease, this.path);
     if (isGone && this.#ownsLease && !this.lease.isLost)
       void this.lease.release().catch(() => undefined);
   }

@@ -16,9 +16,10 @@ import { pauseMs } from './back-off.ts';
 import type { Event } from './bodies.ts';
 import type { KeepAlives } from './keep-alives.ts';
 import type { Lease, LeaseOptions } from './lease.ts';
+import type { Leases } from './leases.ts';
 import { offAbort, onAbort } from './on-abort.ts';
 import { pause } from './pause.ts';
-import type { CallOptions, EventOptions, GrantOptions, Reading, WatchOptions } from './types.ts';
+import type { EventOptions, GrantOptions, Reading, WatchOptions } from './types.ts';
 
 /** What is registered; all but the address may be left out. */
 export type InstanceOptions = Partial<
@@ -44,7 +45,10 @@ export type Registration = {
   readonly move: (address: string) => void;
   /** Aborted when it is registered no more: it was closed, its client was, or may not write there. The reason is the error. */
   readonly lost: AbortSignal;
-  /** Says `draining`, and goes. If the cluster does not answer within four seconds it goes with its lease. */
+  /**
+   * Reports `draining`, then deregisters. Resolves within four seconds; if the cluster has not responded by then, the
+   * client keeps retrying in the background until it is closed.
+   */
   readonly close: () => Promise<void>;
   /** `await using`: as `close`. */
   readonly [Symbol.asyncDispose]: () => Promise<void>;
@@ -55,7 +59,6 @@ export type RegistrationClient = {
   watch(glob: string, options: WatchOptions): AsyncIterable<Event>;
   grant(lengthMs: number, options: GrantOptions): Promise<Lease>;
   renew(lease: number, options: EventOptions): Promise<number | null>;
-  revoke(lease: number, options: CallOptions): Promise<number>;
   set(path: string, body: string, guard: number, options: LeaseOptions): Promise<number>;
 };
 
@@ -63,6 +66,7 @@ type Parts = {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly keepAlives: Pick<KeepAlives, 'add' | 'forget'>;
+  readonly leases: Pick<Leases, 'release'>;
 };
 
 /** How long each of the last two requests may take. */
@@ -182,15 +186,22 @@ export class Registered implements Registration {
       await this.#patiently(() => this.#takeId());
       await this.#update();
     } catch (error) {
-      const lease = this.#lease;
-      this.#end(error);
-      // Else it would stay for its length each time that somebody tries again.
-      if (lease !== 0)
-        void this.#client.revoke(lease, { timeoutMs: closeMs }).catch(() => undefined);
+      this.#fail(error);
       throw error;
     }
-    void this.#keep().catch((error: unknown) => this.#end(error));
-    void this.#watch().catch((error: unknown) => this.#end(error));
+    void this.#keep().catch(this.#fail);
+    void this.#watch().catch(this.#fail);
+  }
+
+  /** Revokes the lease too, or the instance would stay listed for the lease's length. */
+  readonly #fail = (why: unknown): void => {
+    const lease = this.#isOver ? 0 : this.#lease;
+    this.#end(why);
+    if (lease !== 0) void this.#release(lease, closeMs);
+  };
+
+  async #release(lease: number, timeoutMs: number): Promise<void> {
+    await this.#parts.leases.release(leaseId(lease), { timeoutMs }).catch(() => undefined);
   }
 
   /** Ends what waits when it is closed. */
@@ -358,15 +369,8 @@ export class Registered implements Registration {
     this.#end(new ClusterError('ERR_STOPPED', `${this.service} ${this.#id} was closed`));
     if (lease === 0) return;
     this.#instance = { ...this.#instance, state: 'draining', reason: '' };
-    try {
-      await this.#client.set(this.#path, this.#text, -1, { lease, timeoutMs }).catch((error) => {
-        // A full cluster still revokes leases.
-        if (!isFull(error)) throw error;
-      });
-      await this.#client.revoke(lease, { timeoutMs });
-    } catch {
-      // It goes with its lease.
-    }
+    await this.#client.set(this.#path, this.#text, -1, { lease, timeoutMs }).catch(() => undefined);
+    await this.#release(lease, timeoutMs);
   }
 }
 

@@ -305,7 +305,12 @@ describe('what cannot be registered', () => {
 
   it('is over, and its client lets go of it, when its signal was aborted already', async () => {
     const world = new World();
-    const parts = { clock: world.clock, prng: prng(1), keepAlives: { add() {}, forget() {} } };
+    const parts = {
+      clock: world.clock,
+      prng: prng(1),
+      keepAlives: { add() {}, forget() {} },
+      leases: { async release() {} },
+    };
     const instance = checkedInstance('web', { address: '10.0.0.5:80' });
     const registered = new Registered(world.client(), parts, 'web', instance);
     const started = registered.startWithin('Cannot register web', AbortSignal.abort());

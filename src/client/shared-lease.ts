@@ -1,0 +1,73 @@
+// Queue entries on a lease that the caller supplied. Revoking the lease is no option there, so an entry whose creation
+// has an unknown outcome must be found and deleted, or it would block the queue for as long as the lease lives.
+import { ClusterError } from '../base/index.ts';
+import type { Lease } from './lease.ts';
+import type { QueueClient } from './queue.ts';
+import { childOf, isEntry } from './queue-search.ts';
+import { del, when } from './transaction.ts';
+import type { Created } from './types.ts';
+
+type Entries = {
+  /** The paths that belong to a holder or a waiter. */
+  readonly inUse: Set<string>;
+  readonly creating: Set<Promise<unknown>>;
+};
+
+/** By lease and not by client, because the clients of a process can share a lease. */
+const entriesByLease = new WeakMap<Lease, Entries>();
+
+/** Creates an entry in the queue `folder`. It counts as in use until `forgetEntry`. */
+export async function createEntry(
+  client: QueueClient,
+  folder: string,
+  body: Uint8Array | string,
+  lease: Lease,
+): Promise<Created> {
+  const prefix = childOf(folder, '');
+  // JavaScript callers can pass an id, under which other processes may have entries too.
+  if (typeof lease !== 'object') return client.create(prefix, body, { lease });
+  const entries = entriesByLease.get(lease) ?? { inUse: new Set(), creating: new Set() };
+  entriesByLease.set(lease, entries);
+  const floor = client.floor();
+  const creating = client.create(prefix, body, { lease }).then((file) => {
+    entries.inUse.add(file.path);
+    return file;
+  });
+  entries.creating.add(creating);
+  try {
+    return await creating;
+  } catch (error) {
+    if (error instanceof ClusterError && error.effect === 'unknown') {
+      const sweep = () => deleteOrphans(client, folder, { lease, entries, floor });
+      // The key is unique, because a sweep that is under way may have missed this entry.
+      client.cleanups.run(Symbol(folder), sweep).catch(() => undefined);
+    }
+    throw error;
+  } finally {
+    entries.creating.delete(creating);
+  }
+}
+
+export function forgetEntry(lease: Lease, path: string): void {
+  entriesByLease.get(lease)?.inUse.delete(path);
+}
+
+/** Deletes the entries on `lease` that were created after revision `floor` and that no caller knows. */
+async function deleteOrphans(
+  client: QueueClient,
+  folder: string,
+  { lease, entries, floor }: { lease: Lease; entries: Entries; floor: number },
+): Promise<void> {
+  // S3: once a later write of the session was applied, a delayed copy of the create is rejected.
+  await client.transact({ compares: [when.exists(childOf(folder, '0'))] });
+  const paths: string[] = [];
+  for await (const file of client.walk(childOf(folder, '*'), {})) {
+    if (isEntry(file) && file.lease === lease.id && file.created > floor) paths.push(file.path);
+  }
+  // The walk may have seen an entry whose response has not arrived yet.
+  await Promise.allSettled(entries.creating);
+  for (const path of paths) {
+    if (entries.inUse.has(path)) continue;
+    await client.transact({ compares: [when.lease(path, '=', lease.id)], ifTrue: [del(path)] });
+  }
+}
