@@ -1,18 +1,18 @@
 // What a store holds.
 import { ClusterError, type ClusterId, type Lineage, parseClusterId } from '../base/index.ts';
 import type { ObjectStore, StoredObject } from '../ports/index.ts';
-import { decodeEpochClaim, decodeEpochOutcome, type EpochClaim } from '../protocol/index.ts';
+import { decodeEpochOutcome, type EpochClaim } from '../protocol/index.ts';
 import type { BackupKey } from './key.ts';
 import {
-  claimName,
   epochsFolder,
   type FullName,
   fullFolder,
   type LogName,
   logFolder,
   logNamesFrom,
+  namesAfterData,
   outcomeName,
-  parseEpochName,
+  parseDataName,
   parseFullName,
   parseLogName,
 } from './names.ts';
@@ -65,25 +65,26 @@ export async function firstOf(objects: AsyncIterable<StoredObject>): Promise<Sto
   return null;
 }
 
-/** The epochs of a cluster, in order. The first one has a claim like all others. */
-export async function epochsOf(vault: Vault, cluster: ClusterId): Promise<StoredEpoch[]> {
-  const stored = new Map<number, number>();
-  for await (const { name, storedMs } of vault.store.list(`${epochsFolder(cluster)}/`)) {
-    const epoch = parseEpochName(name);
-    if (epoch !== null) stored.set(epoch, storedMs);
+/** Returns the epochs of a cluster that have a data folder, in order. Lists one page for each. */
+export async function dataLineagesOf(store: ObjectStore, cluster: ClusterId): Promise<Lineage[]> {
+  const lineages: Lineage[] = [];
+  for (let after = ''; ; ) {
+    const object = await firstOf(store.list(`${cluster}/`, after));
+    // Data folders start with a digit, so they sort before this one.
+    if (object === null || object.name >= epochsFolder(cluster)) return lineages;
+    const lineage = parseDataName(cluster, object.name);
+    if (lineage !== null) lineages.push(lineage);
+    after = lineage === null ? object.name : namesAfterData(lineage);
   }
-  const read = async ([epoch, storedMs]: readonly [number, number]): Promise<StoredEpoch> => {
-    const claim = await readObject(vault, claimName(cluster, epoch), decodeEpochClaim);
-    if (claim === null) throw corrupt(claimName(cluster, epoch), 'it is missing');
-    return { claim, state: await stateOf(vault, claim.lineage), storedMs };
-  };
-  const all = [...stored];
-  const epochs: StoredEpoch[] = [];
-  // There may be thousands that were given up.
-  for (let i = 0; i < all.length; i += readTogetherMax) {
-    epochs.push(...(await Promise.all(all.slice(i, i + readTogetherMax).map(read))));
+}
+
+/** Returns the clusters that have increments or full copies here, whatever became of their claims. */
+export async function clustersWithData(store: ObjectStore): Promise<ClusterId[]> {
+  const found: ClusterId[] = [];
+  for (const cluster of await clustersIn(store)) {
+    if ((await dataLineagesOf(store, cluster)).length > 0) found.push(cluster);
   }
-  return epochs;
+  return found;
 }
 
 /** Small objects that are asked for at once. */

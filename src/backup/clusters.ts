@@ -1,7 +1,7 @@
 import { ClusterError, epochText, limits } from '../base/index.ts';
+import { isArchived } from './archived.ts';
 import {
   clustersIn,
-  epochsOf,
   type FullObject,
   firstOf,
   fullsOf,
@@ -10,13 +10,16 @@ import {
   type Vault,
 } from './catalogue.ts';
 import { readFullCopy } from './full-copy.ts';
-import { checkStore } from './marker.ts';
+import { checkReadable } from './marker.ts';
 import { logFolder, parseLogName } from './names.ts';
 import { type Restored, type RestoreParts, restore, textOfMs, type Wanted } from './restore.ts';
 import { isCorrupt } from './seal.ts';
+import { epochsOf } from './stored-epochs.ts';
+import { nameInData } from './stored-name.ts';
 
 /** A cluster in a store. */
 export type StoredCluster = {
+  /** Empty if its claims are gone and no readable data contains the name. */
   readonly clusterName: string;
   readonly clusterId: string;
   /** In order. Those that were only claimed are among them. */
@@ -33,12 +36,21 @@ export type Extent = {
   readonly bytes: number;
 };
 
-export async function storedClusters(vault: Vault): Promise<StoredCluster[]> {
+/** Cluster names by id. A caller that polls passes the same map, because reading a name from the data is expensive. */
+export type NameCache = Map<string, string>;
+
+export async function storedClusters(
+  vault: Vault,
+  names: NameCache = new Map(),
+): Promise<StoredCluster[]> {
   const clusters: StoredCluster[] = [];
   for (const clusterId of await clustersIn(vault.store)) {
     const epochs = await epochsOf(vault, clusterId);
-    const clusterName = epochs.at(-1)?.claim.clusterName;
-    if (clusterName !== undefined) clusters.push({ clusterName, clusterId, epochs });
+    if (epochs.length === 0) continue;
+    const claimed = epochs.findLast(({ claim }) => claim.clusterName !== '')?.claim.clusterName;
+    const clusterName = claimed ?? (names.get(clusterId) || (await nameInData(vault, epochs)));
+    names.set(clusterId, clusterName);
+    clusters.push({ clusterName, clusterId, epochs });
   }
   return clusters;
 }
@@ -51,8 +63,9 @@ export async function storedClusters(vault: Vault): Promise<StoredCluster[]> {
 export async function findCluster(
   vault: Vault,
   wanted: string | null,
+  names?: NameCache,
 ): Promise<StoredCluster | null> {
-  const all = await storedClusters(vault);
+  const all = await storedClusters(vault, names);
   const byId = all.find(({ clusterId }) => clusterId === wanted);
   const named = all.filter(({ clusterName }) => wanted === null || clusterName === wanted);
   if (byId !== undefined || named.length < 2) return byId ?? named[0] ?? null;
@@ -74,6 +87,24 @@ export async function findCluster(
   );
 }
 
+/**
+ * Verifies that a new cluster called `name` hides no backup. For callers that found nothing to restore.
+ *
+ * @throws ERR_BACKUP_CORRUPT if the store has data of a cluster with that name, or with an unreadable one.
+ */
+export async function checkNoData(vault: Vault, name: string, names?: NameCache): Promise<void> {
+  for (const cluster of await storedClusters(vault, names)) {
+    const { clusterId, clusterName } = cluster;
+    if (clusterName !== name && clusterName !== '') continue;
+    const extent = await newestExtent(vault, cluster);
+    if (extent === null) continue;
+    throw new ClusterError(
+      'ERR_BACKUP_CORRUPT',
+      `${vault.store.name} contains data of cluster ${clusterId} up to ${textOfMs(extent.lastMs)} that may belong to "${name}" but cannot be restored, because objects are missing, archived or unreadable; bring them back, or delete the folder ${clusterId} from the store to create an empty cluster`,
+    );
+  }
+}
+
 async function newestExtent(vault: Vault, { epochs }: StoredCluster): Promise<Extent | null> {
   for (const epoch of epochs.toReversed()) {
     const extent = await extentOf(vault, epoch);
@@ -85,14 +116,14 @@ async function newestExtent(vault: Vault, { epochs }: StoredCluster): Promise<Ex
 /**
  * The cluster that `findCluster` finds, and its state as it is `wanted`.
  *
- * @throws what `checkStore`, `findCluster` and `restore` do; ERR_BAD_ARGUMENT when nothing is stored of it.
+ * @throws what `checkReadable`, `findCluster` and `restore` do; ERR_BAD_ARGUMENT when nothing is stored of it.
  */
 export async function restoreCluster(
   parts: RestoreParts,
   name: string | null,
   wanted: Wanted,
 ): Promise<{ readonly cluster: StoredCluster; readonly restored: Restored }> {
-  await checkStore(parts);
+  await checkReadable(parts);
   const cluster = await findCluster(parts, name);
   const epoch = cluster && (await epochWith(parts, cluster, wanted));
   if (cluster === null || epoch === null) throw await unknown(parts, name);
@@ -101,7 +132,8 @@ export async function restoreCluster(
 
 async function unknown(vault: Vault, name: string | null): Promise<ClusterError> {
   const others = (await storedClusters(vault)).map(
-    ({ clusterName, clusterId }) => `${clusterName} (${clusterId})`,
+    ({ clusterName, clusterId }) =>
+      `${clusterName || 'a cluster whose name is unreadable'} (${clusterId})`,
   );
   const { store } = vault;
   const what = name === null ? 'nothing' : `nothing of a cluster "${name}"`;
@@ -145,16 +177,20 @@ async function firstRevisionOf(vault: Vault, { claim }: StoredEpoch): Promise<nu
   // It begins a jump beyond all that its claim knew of.
   if (claim.revision > 0) return claim.revision + limits.epochJump;
   // It was not begun from this store, and a full copy was the first of it.
-  return revisionOf(vault, await fullsOf(vault.store, claim.lineage));
+  return revisionOf(vault, await fullsOf(vault.store, claim.lineage), true);
 }
 
 /** Of the first full copy that can be read; 0: there is none. */
-export async function revisionOf(vault: Vault, fulls: readonly FullObject[]): Promise<number> {
+export async function revisionOf(
+  vault: Vault,
+  fulls: readonly FullObject[],
+  skipsArchived: boolean,
+): Promise<number> {
   for (const { full } of fulls) {
     try {
       return (await readFullCopy(vault, full)).revision;
     } catch (error) {
-      if (!isCorrupt(error)) throw error;
+      if (!isCorrupt(error) && !(skipsArchived && isArchived(error))) throw error;
     }
   }
   return 0;

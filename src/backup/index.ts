@@ -1,10 +1,12 @@
-export { clustersIn, logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
+export { clustersIn, clustersWithData, logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
 export {
+  checkNoData,
   type Extent,
   epochName,
   epochWith,
   extentOf,
   findCluster,
+  type NameCache,
   restoreCluster,
   type StoredCluster,
   storedClusters,
@@ -15,7 +17,14 @@ export { claimEpoch, replacedBy, restoreCommand } from './epochs.ts';
 export { filesIn, type StoredFile } from './files.ts';
 export { type BackupKey, keyOf } from './key.ts';
 export { keysGiven } from './keys-given.ts';
-export { checkStore, initStore, type Marker } from './marker.ts';
+export {
+  checkReadable,
+  checkStore,
+  hasMarker,
+  initStore,
+  lostMarkerText,
+  type Marker,
+} from './marker.ts';
 export { type Restored, restore, textOfMs, type Wanted } from './restore.ts';
 export type { KeepRule } from './retention.ts';
 export { seal, unseal } from './seal.ts';

@@ -1,6 +1,7 @@
 // What a store knows of the keys that a cluster gave.
 import { type Lineage, sameLineage } from '../base/index.ts';
 import { type KeysKnown, onlyKeys, type TreeState } from '../tree/index.ts';
+import { unlessArchived } from './archived.ts';
 import { fullsOf, type StoredEpoch, type Vault } from './catalogue.ts';
 import { extentOf } from './clusters.ts';
 import { checkStore } from './marker.ts';
@@ -21,15 +22,20 @@ export async function keysGiven(
 ): Promise<readonly KeysKnown[] | null> {
   if (!(await checkStore(parts)).holdsClaims) return null;
   const given: KeysKnown[] = [];
+  let isLatestArchived = false;
   try {
     for (const epoch of epochs) {
       const { lineage } = epoch.claim;
       if (epoch.state !== 'begun' || (await extentOf(parts, epoch)) === null) continue;
       const isLast = known !== null && (await isLastOf(parts, lineage, known));
-      const state = isLast ? known : (await restore(parts, lineage, { kind: 'newest' })).state;
-      given.push(onlyKeys(state));
+      const found = isLast
+        ? { state: known }
+        : await unlessArchived(restore(parts, lineage, { kind: 'newest' }));
+      // A later epoch started beyond the keys of an archived one, or with its key spaces held.
+      isLatestArchived = found === 'archived';
+      if (found !== 'archived') given.push(onlyKeys(found.state));
     }
-    return given;
+    return isLatestArchived ? null : given;
   } catch (error) {
     if (isCorrupt(error)) return null;
     throw error;

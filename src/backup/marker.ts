@@ -1,8 +1,9 @@
-// What `doozer backup init` leaves in a store. Without it nothing is copied, restored or founded: a folder that is not
-// mounted, or a name that was mistyped, is an empty store too.
+// The marker that `doozer backup init` writes. Without it nodes neither copy nor create a cluster, because an unmounted
+// folder or a mistyped name also looks like an empty store. Data can be read without it, since it may have expired.
 import { ClusterError, lineForShell, parseRecord, textOf, utf8 } from '../base/index.ts';
-import type { Vault } from './catalogue.ts';
+import { clustersWithData, type Vault } from './catalogue.ts';
 import { markerName } from './names.ts';
+import { encryptionOf } from './stored-key.ts';
 
 export type Marker = {
   /** Of everything in the store. */
@@ -21,16 +22,59 @@ export async function initStore(vault: Vault, holdsClaims: boolean): Promise<Mar
   const about = 'a backup of doozer clusters; keep this file, and the key file elsewhere';
   const marker: Marker = { format, keyFingerprint: key?.fingerprint ?? null, holdsClaims };
   const text = `${JSON.stringify({ about, ...marker }, null, 2)}\n`;
-  if ((await store.read(markerName)) === null) await store.claim(markerName, utf8(text));
+  if (!(await hasMarker(vault))) {
+    // A marker with the wrong fingerprint would lock the right key out.
+    if ((await encryptionOf(vault, await clustersWithData(store))) === 'locked')
+      throw locked(vault);
+    await store.claim(markerName, utf8(text));
+  }
   return checkStore(vault);
 }
 
+export const hasMarker = async ({ store }: Vault): Promise<boolean> =>
+  (await store.read(markerName)) !== null;
+
+/** As `checkStore`, but also accepts a store that has data and no marker. For commands that list or restore. */
+export async function checkReadable(vault: Vault): Promise<void> {
+  const clusters = (await hasMarker(vault)) ? [] : await clustersWithData(vault.store);
+  if (clusters.length === 0) {
+    await checkStore(vault);
+    return;
+  }
+  const encryption = await encryptionOf(vault, clusters);
+  if (encryption === 'locked') throw locked(vault);
+  if (encryption === 'unencrypted' && vault.key !== null)
+    throw refused(`${vault.store.name} is not encrypted: leave out the key`);
+}
+
+const locked = ({ store, key }: Vault): ClusterError =>
+  refused(
+    key === null
+      ? `${store.name} contains encrypted backups, and no key was given: name its file with -backup-key`
+      : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: name the right file with -backup-key`,
+  );
+
+/** Explains a missing marker in a store that has data. */
+export const lostMarkerText = (vault: Vault): string =>
+  `${vault.store.name} contains backups but no "${markerName}", which an expiry rule may have deleted; remove such rules, then run \`${initCommand(vault)}\``;
+
+const initCommand = ({ store, key }: Vault): string =>
+  lineForShell([
+    'doozer',
+    'backup',
+    'init',
+    ...(key === null ? [] : ['-backup-key', 'FILE']),
+    store.name,
+  ]);
+
 /** @throws ERR_STORE_REFUSED for a store that was not marked, is of another key, or of a later release. */
-export async function checkStore({ store, key }: Vault): Promise<Marker> {
+export async function checkStore(vault: Vault): Promise<Marker> {
+  const { store, key } = vault;
   const bytes = await store.read(markerName);
   if (bytes === null) {
+    if ((await clustersWithData(store)).length > 0) throw refused(lostMarkerText(vault));
     throw refused(
-      `${store.name} holds no "${markerName}": is its name right, and a folder mounted? A new store is marked once: \`${lineForShell(['doozer', 'backup', 'init', store.name])}\``,
+      `${store.name} holds no "${markerName}": is its name right, and a folder mounted? A new store is marked once: \`${initCommand(vault)}\``,
     );
   }
   const marker = markerIn(bytes);

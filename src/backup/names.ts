@@ -30,6 +30,16 @@ const dataFolder = ({ clusterId, epoch, epochId }: Lineage): string =>
 export const logFolder = (lineage: Lineage): string => `${dataFolder(lineage)}/log`;
 export const fullFolder = (lineage: Lineage): string => `${dataFolder(lineage)}/full`;
 
+/** Sorts after every name in the data folder of `lineage`, and before the next folder. */
+export const namesAfterData = (lineage: Lineage): string => `${dataFolder(lineage)}0`;
+
+/** Returns the epoch that an increment or a full copy of `clusterId` belongs to. */
+export function parseDataName(clusterId: ClusterId, name: string): Lineage | null {
+  const [, epoch, id] = /^[^/]+\/(\d{8})-([^/]+)\/(?:log|full)\//.exec(name) ?? [];
+  if (id === undefined) return null;
+  return { clusterId, epoch: Number(epoch), epochId: id === 'first' ? '' : id };
+}
+
 /** Entries from `first` to `last`. `isFinal`: it was merged, or is large enough. */
 export type LogName = {
   readonly first: number;

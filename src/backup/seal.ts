@@ -73,6 +73,10 @@ const notEncrypted =
 export const isUnencrypted = (bytes: Uint8Array): boolean =>
   sameBytes(bytes.subarray(0, 8), magic) && bytes[9] === 0;
 
+/** Whether `bytes` start with the header of an encrypted object. */
+export const isEncrypted = (bytes: Uint8Array): boolean =>
+  sameBytes(bytes.subarray(0, 8), magic) && bytes[9] === 1;
+
 function unpacked(name: string, packed: Uint8Array): Uint8Array {
   try {
     return gunzipSync(packed, { maxOutputLength: limits.backupObjectBytesMax });

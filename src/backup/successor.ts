@@ -63,7 +63,9 @@ export async function heightOf(
   epochs: readonly StoredEpoch[],
 ): Promise<{ readonly index: number; readonly revision: number }> {
   let [index, revision] = [0, 0];
-  for (const epoch of epochs) {
+  // An epoch starts beyond all before it, so once a later one is known, archived earlier ones are not needed.
+  let hasLater = false;
+  for (const epoch of epochs.toReversed()) {
     const { claim, state } = epoch;
     if (state === 'given up') {
       // Nothing was written in it, and there may be thousands.
@@ -74,7 +76,9 @@ export async function heightOf(
     index = Math.max(index, claim.index, (await extentOf(vault, epoch))?.lastIndex ?? 0);
     // What was written since its newest full copy takes less than a jump.
     const fulls = (await fullsOf(vault.store, claim.lineage)).toReversed();
-    revision = Math.max(revision, claim.revision, await revisionOf(vault, fulls));
+    const stored = await revisionOf(vault, fulls, hasLater);
+    revision = Math.max(revision, claim.revision, stored);
+    hasLater ||= state === 'begun' && stored > 0;
   }
   return { index, revision };
 }
@@ -94,7 +98,7 @@ async function endClaim(vault: Vault, last: StoredEpoch, isGone: boolean): Promi
 const elsewhere = ({ clusterName, lineage, address }: EpochClaim): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot go on as cluster "${clusterName}": at ${address} its epoch ${epochText(lineage)} is being restored; wait for that node, or, if it is gone, add -force`,
+    `Cannot go on as cluster "${clusterName || lineage.clusterId}": at ${address || 'an unknown address'} its epoch ${epochText(lineage)} is being restored; wait for that node, or, if it is gone, add -force`,
   );
 
 /**

@@ -1,7 +1,7 @@
 // Looks after a store once: merges increments, makes a full copy, removes what is old.
 import { ClusterError, type Lineage, limits, sameLineage } from '../base/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
-import { allFullsOf, epochsOf, logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
+import { allFullsOf, logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
 import { checkStore } from './marker.ts';
 import { merge, unmerged } from './merge.ts';
 import { NodeView } from './node-view.ts';
@@ -9,6 +9,7 @@ import { beginAnew, fullDueMs, prove, provedFull } from './proof.ts';
 import { textOfMs } from './restore.ts';
 import type { Holdings, KeepRule } from './retention.ts';
 import { isCorrupt } from './seal.ts';
+import { epochsOf } from './stored-epochs.ts';
 import { tidy } from './tidy.ts';
 import type { NodeLog, ProofReport } from './types.ts';
 

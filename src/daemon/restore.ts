@@ -1,6 +1,8 @@
 // `doozerd restore`: a data folder made from a backup.
 import {
   beginNextEpoch,
+  hasMarker,
+  initStore,
   logsOf,
   type Restored,
   type StoredCluster,
@@ -18,6 +20,7 @@ import {
 import { nextEpoch, restoreFolder } from '../life/index.ts';
 import { openDisk, pinoLogger, systemClock, systemRandom } from '../platform/index.ts';
 import type { TlsFiles } from '../ports/index.ts';
+import { holdsClaims } from '../store/index.ts';
 import { heldSpaces, type TreeState } from '../tree/index.ts';
 import { oddName } from './folder.ts';
 import { whoAnswers } from './new-epoch.ts';
@@ -68,6 +71,8 @@ export async function restoreInto(folder: string, asked: RestoreAsked): Promise<
       const lineage = { clusterId: clusterId(id), epoch: 1, epochId: '' };
       return { restored, state: nextEpoch(restored.state, { ...next, lineage, keys: null }) };
     }
+    // The new epoch's nodes need the marker, which may have expired.
+    if (!(await hasMarker(vault))) await initStore(vault, await holdsClaims(vault.store));
     const { address, isForced } = asked;
     const heir = { epochId: id, address, isForced, wallMs: Date.now() };
     const parts = { ...vault, clock: systemClock() };

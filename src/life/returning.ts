@@ -1,10 +1,12 @@
 // A cluster that lost all its folders comes back from its backup, where it would else be founded anew.
 import {
   beginNextEpoch,
+  checkNoData,
   checkStore,
   epochWith,
   findCluster,
   isNewest,
+  type NameCache,
   restore,
   restoreCommand,
 } from '../backup/index.ts';
@@ -30,6 +32,7 @@ const againMs = 1000;
 export class BackupSearch {
   readonly #newcomer: Pick<Newcomer, 'life' | 'nodeId'>;
   readonly #signal: AbortSignal;
+  readonly #names: NameCache = new Map();
   /** What was restored: as long as nothing was added it stays as it is. */
   #found: { readonly lineage: Lineage; readonly back: Return } | null = null;
 
@@ -79,11 +82,14 @@ export class BackupSearch {
     const vault = await world.backup.vault();
     const { holdsClaims } = await checkStore(vault);
     // Restored by its id alone it becomes one more cluster of that name.
-    const cluster = await findCluster(vault, options.clusterName).catch(
+    const cluster = await findCluster(vault, options.clusterName, this.#names).catch(
       withCommand('ERR_BAD_ARGUMENT', restoreCommand(vault, 'ID')),
     );
     const epoch = cluster && (await epochWith(vault, cluster, { kind: 'newest' }));
-    if (cluster === null || epoch === null) return null;
+    if (cluster === null || epoch === null) {
+      await checkNoData(vault, options.clusterName, this.#names);
+      return null;
+    }
     const { lineage } = epoch.claim;
     const found = this.#found;
     const isSame = found !== null && sameLineage(found.lineage, lineage);

@@ -72,6 +72,8 @@ export type SnapshotDecoder = {
   readonly finish: () => TreeState;
   /** Estimated memory of the files and leases decoded so far. */
   readonly usage: () => number;
+  /** The cluster's name; `null` until the header has been pushed. */
+  readonly clusterName: () => string | null;
 };
 
 export const snapshotDecoder = (): SnapshotDecoder => {
@@ -80,6 +82,7 @@ export const snapshotDecoder = (): SnapshotDecoder => {
     push: (bytes) => decoder.push(bytes),
     finish: () => decoder.finish(),
     usage: () => decoder.usage(),
+    clusterName: () => decoder.clusterName(),
   };
 };
 
@@ -101,6 +104,10 @@ class Decoder {
   readonly #sum = new DigestSum(noDigest);
   #digest: Uint8Array | null = null;
   #fileBytes = 0;
+
+  clusterName(): string | null {
+    return this.#header?.state.name ?? null;
+  }
 
   usage(): number {
     return this.#fileBytes + this.#leases.bytes;

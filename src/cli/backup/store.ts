@@ -11,13 +11,17 @@ export const init: Action = {
   run: async (context, [url = '']) => {
     const vault = await vaultAt(url, context);
     const { store } = vault;
-    const { initStore } = await import('../../backup/index.ts');
+    const { clustersWithData, initStore } = await import('../../backup/index.ts');
     const { holdsClaims } = await import('../../store/index.ts');
     // One that is out of reach says so more plainly to a read than to a claim.
     await store.read('doozer-backup');
     const marker = await initStore(vault, await holdsClaims(store));
+    const clusterIds = await clustersWithData(store);
     const lines = [
       `${store.name} takes backups`,
+      ...clusterIds.map(
+        (id) => `it already contains a backup of cluster ${id}: see doozer backup list`,
+      ),
       marker.keyFingerprint === null
         ? 'not encrypted: whoever reads the store reads everything'
         : `encrypted with key ${marker.keyFingerprint}: keep a copy of the key file elsewhere, without it nothing can be restored`,
@@ -26,7 +30,7 @@ export const init: Action = {
         : 'this store lets two writers have one name: after the loss of all machines somebody has to call doozerd restore',
     ];
     const text = lines.map((line) => `${line}\n`).join('');
-    await context.print(text, { store: store.name, ...marker });
+    await context.print(text, { store: store.name, ...marker, clusterIds });
     return undefined;
   },
 };
@@ -35,8 +39,11 @@ export const list: Action = {
   args: ['store'],
   run: async (context, [url = '']) => {
     const vault = await vaultAt(url, context);
-    const { checkStore, storedClusters } = await import('../../backup/index.ts');
-    await checkStore(vault);
+    const { checkReadable, hasMarker, lostMarkerText, storedClusters } = await import(
+      '../../backup/index.ts'
+    );
+    await checkReadable(vault);
+    if (!(await hasMarker(vault))) context.note(lostMarkerText(vault));
     const found: Held[] = [];
     for (const cluster of await storedClusters(vault)) {
       for (const epoch of cluster.epochs) found.push(await heldOf(vault, cluster, epoch));
@@ -79,6 +86,6 @@ const tableOf = (found: readonly Held[]): string =>
     ['CLUSTER', 'ID', 'EPOCH', 'STATE', 'FROM', 'TO', 'SIZE'],
     ...found.map(({ cluster, clusterId, epoch, state, from, to, bytes }) => {
       const times = [from ?? '-', to ?? '-'];
-      return [cluster, clusterId, String(epoch), state, ...times, bytesText(bytes)];
+      return [cluster || '-', clusterId, String(epoch), state, ...times, bytesText(bytes)];
     }),
   ]);
