@@ -157,6 +157,29 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector(item('/config'));
   });
 
+  test('the filter keeps every keystroke when the page redraws during typing', async () => {
+    const { node, page, at } = await look();
+    await page.keyboard.press('/');
+    let typed = '';
+    for (const key of '/svc/web/1 ') {
+      await page.keyboard.type(key);
+      typed += key;
+      const before = await textAt(page, '#revision');
+      node.set('/config', typed);
+      await page.waitForFunction(
+        (old) => document.querySelector('#revision')?.textContent !== old,
+        before,
+      );
+      expect(await page.inputValue('#filter')).toBe(typed);
+    }
+    await page.waitForSelector('text=1 found');
+    expect(await page.inputValue('#filter')).toBe(typed);
+    await page.keyboard.type('x');
+    await page.keyboard.press('Escape');
+    await page.waitForSelector(item('/config'));
+    expect([await page.inputValue('#filter'), page.url()]).toEqual(['', `${at}/`]);
+  });
+
   test('a large directory shows its first names and more when asked, and draws only what is in sight', async () => {
     const { node, page } = await look();
     for (let i = 0; i < 1000; i++) node.set(`/many/${String(i).padStart(4, '0')}`, '');

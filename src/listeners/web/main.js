@@ -38,8 +38,11 @@ const resumedMs = 6000;
 
 const model = new Model();
 const stream = new Stream({ opened, message, changed: () => draw() });
-/** @type {{ view: View, filter: string, form: Form | null, resumed: Resumed | null }} */
-const page = { view: 'tree', filter: '', form: null, resumed: null };
+/**
+ * `filterInput` is the text in the field, which every draw writes back; `filter` follows it after `typingMs`.
+ * @type {{ view: View, filter: string, filterInput: string, form: Form | null, resumed: Resumed | null }}
+ */
+const page = { view: 'tree', filter: '', filterInput: '', form: null, resumed: null };
 /** The directory that a link led to, until it is known whether it is one. @type {string | null} */
 let ledTo = null;
 let draws = 0;
@@ -157,8 +160,15 @@ function lead(path) {
 /** All services, or one. @param {string} path */
 const isServiceFolder = (path) => isOfServices(path) && path.split('/').length <= 3;
 
-/** @param {string} text */
+/** Replaces both the filter and the text in its field. @param {string} text */
 function setFilter(text) {
+  clearTimeout(typing);
+  page.filterInput = text;
+  applyFilter(text);
+}
+
+/** @param {string} text */
+function applyFilter(text) {
   const [before, after] = [globOf(page.filter), globOf(text)];
   page.filter = text;
   if (before === after) return;
@@ -168,10 +178,10 @@ function setFilter(text) {
 
 /** @param {Event} event */
 function typed({ target }) {
-  const text = /** @type {HTMLInputElement} */ (target).value.trim();
+  page.filterInput = /** @type {HTMLInputElement} */ (target).value;
   clearTimeout(typing);
   typing = setTimeout(() => {
-    setFilter(text);
+    applyFilter(page.filterInput.trim());
     setUrl(false);
     draw();
   }, typingMs);
@@ -331,7 +341,7 @@ function TreeView(props) {
       <section class="left" aria-label="Tree">
         <form class="filter" role="search" onSubmit=${(/** @type {Event} */ event) => event.preventDefault()}>
           <label for="filter">Filter</label>
-          <input id="filter" type="search" value=${page.filter} placeholder="part of a path, or a glob: /svc/**" spellcheck="false"
+          <input id="filter" type="search" value=${page.filterInput} placeholder="part of a path, or a glob: /svc/**" spellcheck="false"
             autocomplete="off" autocapitalize="off" aria-invalid=${isBad} aria-describedby="filter-note" onInput=${typed} />
           <span id="filter-note" class="dim" role="status">${noteOf(isBad, glob, shown.length)}</span>
         </form>
@@ -366,6 +376,7 @@ addEventListener('keydown', (event) => {
   }
   if (event.key === 'Escape' && isTyping && nameOf(event.target.id) === 'filter') {
     setFilter('');
+    setUrl(false);
     draw();
   }
 });
