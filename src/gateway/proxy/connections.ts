@@ -9,17 +9,24 @@ type AgentBelow = {
   freeSockets: NodeJS.ReadOnlyDict<Socket[]>;
 };
 
-/** Connections to one instance, used again and again. Once it has left, idle ones are closed and none is kept. */
+/** How long Linux keeps the local port of a closed connection in TIME_WAIT. */
+const timeWaitMs = 60_000;
+
+/**
+ * The connection pool of one instance. It never holds more connections than the instance recently had concurrent
+ * requests, because many servers accept only a few (waitress: 100) and count the idle ones.
+ */
 export class Connections extends Agent {
   readonly #all = new Set<Duplex>();
   #isClosed = false;
   #wantsNew = false;
+  #closes = { sinceMs: 0, count: 0 };
 
-  constructor() {
+  constructor(idleMs: number) {
     super({
       keepAlive: true,
       maxFreeSockets: Number.MAX_SAFE_INTEGER,
-      timeout: limits.proxyIdleMs,
+      timeout: idleMs,
     });
   }
 
@@ -29,10 +36,14 @@ export class Connections extends Agent {
   }
 
   /**
-   * Calls `make`, whose request gets a new connection: one that was kept may just be closed at the other end, and nobody
-   * would know whether the request was done.
+   * Calls `make` and gives its request a new connection, which replaces the oldest idle one. The instance may be closing
+   * an idle connection at this moment, and the outcome of a request sent on it would be unknown.
    */
   anew(make: () => ClientRequest): ClientRequest {
+    const oldest = Object.values(this.freeSockets)
+      .flat()
+      .find((socket) => socket?.destroyed === false);
+    if (oldest !== undefined) this.#discard(oldest);
     this.#wantsNew = true;
     try {
       return make();
@@ -66,9 +77,16 @@ export class Connections extends Agent {
     let idle = 0;
     for (const name in this.freeSockets) idle += this.freeSockets[name]?.length ?? 0;
     if (!this.#isClosed && isKept !== false && idle < limits.proxyIdleMax) return true;
-    // Closed in the usual way, its port would stay taken for a minute: 28,000 of them are all there are.
-    socket.resetAndDestroy();
+    this.#discard(socket);
     return false;
+  }
+
+  /** A normal close blocks one of about 28,000 local ports for a minute. A reset does not, but some servers log it. */
+  #discard(socket: Socket): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#closes.sinceMs > timeWaitMs) this.#closes = { sinceMs: nowMs, count: 0 };
+    if (++this.#closes.count <= limits.proxyClosesPerMinuteMax) socket.destroy();
+    else socket.resetAndDestroy();
   }
 
   close(): void {

@@ -36,9 +36,6 @@ export type Join = (answer: IncomingMessage, socket: Duplex, head: Buffer) => vo
 
 /** Methods that may be done twice (RFC 9110, 9.2.2). */
 const repeatable = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE']);
-/** What a gateway before the instance says when the instance itself fails. */
-const isBadGateway = (status: number | undefined): boolean =>
-  status === 502 || status === 503 || status === 504;
 
 const noHttp = `gave an answer that is no HTTP/1.1, or has a head of more than ${limits.proxyHeadBytesMax} bytes`;
 
@@ -271,8 +268,7 @@ export class Exchange {
     const { service } = this.#parts;
     const { statusCode: status = 502 } = answer;
     clearTimeout(this.#timer);
-    if (isBadGateway(status)) service.failed(instance, false, `it answered ${status}`);
-    else instance.worked();
+    service.responded(instance, status);
     if (status === 503 && answer.headers['retry-after'] === undefined && this.#canRepeat()) {
       const other = service.pick(this.#asked);
       if (other !== null && service.mayRepeat()) {

@@ -7,6 +7,8 @@ import type { ProxyTimes } from './times.ts';
 
 /** Knocks in a row without any answer. */
 const silencesMax = 3;
+/** The share of the latest response in `errorRate`. */
+const errorRateGain = 1 / 8;
 
 /** One address of one service, for as long as it belongs to that: what is known of how it answers. */
 export class ProxiedInstance {
@@ -15,13 +17,15 @@ export class ProxiedInstance {
   readonly isSpare: boolean;
   readonly host: string;
   readonly port: number;
-  readonly connections = new Connections();
+  readonly connections: Connections;
   /** Requests that it has now. */
   open = 0;
   /** It is no longer one of its service: it finishes what it has. */
   isGone = false;
   /** So often it failed, ever. */
   failures = 0;
+  /** Moving average, from 0 to 1, of the share of its responses with status 429 or 5xx. */
+  errorRate = 0;
   readonly #times: ProxyTimes;
   /** Since the last good answer. */
   #failuresInARow = 0;
@@ -35,6 +39,7 @@ export class ProxiedInstance {
     this.endpoint = endpoint;
     this.isSpare = isSpare;
     this.#times = times;
+    this.connections = new Connections(times.idleMs);
     const { address } = endpoint;
     const colon = address.lastIndexOf(':');
     this.host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
@@ -61,6 +66,11 @@ export class ProxiedInstance {
     this.#isTried = false;
   }
 
+  recordStatus(status: number): void {
+    const sample = status >= 500 || status === 429 ? 1 : 0;
+    this.errorRate += (sample - this.errorRate) * errorRateGain;
+  }
+
   worked(): void {
     this.#failuresInARow = 0;
     this.#timesOut = 0;
@@ -69,7 +79,6 @@ export class ProxiedInstance {
 
   /** `isUnreachable`: it takes no connection. @returns for how long it is left out from now on; 0: it is not. */
   failed(isUnreachable: boolean, nowMs: number): number {
-    this.failures++;
     this.#failuresInARow++;
     const isEnough = isUnreachable || this.#failuresInARow >= limits.proxyFailuresMax;
     // Requests that were under way say nothing new.

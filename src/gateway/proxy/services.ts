@@ -2,6 +2,7 @@ import { limits } from '../../base/index.ts';
 import type { Clock, Logger } from '../../ports/index.ts';
 import type { Endpoint, Route } from '../../services/index.ts';
 import type { Directory } from '../directory.ts';
+import { chooseInstance, errorRateTolerance } from './balance.ts';
 import { ProxiedInstance } from './instance.ts';
 import type { ProxyTimes } from './times.ts';
 import { Waits } from './waits.ts';
@@ -81,8 +82,8 @@ export class ProxiedService {
   }
 
   /**
-   * The less busy of two that are drawn by weight, of those that were not `asked` yet; of those that are left out for a while
-   * only if nobody else is there. Those that fail their checks have their turn when all others are lost.
+   * Chooses an instance that is not in `asked`. Instances that are left out are used only if no other remains, and those
+   * that fail their checks only when all others are lost.
    */
   pick(asked: ReadonlySet<ProxiedInstance>): ProxiedInstance | null {
     this.refresh();
@@ -95,11 +96,7 @@ export class ProxiedService {
       if (asked.has(instance) || (isServed && instance.isSpare)) continue;
       (instance.isReady(nowMs) ? ready : left).push(instance);
     }
-    const from = ready.length > 0 ? ready : left;
-    const one = this.#draw(from, null);
-    const other = this.#draw(from, one);
-    if (one === null || other === null) return one;
-    return busyness(other) < busyness(one) ? other : one;
+    return chooseInstance(ready.length > 0 ? ready : left, this.#parts.random);
   }
 
   /** One more request was answered. */
@@ -114,7 +111,33 @@ export class ProxiedService {
     return true;
   }
 
+  /** Records the status of a response. */
+  responded(instance: ProxiedInstance, status: number): void {
+    instance.recordStatus(status);
+    if (status >= 502 && status <= 504) this.failed(instance, false, `it answered ${status}`);
+    // If every instance returns 500, the cause is the request or a shared dependency, and leaving one out does not help.
+    else if (status === 500 && this.#hasHealthyPeer(instance))
+      this.#penalize(instance, false, 'it answered 500');
+    else instance.worked();
+  }
+
   failed(instance: ProxiedInstance, isUnreachable: boolean, why: string): void {
+    instance.failures++;
+    this.#penalize(instance, isUnreachable, why);
+  }
+
+  #hasHealthyPeer(instance: ProxiedInstance): boolean {
+    const nowMs = this.#parts.clock.now();
+    return [...this.instances].some(
+      (peer) =>
+        peer !== instance &&
+        !peer.isSpare &&
+        peer.isReady(nowMs) &&
+        peer.errorRate <= errorRateTolerance,
+    );
+  }
+
+  #penalize(instance: ProxiedInstance, isUnreachable: boolean, why: string): void {
     const ms = instance.failed(isUnreachable, this.#parts.clock.now());
     if (ms === 0) return;
     const { address } = instance.endpoint;
@@ -123,23 +146,7 @@ export class ProxiedService {
       'an instance is left out for a while',
     );
   }
-
-  #draw(from: readonly ProxiedInstance[], but: ProxiedInstance | null): ProxiedInstance | null {
-    let total = -(but?.endpoint.weight ?? 0);
-    for (const { endpoint } of from) total += endpoint.weight;
-    let at = this.#parts.random() * total;
-    let last: ProxiedInstance | null = null;
-    for (const instance of from) {
-      if (instance === but) continue;
-      last = instance;
-      at -= instance.endpoint.weight;
-      if (at < 0) break;
-    }
-    return last;
-  }
 }
-
-const busyness = ({ endpoint, open }: ProxiedInstance): number => open / endpoint.weight;
 
 const keyOf = ({ service, tag }: Route): string => (tag === null ? service : `${service} ${tag}`);
 

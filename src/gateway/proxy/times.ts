@@ -8,6 +8,7 @@ const usual = {
   stalledMs: limits.proxyStalledMs,
   connectMs: limits.proxyConnectMs,
   answerMs: limits.proxyAnswerMs,
+  idleMs: limits.proxyIdleMs,
   waitMs: limits.proxyWaitMs,
   leftOutMsMin: limits.proxyLeftOutMsMin,
   leftOutMsMax: limits.proxyLeftOutMsMax,

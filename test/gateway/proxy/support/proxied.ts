@@ -34,7 +34,9 @@ export type Proxied = {
 export async function proxied(parts: Partial<ProxyParts> = {}): Promise<Proxied> {
   const directory = new MadeUpDirectory();
   const usual = { clock: systemClock(), logger: silentLogger };
-  const proxy = new HttpProxy({ directory, ...usual, ...parts });
+  // Tests of reused connections must not depend on the speed of the machine.
+  const times = { idleMs: 600_000, ...parts.times };
+  const proxy = new HttpProxy({ directory, ...usual, ...parts, times });
   onTestFinished(() => proxy.stop());
   const address = await proxy.listen('127.0.0.1:0');
   return { proxy, directory, port: Number(address.split(':')[1]) };
