@@ -17,13 +17,13 @@ export const gatewayFlags: readonly Flag[] = [
   {
     name: 'tlscert',
     value: 'file',
-    text: 'the certificate of -tls; may be replaced while it runs',
+    text: 'a certificate for -tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced while it runs',
     verbs: ['gateway'],
   },
   {
     name: 'tlskey',
     value: 'file',
-    text: 'the key of -tlscert; may be replaced while it runs',
+    text: 'the key of each -tlscert, in the same order; may be replaced while it runs',
     verbs: ['gateway'],
   },
   {
@@ -59,7 +59,7 @@ export const gatewayFlags: readonly Flag[] = [
   {
     name: 'admin',
     value: 'addr',
-    text: "the gateway's own port, for /services, /metrics, /livez, and /readyz, which is 200 once it knows the services (default 127.0.0.1:8047)",
+    text: "the gateway's own port, for /services, /metrics, /livez, and /readyz, which is 200 once it knows the services (default 127.0.0.1:8047; a gateway uses a free port if that is in use)",
     verbs: ['gateway', 'services'],
   },
 ];

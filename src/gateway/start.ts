@@ -1,9 +1,9 @@
-import { InternalErrors } from '../base/index.ts';
+import { ClusterError, InternalErrors } from '../base/index.ts';
 import type { ConnectOptions } from '../connect/index.ts';
 import { pinoLogger, systemClock } from '../platform/index.ts';
 import type { Logger } from '../ports/index.ts';
 import { AdminPort } from './admin.ts';
-import { clientCertificates } from './certificates.ts';
+import { type CertificateFiles, CertificateSet } from './certificates.ts';
 import { DnsServer } from './dns.ts';
 import { follow } from './follow.ts';
 import { type Metric, registryOf } from './metrics.ts';
@@ -22,8 +22,8 @@ export type GatewayOptions = {
   /** The same with TLS. */
   readonly tls: {
     readonly places: readonly string[];
-    readonly certFile: string;
-    readonly keyFile: string;
+    /** The first is the default. */
+    readonly certificates: readonly [CertificateFiles, ...CertificateFiles[]];
   } | null;
   /** Proxies, by address or network, that are believed who their client is. */
   readonly trusted: readonly string[];
@@ -35,6 +35,8 @@ export type GatewayOptions = {
   readonly tableFile: string;
   /** HOST:PORT of its own port. */
   readonly admin: string;
+  /** Use a free port on the same host if `admin` is in use. */
+  readonly adminFallback?: boolean;
   /** Services are called NAME.service.DOMAIN; lower case. */
   readonly domain: string;
   readonly logForm: 'json' | 'pretty';
@@ -60,7 +62,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const table = new Table({ clock, logger, errors, domain });
   const isTrusted = trustIn(options.trusted);
   const allowsImplicit = implicitPolicy(options.implicit);
-  const certificates = options.tls && clientCertificates(options.tls, clock, logger);
+  const certificates = options.tls && new CertificateSet(options.tls.certificates, clock, logger);
   const proxy = new HttpProxy({
     directory: table,
     clock,
@@ -88,7 +90,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
       places.push(await proxy.listen(place, certificates));
     }
     for (const place of options.dns) places.push(await dns.listen(place));
-    places.push(await admin.listen(options.admin));
+    places.push(await listenAdmin(admin, options, logger));
   } catch (error) {
     await stop();
     throw error;
@@ -114,6 +116,25 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
       logger.info({}, 'gateway stopped');
     },
   };
+}
+
+async function listenAdmin(
+  admin: AdminPort,
+  options: GatewayOptions,
+  logger: Logger,
+): Promise<string> {
+  try {
+    return await admin.listen(options.admin);
+  } catch (error) {
+    const isInUse = error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE';
+    if (!isInUse || options.adminFallback !== true) throw error;
+    const address = await admin.listen(options.admin.replace(/\d+$/, '0'));
+    logger.info(
+      { default: options.admin, admin: address },
+      'the default admin port is in use, so the gateway uses a free one; set a fixed port with -admin',
+    );
+    return address;
+  }
 }
 
 // biome-ignore format: a table is read in lines.

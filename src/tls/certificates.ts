@@ -68,6 +68,15 @@ export class Certificates {
     return this.#demands.mutual;
   }
 
+  /** Returns true if the current certificate is valid for the DNS name `host`. */
+  covers(host: string, options: { readonly wildcards: boolean }): boolean {
+    // `checkHost` throws on a NUL character.
+    if (host.includes('\0')) return false;
+    return (
+      this.#material.leaf?.checkHost(host, { ...options, partialWildcards: false }) !== undefined
+    );
+  }
+
   /** For whoever listens, until `onChange`. */
   serverOptions(): TlsOptions {
     return serverOptions(this.#material);

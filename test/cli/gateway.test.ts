@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { silentPort } from '../client/fake-server.ts';
+import { pemFile } from '../support/certificates.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 it('says which option moves its own port, which nobody may have typed', async () => {
@@ -9,6 +10,23 @@ it('says which option moves its own port, which nobody may have typed', async ()
   const terminal = new FakeTerminal('', {});
   expect(await doozer(['gateway', '-admin', address], terminal)).toBe(2);
   expect(terminal.errors).toContain(`"${address}": the address is in use; -admin takes another`);
+});
+
+it.each([
+  ['-tlscert a -tlscert b -tlscert c -tlskey a -tlskey b', 'got 3 -tlscert and 2 -tlskey'],
+  ['-tlscert a -tlskey a -tlskey b', 'got 1 -tlscert and 2 -tlskey'],
+  ['-tlscert a', 'need each other'],
+  // The first pair is read too.
+  [
+    `-tlscert missing.pem -tlscert ${pemFile('node')} -tlskey ${pemFile('node-key')}`,
+    'missing.pem',
+  ],
+])('rejects certificates without matching files (%#)', async (flags, message) => {
+  const terminal = new FakeTerminal('', {});
+  expect(await doozer(['gateway', '-tls', '127.0.0.1:0', ...flags.split(' ')], terminal)).not.toBe(
+    0,
+  );
+  expect(terminal.errors).toContain(message);
 });
 
 it('has an example whose ports are free beside the nodes of "npm start"', () => {

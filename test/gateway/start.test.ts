@@ -113,3 +113,12 @@ test('the admin port rejects requests through the gateway, and -implicit none hi
   expect(await get(strict.http, '/services', 'spy.localhost')).toMatch(/^404 /);
   expect(await get(usual.admin, '/services')).toMatch(/^200 .*"spy"/);
 });
+
+test('falls back to a free admin port only if the port is the default', async () => {
+  const { address } = await town.start('2');
+  await expect(started(address, { admin: address })).rejects.toThrow('the address is in use');
+  const { admin, lines } = await started(address, { admin: address, adminFallback: true });
+  expect(admin).toMatch(/^127\.0\.0\.1:/);
+  expect(await get(admin, '/livez')).toBe('200 live\n');
+  expect(lines.join('\n')).toContain('the default admin port is in use');
+});

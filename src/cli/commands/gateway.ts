@@ -29,6 +29,7 @@ TCP load balancer or NAT, where all clients look private, use -implicit none.`,
       dns: allGiven(flags, 'dns'),
       tableFile: lastGiven(flags, 'table') ?? usualTable(terminal.env),
       admin,
+      adminFallback: lastGiven(flags, 'admin') === null,
       domain: domainGiven(lastGiven(flags, 'domain') ?? 'doozer'),
       logForm: process.stderr.isTTY ? 'pretty' : 'json',
     }).catch((error: unknown) => {
@@ -51,10 +52,22 @@ TCP load balancer or NAT, where all clients look private, use -implicit none.`,
 
 function tlsGiven(flags: VerbContext['flags']) {
   const places = allGiven(flags, 'tls');
-  const [certFile, keyFile] = [lastGiven(flags, 'tlscert'), lastGiven(flags, 'tlskey')];
-  if (places.length === 0 && certFile === null && keyFile === null) return null;
-  if (places.length > 0 && certFile && keyFile) return { places, certFile, keyFile };
-  throw new Complaint('Error: -tls, -tlscert and -tlskey need each other', status.usage);
+  const [certFiles, keyFiles] = [allGiven(flags, 'tlscert'), allGiven(flags, 'tlskey')];
+  if (places.length + certFiles.length + keyFiles.length === 0) return null;
+  const [first, ...others] = certFiles.map((certFile, i) => ({
+    certFile,
+    keyFile: keyFiles[i] ?? keyFiles[0] ?? '',
+  }));
+  if (places.length === 0 || !first?.certFile || !first.keyFile) {
+    throw new Complaint('Error: -tls, -tlscert and -tlskey need each other', status.usage);
+  }
+  if (keyFiles.length !== 1 && keyFiles.length !== certFiles.length) {
+    throw new Complaint(
+      `Error: got ${certFiles.length} -tlscert and ${keyFiles.length} -tlskey; give one key for each certificate, in the same order, or one key for all`,
+      status.usage,
+    );
+  }
+  return { places, certificates: [first, ...others] as const };
 }
 
 function usualTable({ STATE_DIRECTORY: ofUnit, XDG_STATE_HOME: ofUser }: Terminal['env']): string {

@@ -11,7 +11,7 @@ import type { Duplex } from 'node:stream';
 import { InternalErrors, limits, plainAddress } from '../../base/index.ts';
 import { addressOf, listenOn } from '../../platform/index.ts';
 import type { Clock, Logger } from '../../ports/index.ts';
-import type { Certificates } from '../../tls/index.ts';
+import type { CertificateSet } from '../certificates.ts';
 import type { Directory } from '../directory.ts';
 import { noName, RequestCounts } from './counts.ts';
 import { Exchange, type Join, type Upgrade } from './exchange.ts';
@@ -82,7 +82,7 @@ export class HttpProxy {
   }
 
   /** Takes requests at HOST:PORT, with TLS if there are `certificates`. @returns the address. @throws as `listenOn`. */
-  async listen(address: string, certificates: Certificates | null = null): Promise<string> {
+  async listen(address: string, certificates: CertificateSet | null = null): Promise<string> {
     const server = this.#server(certificates);
     await listenOn(server, address);
     server.on('error', ({ message }) => {
@@ -135,7 +135,7 @@ export class HttpProxy {
     this.#services.stop();
   }
 
-  #server(certificates: Certificates | null): Server {
+  #server(certificates: CertificateSet | null): Server {
     const options: ServerOptions & { shouldUpgradeCallback: unknown } = {
       maxHeaderSize: limits.proxyHeadBytesMax,
       headersTimeout: this.#times.headMs,

@@ -5,11 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type TLSSocket } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
-import { Alarms } from '../../../src/base/index.ts';
+import { CertificateSet } from '../../../src/gateway/certificates.ts';
 import { systemClock } from '../../../src/platform/index.ts';
-import { Certificates } from '../../../src/tls/index.ts';
 import { silentLogger } from '../../server/support/silent.ts';
-import { place } from '../../support/certificates.ts';
+import { pemFiles, place } from '../../support/certificates.ts';
 import { instance, proxied } from './support/proxied.ts';
 
 const hostPort = (address: string) => {
@@ -26,10 +25,8 @@ it('speaks TLS, and shows a new certificate to new connections', async () => {
     place(`${name}-key`, files.keyFile);
   };
   put('node');
-  const logger = silentLogger;
-  const certificates = new Certificates({
-    ...{ files, address: null, clock: systemClock(), logger, alarms: new Alarms() },
-  });
+  const certificates = new CertificateSet([files], systemClock(), silentLogger);
+  onTestFinished(() => certificates.stop());
   const { directory, proxy } = await proxied();
   const address = await proxy.listen('127.0.0.1:0', certificates);
   const { port: own } = await instance(({ headers }, response) => {
@@ -64,4 +61,45 @@ it('speaks TLS, and shows a new certificate to new connections', async () => {
   expect(told).toContain('200 OK');
   before.destroy();
   after.destroy();
+});
+
+it('selects the certificate by server name, and reloads each one', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'doozer-gateway-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const files = { certFile: join(folder, 'cert.pem'), keyFile: join(folder, 'key.pem') };
+  const install = (name: string) => {
+    place(name, files.certFile);
+    place(`${name}-key`, files.keyFile);
+  };
+  install('elsewhere');
+  const certificates = new CertificateSet(
+    [pemFiles('node'), pemFiles('wildcard'), files, pemFiles('node2')],
+    systemClock(),
+    silentLogger,
+  );
+  onTestFinished(() => certificates.stop());
+  const { proxy } = await proxied();
+  const address = hostPort(await proxy.listen('127.0.0.1:0', certificates));
+  const subject = async (servername: string) => {
+    const socket = connect({ ...address, servername, rejectUnauthorized: false });
+    await once(socket, 'secureConnect');
+    const name = String(socket.getPeerCertificate().subject.CN);
+    socket.destroy();
+    return name.replace('doozer test ', '');
+  };
+  for (const [name, expected] of [
+    ['localhost', 'node'],
+    ['elsewhere.example', 'elsewhere'],
+    ['Elsewhere.EXAMPLE.', 'elsewhere'],
+    ['a.shop.example', 'wildcard'],
+    ['a.b.shop.example', 'node'],
+    ['unknown.example', 'node'],
+    ['', 'node'],
+  ]) {
+    expect([name, await subject(name)]).toEqual([name, expected]);
+  }
+  install('exact');
+  certificates.reload();
+  expect(await subject('www.shop.example')).toBe('exact');
+  expect(await subject('elsewhere.example')).toBe('node');
 });

@@ -55,5 +55,7 @@ cat between.pem >>chained.pem
 sign client ca $far "$client" "$here"
 sign client2 ca2 $far "$client" "$here"
 sign alone alone $far "$here"
+sign wildcard wildcard $far 'subjectAltName=DNS:*.shop.example'
+sign exact exact $far 'subjectAltName=DNS:www.shop.example'
 
 rm -f ca-key.pem ca2-key.pem between.pem between-key.pem
