@@ -8,6 +8,9 @@ import { corrupt, seal } from './seal.ts';
 
 const pieceBytes = 8 * 1024 * 1024;
 
+/** `progress` receives a description of each step of a long operation. */
+export type Progress = { readonly progress?: (step: string) => void };
+
 export type FullOrigin = {
   readonly wallMs: number;
   readonly entryHash: Uint8Array;
@@ -16,7 +19,7 @@ export type FullOrigin = {
 
 /** Stores `state`, which is of `lineage`. @returns its name. */
 export async function storeFull(
-  { store, key }: Vault,
+  { store, key, progress }: Vault & Progress,
   lineage: Lineage,
   state: TreeState,
   { wallMs, entryHash, isRestored }: FullOrigin,
@@ -29,6 +32,7 @@ export async function storeFull(
   let bytes = 0;
   const put = async () => {
     const name = pieceName(full, pieces++);
+    progress?.(`uploading piece ${pieces} of the new full copy`);
     await store.create(name, seal(name, joined(gathered), key));
     gathered = [];
     bytes = 0;
@@ -55,13 +59,14 @@ export async function readFullCopy(vault: Vault, full: string): Promise<FullCopy
 
 /** @throws ERR_BACKUP_CORRUPT unless it is the state that was stored. */
 export async function readFullState(
-  vault: Vault,
+  vault: Vault & Progress,
   full: string,
   { pieces, digest, meta }: FullCopy,
 ): Promise<TreeState> {
   const decoder = snapshotDecoder();
   let next = pieceOf(vault, full, 0);
   for (let piece = 0; piece < pieces; piece++) {
+    vault.progress?.(`downloading piece ${piece + 1} of ${pieces} of the full copy`);
     const bytes = await next;
     if (piece + 1 < pieces) next = pieceOf(vault, full, piece + 1);
     // It is waited for in the next round; until then its failure is nobody's.

@@ -29,7 +29,7 @@ export { type Restored, restore, textOfMs, type Wanted } from './restore.ts';
 export type { KeepRule } from './retention.ts';
 export { seal, unseal } from './seal.ts';
 export { isNewest, storedEnd } from './stored-end.ts';
-export { beginNextEpoch, heightOf } from './successor.ts';
+export { beginNextEpoch, heightOf, type Succession } from './successor.ts';
 export { type Turn, takeTurn } from './turn.ts';
 export type { CopierReport, CopyReport, NodeLog, ProofReport } from './types.ts';
 export { knowsSuccessor } from './types.ts';

@@ -14,7 +14,7 @@ import {
 } from './catalogue.ts';
 import { wallMsAt } from './clocks.ts';
 import { hashOf, isSame, noHash, type Place, placeIn } from './entries.ts';
-import { readFullCopy, readFullState } from './full-copy.ts';
+import { type Progress, readFullCopy, readFullState } from './full-copy.ts';
 import { corrupt, isCorrupt } from './seal.ts';
 
 /** Which state is wanted: the newest, that of a moment, or that after a revision. */
@@ -34,12 +34,11 @@ export type Restored = {
   readonly damage: readonly string[];
 };
 
-export type RestoreParts = Vault & {
-  /** Lets others run in between. */
-  readonly clock: Clock;
-  /** How far it has come. */
-  readonly progress?: (index: number, last: number) => void;
-};
+export type RestoreParts = Vault &
+  Progress & {
+    /** Lets others run in between. */
+    readonly clock: Clock;
+  };
 
 /** Entries that are taken in before others may run. */
 const entriesTogether = 2000;
@@ -360,7 +359,7 @@ class Chain {
   }
 
   #pause(index: number): Promise<void> {
-    this.#parts.progress?.(index, this.#last);
+    this.#parts.progress?.(`entry ${index} of ${this.#last}`);
     return new Promise((resolve) => this.#parts.clock.soon(resolve));
   }
 }

@@ -75,7 +75,7 @@ export async function restoreInto(folder: string, asked: RestoreAsked): Promise<
     if (!(await hasMarker(vault))) await initStore(vault, await holdsClaims(vault.store));
     const { address, isForced } = asked;
     const heir = { epochId: id, address, isForced, wallMs: Date.now() };
-    const parts = { ...vault, clock: systemClock() };
+    const parts = { ...vault, clock: systemClock(), progress: asked.progress };
     const state = await beginNextEpoch(parts, cluster, restored, heir, ({ claim, keys }) =>
       nextEpoch(restored.state, { ...next, lineage: claim.lineage, after: claim, keys }),
     );

@@ -21,7 +21,7 @@ export type StateAsked = {
   /** Its name, or its id where two have the name; `null`: the only one there is. */
   readonly cluster: string | null;
   readonly wanted: Wanted;
-  readonly progress: (index: number, last: number) => void;
+  readonly progress: (step: string) => void;
 };
 
 /** Reads a state out of a backup, into memory. @throws as `openVault` and `restoreCluster`. */

@@ -9,6 +9,7 @@ import {
   type NameCache,
   restore,
   restoreCommand,
+  type Succession,
 } from '../backup/index.ts';
 import {
   base32Of,
@@ -22,6 +23,7 @@ import { pause } from '../client/index.ts';
 import type { Recovered } from '../ports/index.ts';
 import { askAll, type Newcomer, type Verdict, wait } from './discovery.ts';
 import { nextEpoch, saveState } from './epoch.ts';
+import { withProgressLog } from './restore-progress.ts';
 import type { Store } from './store.ts';
 import type { LifeParts, Return } from './types.ts';
 
@@ -77,7 +79,7 @@ export class BackupSearch {
   }
 
   async #restored(): Promise<Return | null> {
-    const { options, world } = this.#newcomer.life;
+    const { logger, options, world } = this.#newcomer.life;
     if (world.backup === undefined) return null;
     const vault = await world.backup.vault();
     const { holdsClaims } = await checkStore(vault);
@@ -96,10 +98,10 @@ export class BackupSearch {
     if (isSame && (await isNewest(vault, lineage, found.back.restored.place))) {
       return { ...found.back, cluster };
     }
-    const parts = { ...vault, clock: world.clock };
-    const restored = await restore(parts, lineage, { kind: 'newest' }).catch(
-      withCommand('ERR_BACKUP_CORRUPT', restoreCommand(vault, options.clusterName)),
-    );
+    const { clock } = world;
+    const restored = await withProgressLog(clock, logger, 'reading the backup', (progress) =>
+      restore({ ...vault, clock, progress }, lineage, { kind: 'newest' }),
+    ).catch(withCommand('ERR_BACKUP_CORRUPT', restoreCommand(vault, options.clusterName)));
     this.#found = { lineage, back: { vault, holdsClaims, cluster, restored } };
     return this.#found.back;
   }
@@ -147,24 +149,25 @@ export async function comeBack(
   store: Store,
 ): Promise<Recovered | null> {
   const epochId = base32Of(world.random.bytes(idBytes));
-  const parts = { ...vault, clock: world.clock };
-  const { host } = world;
+  const { clock, host } = world;
   const heir = { epochId, address, isForced: false, ...(host && { wallMs: host.clockMs() }) };
-  const state = await beginNextEpoch(parts, cluster, restored, heir, ({ claim, keys }) =>
+  const firstState = ({ claim, keys }: Succession) =>
     nextEpoch(restored.state, {
       term: restored.state.appliedTerm,
       membership: soleMembership(store.nodeId, address),
       lineage: claim.lineage,
       after: claim,
       keys,
-    }),
+    });
+  const state = await withProgressLog(clock, logger, 'claiming the next epoch', (progress) =>
+    beginNextEpoch({ ...vault, clock, progress }, cluster, restored, heir, firstState),
   ).catch((error: unknown) => {
     if (!(error instanceof ClusterError)) throw error;
     logger.info({ why: error.message }, 'cluster not restored yet');
     return null;
   });
   if (state === null) {
-    await pause(world.clock, againMs, stopping);
+    await pause(clock, againMs, stopping);
     return null;
   }
   const saved = await saveState(store, state);

@@ -29,11 +29,11 @@ export function wantedAt(
 const toldEveryMs = 2000;
 
 /** A line now and then: somebody waits at the worst of times. */
-export function progressTold(tell: (line: string) => void): (index: number, last: number) => void {
+export function progressTold(tell: (line: string) => void): (step: string) => void {
   let toldMs = Date.now();
-  return (index, last) => {
+  return (step) => {
     if (Date.now() - toldMs < toldEveryMs) return;
     toldMs = Date.now();
-    tell(`entry ${index} of ${last}`);
+    tell(step);
   };
 }
