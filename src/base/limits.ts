@@ -584,7 +584,12 @@ export const limits = {
   /** The file with a program's output. Beyond: it is cut, and so much of its end is kept. */
   runOutputBytesMax: mib,
   runOutputKeptBytes: 256 * kib,
-  /** Lines of it that are noted when a program dies, and the length of each. Beyond: cut off. */
+  /** Output of one stream that waits on disk for a slow reader. Beyond: the oldest lines are dropped, with a notice. */
+  runBacklogBytesMax: 128 * mib,
+  /** An unfinished line is held back up to this length and this long. Beyond: it is printed in parts. */
+  runLineBytesMax: mib,
+  runLineWaitMs: 1000,
+  /** Lines of output that are noted when a program dies, and the length of each. Beyond: cut off. */
   runLinesKept: 10,
   runLineCharactersMax: 300,
   /** Files in a folder that travels with its program. Beyond: it is not saved. */

@@ -32,7 +32,7 @@ export const codeOf = (error: unknown): string | undefined =>
 
 /** Each file begins with room for all that it will hold. */
 const fileBytes = 8192;
-const files = ['keeper', 'second', 'order', 'status', 'lock', 'run.json', 'kept', 'data'];
+const files = ['keeper', 'second', 'order', 'status', 'signal', 'lock', 'run.json', 'kept', 'data'];
 
 /**
  * What a run notes on its machine. Of each file only the first line counts, and it is written over in place: a disk that
@@ -41,7 +41,8 @@ const files = ['keeper', 'second', 'order', 'status', 'lock', 'run.json', 'kept'
  * - `keeper`, `second`: process, its start, and a beat that changes while it is well
  * - `order`: `run`, `stop` or `restart`
  * - `status`: how the program ended, written by the shell around it
- * - `alive`: touched by a program with a watchdog
+ * - `signal`: that shell's standard error, where it reports that a signal killed the program
+ * - `alive`: touched by a program with a watchdog; `alive-path` names another file for that
  * - `run.json`, `kept`: how it and its data are, for people who ask
  * - `data`: what the cluster noted when the program last started here
  */

@@ -1,15 +1,19 @@
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../base/index.ts';
 import { aborted } from './aborted.ts';
+import { aliveFile, createAliveFile, removeAliveFile } from './alive-file.ts';
 import { type Claim, claim, programName } from './claim.ts';
 import { type Cluster, type Turn, untilEnding } from './cluster.ts';
+import { originalEnvironment } from './environment.ts';
 import type { RunFolder } from './folder.ts';
 import { type HangSigns, hanging } from './hang.ts';
+import { Health, type HealthPlan } from './health.ts';
 import type { Keeping } from './keep/keeping.ts';
-import { linesSinceStart, Output, type Print, startNote } from './output.ts';
+import { linesSinceStart, startNote } from './output/last-lines.ts';
+import { Output } from './output/output.ts';
+import type { Print } from './output/printer.ts';
 import { Pace } from './pace.ts';
-import { ageMs, endRun, type Process, processAt } from './processes.ts';
+import { ageMs, endRun, type Process, processAt, processesOf } from './processes.ts';
 import {
   type Ending,
   endingSeen,
@@ -20,10 +24,10 @@ import {
   unseenEnding,
   wrongConfiguration,
 } from './program.ts';
-import { type HealthState, type RunRecord, readRecord, writeRecord } from './record.ts';
+import { type RunRecord, readRecord, writeRecord } from './record.ts';
 import { endAlone, keeperVariables, SecondKeeper } from './second.ts';
 
-export type RunPlan = {
+export type RunPlan = HealthPlan & {
   readonly folder: RunFolder;
   readonly program: readonly string[];
   /** For people who want to begin it again: what was typed, and the unit that did it. */
@@ -36,8 +40,6 @@ export type RunPlan = {
   /** The words that start this keeper again; `null`: there is no second keeper. */
   readonly again: readonly string[] | null;
   readonly print: Print;
-  /** Reports whether requests may be sent to the program, until `signal`; `null`: it is well as long as it runs. */
-  readonly watchHealth: ((report: ReportHealth, signal: AbortSignal) => Promise<void>) | null;
   readonly hangSigns: HangSigns;
   /** Joins the others, and notes what changes there; `null`: the run concerns this machine alone. */
   readonly join: ((note: (line: string) => void) => Cluster) | null;
@@ -46,8 +48,6 @@ export type RunPlan = {
   /** The folders that travel with the program; `null`: there are none. */
   readonly kept: Keeping | null;
 };
-
-export type ReportHealth = (state: 'passing' | 'failing', reason?: string) => void;
 
 /** What somebody wishes of a run; it stands in its folder, so that a keeper that takes over knows it. */
 export type Order = 'run' | 'stop' | 'restart';
@@ -66,8 +66,6 @@ const looksPerBeat = 5;
 const drainMs = 1000;
 /** Who gets its turn sooner did not stand by. */
 const standbyMs = 1000;
-/** So long the last lines may take. */
-const lastPrintMs = 1000;
 /** A second wish to stop counts as one after so long. */
 const againMs = 500;
 
@@ -79,7 +77,9 @@ export class Keeper {
   readonly #plan: RunPlan;
   readonly #mark: string;
   readonly #output: Output;
-  readonly #note = (line: string): boolean => this.#output.note(line);
+  readonly #note = (line: string): void => this.#output.note(line);
+  readonly #health: Health;
+  readonly #environment = originalEnvironment();
   readonly #second: SecondKeeper | null;
   readonly #pace = new Pace();
   readonly #self = processAt(process.pid);
@@ -92,8 +92,6 @@ export class Keeper {
   #looks = 0;
   #isOver = false;
   #leftBefore = '';
-  /** The disk was full when the program was started: what it says is lost. */
-  #isMute = false;
   /** Deaths in a row, without health between them. */
   #failures = 0;
   #wellSinceMs: number | null = null;
@@ -111,9 +109,9 @@ export class Keeper {
     this.#plan = plan;
     this.#keptUntilMs = folder.writtenAtMs('keeper');
     this.#mark = folder.mark();
-    const printed = isSuccessor() ? Number(folder.read('keeper')?.split(' ')[3]) : Number.NaN;
-    const from = Number.isNaN(printed) ? null : printed;
-    this.#output = new Output(folder.path, plan.print, from, () => this.#beat());
+    this.#output = new Output(folder, plan.print, () => this.#beat());
+    this.#beat();
+    this.#health = new Health(plan);
     const before = readRecord(folder);
     this.#record = {
       format: 1,
@@ -155,14 +153,14 @@ export class Keeper {
       return status;
     } finally {
       await this.#cluster?.close();
+      await this.#output.close();
       clearInterval(timer);
+      removeAliveFile(this.#plan.folder);
       const isWrong = status === wrongConfiguration;
       this.#tell({ state: isWrong ? 'misconfigured' : 'ended', health: null });
       this.#isOver = true;
       this.#beat();
       this.#second?.end();
-      // A terminal may stand still.
-      await Promise.race([this.#output.printMore(), sleep(lastPrintMs, null, { ref: false })]);
     }
   }
 
@@ -198,7 +196,7 @@ export class Keeper {
         await this.#plan.kept?.leave(this.#note, this.#hurry.signal);
         continue;
       }
-      this.#noteDeath(over.ending, shell);
+      await this.#noteDeath(over.ending, shell);
       const isThere = over.kind === 'hangs';
       await this.#end(shell, isThere ? graceMs : Math.min(graceMs, limits.runRestMs));
       if (over.ending.status === wrongConfiguration) return wrongConfiguration;
@@ -228,7 +226,11 @@ export class Keeper {
     const ranBefore = shell === null && (isSuccessor() || before?.state === 'running');
     const ending = ranBefore ? unseenEnding(folder) : null;
     if (ending !== null) {
-      this.#noteDeath(ending, null, Math.max(this.#keptUntilMs, folder.writtenAtMs('status')));
+      await this.#noteDeath(
+        ending,
+        null,
+        Math.max(this.#keptUntilMs, folder.writtenAtMs('status')),
+      );
     }
     await this.#end(shell, shell === null ? limits.runRestMs : graceMs);
     return null;
@@ -256,25 +258,21 @@ export class Keeper {
     this.#tell({ state: 'waiting' });
     const ends = this.#ends;
     if (kept !== null && !(await kept.prepare(this.#turn, this.#note, ends))) return null;
+    await this.#health.beforeStart();
     const name = await this.#claimProgram(ends);
     if (name === null) return null;
     const env: Record<string, string | undefined> = {
-      ...process.env,
+      ...this.#environment,
       ...this.#plan.env,
       ...this.#turn?.env,
     };
     for (const variable of keeperVariables) delete env[variable];
     // A run inside another one belongs to both.
     env['DOOZER_RUN_ID'] = [env['DOOZER_RUN_ID'], this.#mark].filter(Boolean).join(' ');
-    if (this.#plan.hangSigns.watchdogMs !== null) {
-      env['DOOZER_ALIVE'] = this.#aliveFile;
-      folder.write('alive', '');
-    }
+    if (this.#plan.hangSigns.watchdogMs !== null) env['DOOZER_ALIVE'] = createAliveFile(folder);
     const plan = { folder, mark: this.#mark, words: program, cwd, env };
-    this.#output.renew();
-    // Many programs end when a line finds no room.
-    this.#isMute = !this.#output.note(startNote(folder.name));
-    const started = startProgram(plan, name, this.#isMute ? 'ignore' : this.#output.fd);
+    this.#output.note(startNote(folder.name));
+    const started = this.#output.connect((fds) => startProgram(plan, name, fds));
     name.release();
     return started;
   }
@@ -295,7 +293,7 @@ export class Keeper {
     const ordered = aborted(this.#ordered.signal).then((): Over => ({ kind: 'order' }));
     const ended = program.ended.then((ending): Over => ({ kind: 'ended', ending }));
     const turn = untilEnding(this.#turn).then((why): Over => ({ kind: 'turn', why }));
-    this.#beginHealth(over.signal);
+    this.#beginHealth(program, over.signal);
     try {
       return await Promise.race([ended, ordered, turn, ...this.#hanging(program, over.signal)]);
     } finally {
@@ -303,32 +301,19 @@ export class Keeper {
     }
   }
 
-  #beginHealth(signal: AbortSignal): void {
-    const { watchHealth } = this.#plan;
-    if (watchHealth === null) {
-      this.#wellSinceMs = performance.now();
-      this.#cluster?.tell('passing');
-      return this.#tell({ state: 'running' });
-    }
-    let health: RunRecord['health'] = null;
-    const tell = (state: HealthState, reason = '') => {
-      const since = health?.state === state ? health.since : new Date().toISOString();
-      health = { state, reason, since };
+  #beginHealth({ shell }: Program, signal: AbortSignal): void {
+    const findOwn = () => processesOf(this.#mark, shell);
+    this.#health.watch(findOwn, signal, (health, result) => {
       this.#tell({ state: 'running', health });
-    };
-    tell('unknown');
-    const report: ReportHealth = (state, reason) => {
-      if (signal.aborted) return;
-      this.#wellSinceMs = state === 'passing' ? performance.now() : null;
-      tell(state === 'failing' && health?.state === 'unknown' ? 'unknown' : state, reason);
-      this.#cluster?.tell(state, reason);
-    };
-    void watchHealth(report, signal);
+      if (result === null) return;
+      this.#wellSinceMs = result === 'passing' ? performance.now() : null;
+      this.#cluster?.tell(result, health?.reason);
+    });
   }
 
   #hanging({ shell }: Program, signal: AbortSignal): readonly Promise<Over>[] {
     const judged = { ageMs: shell === null ? 0 : ageMs(shell), pace: this.#pace, signal };
-    return hanging(this.#plan.hangSigns, this.#aliveFile, judged).map(
+    return hanging(this.#plan.hangSigns, aliveFile(this.#plan.folder), judged).map(
       async (sign): Promise<Over> => {
         const ending = { status: null, why: `hung: ${await sign}` };
         return { kind: 'hangs', ending };
@@ -352,11 +337,8 @@ export class Keeper {
     const hurry = [this.#hurry.signal, ...(this.#turn === null ? [] : [this.#turn.over])];
     const left = await endRun(run, graceMs, AbortSignal.any(hurry));
     endingSeen(this.#plan.folder);
+    await this.#output.settle();
     if (left.length > 0) this.#noteLeft(left);
-  }
-
-  get #aliveFile(): string {
-    return join(this.#plan.folder.path, 'alive');
   }
 
   async #pause(): Promise<void> {
@@ -379,7 +361,7 @@ export class Keeper {
 
   #look(): void {
     this.#pace.beat();
-    this.#output.look();
+    this.#output.poll();
     if (this.#order() !== 'run') this.#ordered.abort();
     const now = performance.now();
     if (this.#wellSinceMs !== null && now - this.#wellSinceMs >= limits.respawnWellMs) {
@@ -391,18 +373,13 @@ export class Keeper {
       this.#cluster?.turns?.offer();
     }
     if (this.#looks++ % looksPerBeat !== 0) return;
-    if (this.#isMute) {
-      this.#isMute = !this.#output.note(
-        'the disk was full; what the program says is lost until it is started anew',
-      );
-    }
     const isWritten = this.#beat();
     this.#second?.look(isWritten && this.#pace.isOnTimeSince(now - 1000));
   }
 
   #beat(): boolean {
     const beat = this.#isOver ? 'end' : this.#looks;
-    const line = `${process.pid} ${this.#self?.start} ${beat} ${this.#output.printed}`;
+    const line = `${process.pid} ${this.#self?.start} ${beat} ${this.#output.checkpoint}`;
     return this.#plan.folder.write('keeper', line);
   }
 
@@ -413,13 +390,14 @@ export class Keeper {
     return order === 'stop' || order === 'restart' ? order : 'run';
   }
 
-  #noteDeath({ why }: Ending, shell: Process | null, atMs = Date.now()): void {
+  async #noteDeath({ why }: Ending, shell: Process | null, atMs = Date.now()): Promise<void> {
     const { folder } = this.#plan;
-    const lines = linesSinceStart(folder);
     const ranMs = shell && Math.round(ageMs(shell));
+    this.#cluster?.tell('failing', `it ${why}`);
+    await this.#output.settle();
+    const lines = linesSinceStart(folder);
     const lastDeath = { at: new Date(atMs).toISOString(), why, ranMs, lines };
     this.#tell({ state: 'waiting', deaths: this.#record.deaths + 1, lastDeath });
-    this.#cluster?.tell('failing', `it ${why}`);
     endingSeen(folder);
     this.#output.note(`${folder.name} ${why}`);
   }

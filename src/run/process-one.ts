@@ -1,3 +1,4 @@
+import { supervisorShellEnvironment } from './environment.ts';
 import { lineOf } from './second.ts';
 
 /**
@@ -29,7 +30,11 @@ export function leaveProcessOne(again: readonly string[]): boolean {
   if (process.pid !== 1 && !isOfUnit) return true;
   const { execve } = process as { readonly execve?: Execve };
   if (execve === undefined) return process.pid !== 1;
-  const env = { ...process.env, DOOZER_RUN_AGAIN: lineOf(again), DOOZER_RUN_ALONE: '1' };
+  const env = {
+    ...supervisorShellEnvironment(),
+    DOOZER_RUN_AGAIN: lineOf(again),
+    DOOZER_RUN_ALONE: '1',
+  };
   return execve('/bin/sh', ['sh', '-c', script, 'doozer run: process 1'], env);
 }
 

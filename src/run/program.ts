@@ -1,9 +1,11 @@
 import type { SpawnOptions } from 'node:child_process';
-import { statSync } from 'node:fs';
+import { closeSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Claim } from './claim.ts';
+import { throughShell } from './environment.ts';
 import type { RunFolder } from './folder.ts';
+import type { OutputFds } from './output/output.ts';
 import { hasProc, isAlive, type Process, processAt, processWith } from './processes.ts';
 import { spawned } from './spawned.ts';
 
@@ -24,15 +26,17 @@ export const wrongConfiguration = 78;
  * The shell around a program notes how it ended, since a keeper that took over is not told. It lives through signals that
  * are meant for the program, and inherits the claim, as the program does.
  */
-const shellScript = [
-  'trap : HUP INT QUIT TERM USR1 USR2',
-  'status=$1',
-  'shift 2',
-  '(exec "$@" 2>&1)',
-  'code=$?',
-  'echo "$code" 1<>"$status"',
-  'exit "$code"',
-].join('; ');
+const shellScript = (launcher: string): string =>
+  [
+    'trap : HUP INT QUIT TERM USR1 USR2',
+    // In POSIX mode bash does not report a child that was killed.
+    '[ -z "$BASH_VERSION" ] || set +o posix',
+    // No variables: they would overwrite those of the program.
+    `(shift 2; exec ${launcher} "$@" 2>&4 4>&-)`,
+    'set -- "$?" "$1"',
+    'echo "$1" 1<>"$2"',
+    'exit "$1"',
+  ].join('; ');
 
 /** How often a program is looked at that another keeper started. */
 const lookMs = hasProc ? 50 : 1000;
@@ -41,6 +45,8 @@ const lookMs = hasProc ? 50 : 1000;
 const seen = 'seen';
 /** Stands there until it ends. */
 const begun = 'begun';
+/** The content of the file `signal` until the shell overwrites it with a message such as "Killed". */
+const noSignal = 'none';
 
 /** What tells the shell around the program of a run from all other processes. */
 const shellWord = (mark: string): string => `program-of-${mark}`;
@@ -53,9 +59,10 @@ export type ProgramPlan = {
   readonly env: Readonly<Record<string, string | undefined>>;
 };
 
-/** Starts it; `output`: the file for what it says, or nothing. */
-export function startProgram(plan: ProgramPlan, claim: Claim, output: number | 'ignore'): Program {
-  const { cwd, env, folder, mark, words } = plan;
+export function startProgram(plan: ProgramPlan, claim: Claim, output: OutputFds): Program {
+  const { cwd, folder, mark, words } = plan;
+  const { env, launcher } = throughShell(plan.env, words);
+  const signalFd = openSignalFile(folder);
   folder.write('status', begun);
   const args = [`${folder.path}/status`, shellWord(mark), ...words];
   const options: SpawnOptions = {
@@ -63,8 +70,7 @@ export function startProgram(plan: ProgramPlan, claim: Claim, output: number | '
     env,
     // A session of its own: a terminal's Ctrl-C reaches the keeper alone.
     detached: true,
-    // Its own errors would say "Killed" and the like.
-    stdio: ['ignore', output, 'ignore', claim.fd ?? 'ignore'],
+    stdio: ['ignore', output.stdout, signalFd, claim.fd ?? 'ignore', output.stderr],
   };
   let shell: Process | null = null;
   const ended = new Promise<Ending>((resolve) => {
@@ -73,11 +79,24 @@ export function startProgram(plan: ProgramPlan, claim: Claim, output: number | '
       resolve({ status: null, why: `cannot start: ${why}` });
     };
     const title = `doozer run ${folder.name}`;
-    const child = spawned(['/bin/sh', '-c', shellScript, title, ...args], options, whyNot);
-    child?.once('exit', (status) => resolve(endingOf(status)));
+    const child = spawned(
+      ['/bin/sh', '-c', shellScript(launcher), title, ...args],
+      options,
+      whyNot,
+    );
+    child?.once('exit', (status) => resolve(endingOf(status, folder)));
     shell = child?.pid === undefined ? null : processAt(child.pid);
   });
+  if (signalFd !== 'ignore') closeSync(signalFd);
   return { shell, ended };
+}
+
+function openSignalFile(folder: RunFolder): number | 'ignore' {
+  try {
+    return folder.write('signal', noSignal) ? openSync(`${folder.path}/signal`, 'r+') : 'ignore';
+  } catch {
+    return 'ignore';
+  }
 }
 
 const isFolder = (path: string): boolean =>
@@ -96,24 +115,33 @@ export const programIn = (shell: Process, folder: RunFolder): Program => ({
 export function unseenEnding(folder: RunFolder): Ending | null {
   const status = folder.read('status');
   if (status === null || status === '' || status === seen) return null;
-  return endingOf(status === begun ? null : Number(status));
+  return endingOf(status === begun ? null : Number(status), folder);
 }
 
 export const endingSeen = (folder: RunFolder): boolean => folder.write('status', seen);
 
 async function endOf(shell: Process, folder: RunFolder): Promise<Ending> {
   while (isAlive(shell)) await sleep(lookMs);
-  return unseenEnding(folder) ?? endingOf(null);
+  return unseenEnding(folder) ?? endingOf(null, folder);
 }
 
-const endingOf = (status: number | null): Ending => ({ status, why: whyEnded(status) });
+const endingOf = (status: number | null, folder: RunFolder): Ending => ({
+  status,
+  why: whyEnded(status, folder.read('signal') ?? ''),
+});
 
-function whyEnded(status: number | null): string {
+/** A shell gives the same status for `exit 137` and for SIGKILL, but prints a `report` only for the signal. */
+function whyEnded(status: number | null, report: string): string {
   if (status === null) return 'was killed, with all around it, or its machine went down';
   const signal = Object.entries(constants.signals).find(([, number]) => number === status - 128);
   if (signal !== undefined) {
     const [name] = signal;
-    return `was killed by ${name}${name === 'SIGKILL' ? ': by hand, or for lack of memory' : ''}`;
+    // Shells never report these two, and the shell of release 0.2.0 reports nothing.
+    if (name === 'SIGINT' || name === 'SIGPIPE' || report === '') {
+      return `ended with status ${status}, or was killed by ${name}`;
+    }
+    const hint = name === 'SIGKILL' ? ': by hand, or for lack of memory' : '';
+    if (report !== noSignal) return `was killed by ${name}${hint}`;
   }
   const reasons: Readonly<Record<number, string>> = {
     0: 'ended with status 0; what is kept alive has to stay in the foreground',

@@ -1,4 +1,5 @@
 import { ClusterError } from '../base/index.ts';
+import { supervisorShellEnvironment } from './environment.ts';
 import type { RunFolder } from './folder.ts';
 import { isAlive, type Process, processAt, signalTo } from './processes.ts';
 import { spawned } from './spawned.ts';
@@ -90,7 +91,7 @@ export class SecondKeeper {
   constructor(folder: RunFolder, again: readonly string[], cwd: string) {
     this.#folder = folder;
     this.#env = {
-      ...process.env,
+      ...supervisorShellEnvironment(),
       DOOZER_RUN_AGAIN: lineOf(again),
       DOOZER_RUN_CWD: cwd,
       DOOZER_RUN_LOOP: script,

@@ -13,7 +13,7 @@ it('has room for all that will be noted before anything starts', () => {
   ]);
   expect(new Map(sizes as [string, number][])).toEqual(
     new Map([
-      ...['data', 'keeper', 'kept', 'lock', 'order', 'run.json', 'second', 'status'].map(
+      ...['data', 'keeper', 'kept', 'lock', 'order', 'run.json', 'second', 'signal', 'status'].map(
         (name) => [name, 8192] as const,
       ),
       ['output', 0],
@@ -52,6 +52,7 @@ it('ends when a signal says so, also where that cannot be noted', async () => {
     again: null,
     print: async (bytes: Uint8Array) => bytes.length,
     watchHealth: null,
+    port: null,
     hangSigns: { ask: null, watchdogMs: null, startMs: 0 },
     join: null,
     unwellMs: 60_000,

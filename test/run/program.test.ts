@@ -12,16 +12,17 @@ it('tells why a program does not start, whether Node throws that or not', async 
   const file = join(state, 'file');
   writeFileSync(file, '');
   const claim = { fd: null, release: () => undefined };
+  const output = { stdout: 'ignore', stderr: 'ignore' } as const;
   for (const cwd of [join(state, 'gone'), file]) {
     const plan = { folder, mark: 'none', words: ['true'], cwd, env: {} };
-    expect(await startProgram(plan, claim, 'ignore').ended).toEqual({
+    expect(await startProgram(plan, claim, output).ended).toEqual({
       status: null,
       why: `cannot start: its folder ${cwd} is not there`,
     });
   }
   const words = ['x'.repeat(1_000_000)];
   const plan = { folder, mark: 'none', words, cwd: state, env: {} };
-  expect((await startProgram(plan, claim, 'ignore').ended).why).toBe('cannot start: spawn E2BIG');
+  expect((await startProgram(plan, claim, output).ended).why).toBe('cannot start: spawn E2BIG');
 });
 
 it('ends a run for reasons that are known alone', () => {

@@ -77,7 +77,8 @@ A folder of the program goes where the program goes, by way of a store, which is
 It is loaded before the program starts, unless this machine has the newest, and saved every minute and after a stop. With -one your
 own commands can do both: -save CMD and -load CMD.
 
-The program has no terminal, and its input is empty. What it says is printed, and its end is kept in a file.
+The program has no terminal, and its input is empty. Its standard output and standard error are printed separately, and their end is
+kept in a file.
 
 "doozer run NAME" ends with 0 when it runs, else with 1. With -json it prints {"name", "record", "program", "keepers", "stopped", "isDiskFull",
 "kept", "folder", "host", "lines", "others"}; of a run that only other machines have {"name", "others"}.`,
@@ -157,6 +158,7 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
     const way = 'start the container with --init, or use Node 22.15 or later';
     context.note(`doozer: orphans that end stay as zombies in this container; ${way}`);
   }
+  // Not process.stdout, which would block this process on a stopped terminal.
   const print = promisify(write);
   let untake = (): void => undefined;
   const ended = await keep(
@@ -172,7 +174,8 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
       unwellMs: Math.max(limits.runUnwellMs, givenStartMs(flags) ?? 0),
       kept,
       again: hasProc && !isWatched() ? again : null,
-      print: async (bytes) => (await print(1, bytes)).bytesWritten,
+      print: async (bytes, stream) =>
+        (await print(stream === 'stdout' ? 1 : 2, bytes)).bytesWritten,
     },
     (stop) => {
       // A closed terminal is no wish to end what is to stay alive.

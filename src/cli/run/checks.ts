@@ -21,7 +21,7 @@ export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =
 export async function checksOf(
   flags: Pick<ParsedFlags, 'given'>,
   place: string | null,
-): Promise<Pick<RunPlan, 'watchHealth' | 'hangSigns'>> {
+): Promise<Pick<RunPlan, 'watchHealth' | 'hangSigns' | 'port'>> {
   const [check, alive] = ['check', 'alive'].map((name) => lastGiven(flags, name));
   const port = mainPort(flags);
   const watchdogMs = durationOf(flags, 'watchdog');
@@ -29,7 +29,7 @@ export async function checksOf(
   const hangSigns = { ask: null, watchdogMs, startMs };
   if (port === null) {
     const stray = check ? '-check' : alive ? '-alive' : null;
-    if (stray === null) return { watchHealth: null, hangSigns };
+    if (stray === null) return { watchHealth: null, hangSigns, port: null };
     throw misused(`${stray} needs the port where the program answers, as in: -port 8080`);
   }
   if (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535) {
@@ -51,11 +51,12 @@ export async function checksOf(
   return {
     watchHealth:
       isWell &&
-      ((report, signal) => {
+      ((report, verify, signal) => {
         const tell = (state: string, reason?: string) =>
           report(state === 'passing' ? state : 'failing', reason);
-        return keepChecking(isWell, tell, signal);
+        return keepChecking(async () => verify(await isWell()), tell, signal);
       }),
+    port: isWell && Number(port),
     hangSigns: { ...hangSigns, ask: alive ? askerOf(alive, here) : null },
   };
 }

@@ -1,0 +1,52 @@
+import { randomUUID } from 'node:crypto';
+import { chmodSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { RunFolder } from './folder.ts';
+
+/** Directories that every user can enter, in order of preference. */
+const sharedParents = ['/var/run', '/tmp'];
+/** The file of the run's directory that holds the path of a shared file. */
+const pointer = 'alive-path';
+
+/** The path in `$DOOZER_ALIVE` of the latest start. */
+export const aliveFile = (folder: RunFolder): string =>
+  folder.read(pointer) || join(folder.path, 'alive');
+
+/**
+ * Creates the file that a program with a watchdog touches, and returns its path. A program started by
+ * root may switch to a user who cannot enter the run's directory. Its file is therefore writable by
+ * all, under a random name in a directory that only root can list.
+ */
+export function createAliveFile(folder: RunFolder): string {
+  removeAliveFile(folder);
+  for (const parent of process.getuid?.() === 0 ? sharedParents : []) {
+    try {
+      const file = join(mkdtempSync(join(parent, 'doozer-alive-')), randomUUID());
+      writeFileSync(file, '');
+      chmodSync(file, 0o622);
+      chmodSync(dirname(file), 0o711);
+      if (folder.write(pointer, file)) return file;
+      remove(file);
+    } catch {
+      // Missing or read-only: try the next one.
+    }
+  }
+  folder.write('alive', '');
+  return aliveFile(folder);
+}
+
+export function removeAliveFile(folder: RunFolder): void {
+  const file = folder.read(pointer);
+  if (!file) return;
+  folder.write(pointer, '');
+  remove(file);
+}
+
+function remove(file: string): void {
+  try {
+    rmSync(file);
+    rmdirSync(dirname(file));
+  } catch {
+    // A reboot has removed it.
+  }
+}

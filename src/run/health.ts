@@ -1,0 +1,63 @@
+import { PortOwner } from './port-owner.ts';
+import type { Process } from './processes.ts';
+import type { HealthState, RunRecord } from './record.ts';
+
+type CheckResult = Exclude<HealthState, 'unknown'>;
+
+export type HealthPlan = {
+  /**
+   * Checks the program until `signal`, passes the outcome of each check (a failure or null) through
+   * `verify`, and reports changes. Null: the program is healthy while it runs.
+   */
+  readonly watchHealth:
+    | ((
+        report: (result: CheckResult, reason?: string) => void,
+        verify: (failure: string | null) => Promise<string | null>,
+        signal: AbortSignal,
+      ) => Promise<void>)
+    | null;
+  /** The port that is checked. */
+  readonly port: number | null;
+};
+
+/** Tracks whether requests may be sent to the program. */
+export class Health {
+  readonly #watchHealth: HealthPlan['watchHealth'];
+  readonly #port: PortOwner | null;
+
+  constructor({ port, watchHealth }: HealthPlan) {
+    this.#watchHealth = watchHealth;
+    this.#port = port === null ? null : new PortOwner(port);
+  }
+
+  async beforeStart(): Promise<void> {
+    await this.#port?.beforeStart();
+  }
+
+  /** Calls `onChange` at once and on each change until `signal`. `result` is null before the first check. */
+  watch(
+    findOwn: () => readonly Process[],
+    signal: AbortSignal,
+    onChange: (health: RunRecord['health'], result: CheckResult | null) => void,
+  ): void {
+    if (this.#watchHealth === null) return onChange(null, 'passing');
+    let health = { state: 'unknown' as HealthState, reason: '', since: new Date().toISOString() };
+    let isPortTaken = false;
+    onChange(health, null);
+    const report = (result: CheckResult, reason = ''): void => {
+      if (signal.aborted) return;
+      // A program may need time to pass its first check, but time does not free its port.
+      const isStarting = result === 'failing' && health.state === 'unknown' && !isPortTaken;
+      const state = isStarting ? 'unknown' : result;
+      const since = health.state === state ? health.since : new Date().toISOString();
+      health = { state, reason, since };
+      onChange(health, result);
+    };
+    const verify = async (failure: string | null) => {
+      const verified = this.#port === null ? failure : await this.#port.verify(failure, findOwn);
+      isPortTaken = verified !== failure;
+      return verified;
+    };
+    void this.#watchHealth(report, verify, signal);
+  }
+}

@@ -1,0 +1,21 @@
+import type { RunFolder } from '../folder.ts';
+import type { Offsets } from './line-reader.ts';
+
+/** How far a supervisor has printed and logged. It is the last word of the file `keeper`. */
+export type Checkpoint = { readonly printed: Offsets; readonly logged: Offsets };
+
+export const formatCheckpoint = ({ logged, printed }: Checkpoint): string =>
+  [printed.stdout, printed.stderr, logged.stdout, logged.stderr].join(',');
+
+/**
+ * Reads the checkpoint of the previous supervisor. Release 0.2.0 stored a single number, the printed
+ * part of the file `output`. Returns null if there is none, or if that supervisor ended normally.
+ */
+export function readCheckpoint(folder: RunFolder): Checkpoint | number | null {
+  const [, , beat, word = ''] = folder.read('keeper')?.split(' ') ?? [];
+  if (beat === 'end') return null;
+  if (/^\d+$/.test(word)) return Number(word);
+  if (!/^\d+(,\d+){3}$/.test(word)) return null;
+  const [a = 0, b = 0, c = 0, d = 0] = word.split(',').map(Number);
+  return { printed: { stdout: a, stderr: b }, logged: { stdout: c, stderr: d } };
+}
