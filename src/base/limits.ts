@@ -482,6 +482,17 @@ export const limits = {
   /** Copiers look so often who else claims to be their cluster. Who wants to go on as one that seems gone waits so long for their word. */
   backupCheckMs: 1000,
   backupWordMs: 2500,
+  /** How often a copier verifies the store's marker, its epoch and the last object while nothing fails. */
+  backupStoreCheckMs: 30_000,
+  /** How long entries that only record lease deadlines may wait for an upload. */
+  backupCheckpointsMs: 60_000,
+  /** A copier process that has not reported for this long counts as failing. */
+  backupSilentMs: 5000,
+  /** A member without a backup of its own guards `short` keys for this long after a report of another member's copier. */
+  backupPeerMs: 60_000,
+  /** How long a reply with `short` keys waits for the backup. Beyond: refused. An alarm is raised earlier. */
+  backupKeysWaitMs: 3000,
+  backupKeysAlarmMs: 2000,
   /** A node that stops waits so long for its last writes to be copied. */
   backupFlushMs: 5000,
   /** The pause after the store failed: doubles from the least to the most. */
