@@ -1,4 +1,4 @@
-import { type Lineage, prng } from '../base/index.ts';
+import { type Lineage, previousIndex, prng } from '../base/index.ts';
 import { type Client, offAbort, onAbort } from '../client/index.ts';
 import { Replica, usualOptions } from '../node/index.ts';
 import { AlarmWatch, type Server } from '../server/index.ts';
@@ -17,8 +17,8 @@ import type { Entrance, LifeEnd, LifeParts } from './types.ts';
 const openWithinMs = 2000;
 
 /**
- * A replica, from the opening of its folder to its end. It listens once it holds a state of its cluster. If what it holds
- * is not the cluster's any more its folder is set aside, and the next life begins with nothing.
+ * A replica, from the opening of its folder to its end. It listens once it has applied its log and holds a state of its
+ * cluster. If what it holds is not the cluster's any more its folder is set aside, and the next life begins with nothing.
  */
 export class ReplicaLife {
   readonly #parts: LifeParts;
@@ -131,14 +131,27 @@ export class ReplicaLife {
     const { address, logger, options } = this.#parts;
     const { signal } = this.#over;
     onAbort(signal, this.#whenFilled);
+    const replayed = this.#replayed();
     this.node.start();
-    await Promise.race([this.#filled, this.ended]);
+    await Promise.race([Promise.all([this.#filled, replayed]), this.ended]);
     offAbort(signal, this.#whenFilled);
     if (this.#stopping !== null || signal.aborted) return;
     await this.#entrance.start();
     const data = options.dataFolder ?? 'none';
     logger.info({ address, cluster: options.clusterName, data }, 'listening');
     this.#watch?.start();
+  }
+
+  /** Resolves when the recovered log is applied. Until then a client could miss files that this replica has served. */
+  #replayed(): Promise<void> {
+    const { signal } = this.#over;
+    const { feed } = this.node;
+    const { index } = this.node.status().raft.last;
+    if (feed.committed.index >= index) return Promise.resolve();
+    return new Promise((resolve) => {
+      onAbort(signal, resolve);
+      feed.whenAfter(previousIndex(index), resolve);
+    });
   }
 
   #connect(wanted: Wanted): Promise<Client> {

@@ -50,6 +50,8 @@ export type NodeOptions = {
   readonly memory?: MemoryBudget;
   /** It was given addresses of other nodes. */
   readonly isToldOfOthers?: boolean;
+  /** The log receives only committed entries, so the node applies all of it at start, without a leader. */
+  readonly isLogCommitted?: boolean;
   /** Other than the usual, where links are slow, or time is made up. */
   readonly timing?: Timing;
 };

@@ -5,7 +5,12 @@ import type { NodeOptions, Timing } from './options.ts';
 
 /** The core's options: the usual limits and what recovery found. */
 export const raftOptionsOf = (
-  { id, memory = unlimitedBudget, packedEntries = limits.packedEntries }: NodeOptions,
+  {
+    id,
+    isLogCommitted = false,
+    memory = unlimitedBudget,
+    packedEntries = limits.packedEntries,
+  }: NodeOptions,
   prng: Prng,
   recovered: Recovered,
   timing: Timing,
@@ -14,6 +19,7 @@ export const raftOptionsOf = (
   ...timing,
   id,
   prng,
+  isLogCommitted,
   packedEntries,
   linkHintTicksMin: limits.linkHintTicksMin,
   linkHintTicksMax: limits.linkHintTicksMax,

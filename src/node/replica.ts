@@ -66,7 +66,7 @@ export class Replica extends Node {
   #relayedBytes = 0;
 
   constructor(options: NodeOptions, parts: NodeParts, upstream: Upstream) {
-    super(options, parts);
+    super({ ...options, isLogCommitted: true }, parts);
     this.#clock = parts.clock;
     this.#timeoutMs = options.requestTimeoutMs;
     this.#upstream = upstream;

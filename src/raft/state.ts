@@ -160,7 +160,7 @@ export function newState(options: RaftOptions): RaftState {
     votedFor: hardState.votedFor,
     log,
     snapshot,
-    commitIndex: snapshot.index,
+    commitIndex: options.isLogCommitted === true ? log.lastIndex : snapshot.index,
     appliedIndex: snapshot.index,
     handedIndex: snapshot.index,
     durableIndex: log.lastIndex,

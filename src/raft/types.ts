@@ -382,6 +382,8 @@ export type RaftOptions = {
   readonly snapshot: SnapshotMeta;
   /** From `snapshot.index + 1` on, without a gap. */
   readonly entries: readonly Entry[];
+  /** All of `entries` are known to be committed, as in a replica's log. Default: only the snapshot is. */
+  readonly isLogCommitted?: boolean;
   /**
    * The highest position this node may once have promised and cannot show any more, or `null`.
    * Until its log reaches there its votes for shorter logs, its own included, are given in doubt.

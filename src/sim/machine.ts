@@ -369,7 +369,15 @@ export class Machine {
         }
         this.#watch(process, name, server.node);
         const peer = (end: End): boolean => links?.open(end) === true;
-        return new SimListener({ net, server, address, process, logger, peer });
+        const life = name;
+        const listening = (): void => {
+          try {
+            if (this.#process === process) witness.listening?.(life, server.node.view());
+          } catch (violation) {
+            this.#parts.failed(violation);
+          }
+        };
+        return new SimListener({ net, server, address, process, logger, peer, listening });
       },
       connect: (wanted) => connected(net, process, chance, wanted),
     };

@@ -21,6 +21,8 @@ export type LifeName = {
 export type Witness = {
   /** A node recovered and begins to turn. */
   readonly started: (life: LifeName, status: NodeStatus, view: TreeState) => void;
+  /** It starts to accept clients. */
+  readonly listening?: (life: LifeName, view: TreeState) => void;
   /** Its process ended, for whatever reason. */
   readonly ended: (life: LifeName) => void;
   /** It asked its log for this. */

@@ -222,6 +222,24 @@ describe('a replica', () => {
     await hand.until(isLevel(hand, replica));
   });
 
+  test.each(['kill', 'cutPower'] as const)(
+    'serves its whole log after %s while the cluster is down',
+    async (end) => {
+      const { hand, replica } = await withReplica();
+      await hand.write('w', 20);
+      await hand.until(isLevel(hand, replica));
+      await hand.pass(100);
+      const revision = replica.node?.view().revision;
+      for (const member of hand.cluster.machines) member.kill();
+      replica[end]();
+      replica.start(['b:1']);
+      await hand.until(() => replica.isUp);
+      const read = await hand.done(clientAt(hand, 'x:1').read('/w/19', { local: true }));
+      expect(read.file?.text()).toBe('w');
+      expect(read).toMatchObject({ at: revision, ageMs: null });
+    },
+  );
+
   test('begins anew when its state is not that of a majority, and answers nobody until then', async () => {
     const { hand, replica, client } = await withReplica();
     await hand.write('w', 10);

@@ -1,6 +1,6 @@
 import type { NodeStatus } from '../../node/index.ts';
 import type { Event, TreeState } from '../../tree/index.ts';
-import type { LifeName, Witness } from '../witness.ts';
+import { type LifeName, Violation, type Witness } from '../witness.ts';
 import type { EventTable } from './events.ts';
 import { NodeLog } from './node-log.ts';
 import { root } from './seen-entries.ts';
@@ -14,17 +14,29 @@ export class Replicas implements Witness {
   readonly #events: EventTable;
   /** By the id and the start of each. */
   readonly #lives = new Map<string, NodeLog>();
+  /** The last index that each life found in its log. */
+  readonly #recovered = new Map<string, number>();
 
   constructor(states: States, events: EventTable) {
     this.#states = states;
     this.#events = events;
   }
 
-  readonly started = (life: LifeName, _: NodeStatus, view: TreeState): void => {
+  readonly started = (life: LifeName, status: NodeStatus, view: TreeState): void => {
+    this.#recovered.set(nameOf(life), status.raft.last.index);
     const log = new NodeLog(life.node, 0, root);
     this.#lives.set(nameOf(life), log);
     this.#events.started(log, view.revision);
     this.#states.started(log, view);
+  };
+
+  readonly listening = (life: LifeName, { appliedIndex }: TreeState): void => {
+    const recovered = this.#recovered.get(nameOf(life)) ?? 0;
+    if (appliedIndex >= recovered) return;
+    throw new Violation(
+      'recovery',
+      `replica ${life.node} serves index ${appliedIndex}, but recovered its log through ${recovered}`,
+    );
   };
 
   readonly applied = (life: LifeName, view: TreeState): void => {

@@ -24,6 +24,8 @@ export type EntranceParts = {
   readonly logger: Logger;
   /** Takes a link that a peer opened; false: it is closed at once. */
   readonly peer: (end: End) => boolean;
+  /** Called when it starts to accept connections. */
+  readonly listening?: () => void;
 };
 
 /** Everything that listens on a made-up node's one address. */
@@ -45,7 +47,8 @@ export class SimListener implements Entrance {
 
   async start(): Promise<void> {
     const { address, net, process } = this.#parts;
-    if (process.state === 'ended' || net.listen(address, this)) return;
+    if (process.state === 'ended') return;
+    if (net.listen(address, this)) return this.#parts.listening?.();
     const words = `Cannot listen on "${address}": the address is in use`;
     throw new ClusterError('ERR_ADDRESS_IN_USE', words);
   }

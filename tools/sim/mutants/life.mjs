@@ -65,4 +65,17 @@ export const life = [
       },
     ],
   },
+  {
+    id: 'replica-starts-from-snapshot',
+    bug: 'a restarted replica serves its snapshot until a source tells it what is committed',
+    source: 'doozer 0.2.0',
+    file: 'src/node/replica.js',
+    edits: [['isLogCommitted: true', 'isLogCommitted: false']],
+    also: [
+      {
+        file: 'src/life/replica.js',
+        edits: [['const replayed = this.#replayed();', 'const replayed = null;']],
+      },
+    ],
+  },
 ];
