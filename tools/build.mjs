@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { dirname, join, relative } from 'node:path';
 import { compiler, ensureInstalled } from './ensure.mjs';
 import { filesUnder, top } from './files.mjs';
+import { isGlobalInstall, rejectLinkToTemporaryClone } from './global-install.mjs';
 
 const compiled = ['src', 'firedrills'];
 /** Files of src/embed that `startNode` starts as a thread or a process. */
@@ -31,9 +32,11 @@ if ([...wanted].some((file) => !existsSync(join(top, file)))) {
 }
 
 const { npm_command, npm_lifecycle_event } = process.env;
+rejectLinkToTemporaryClone();
 if (!existsSync(compiler)) {
-  // `npm pack` prepares too, and without the build its package would lack the programs.
-  if (npm_lifecycle_event === 'prepare' && !['pack', 'publish'].includes(npm_command)) {
+  // Without the build, a package or a global installation would lack the programs.
+  const needsBuild = isGlobalInstall || ['pack', 'publish'].includes(npm_command);
+  if (npm_lifecycle_event === 'prepare' && !needsBuild) {
     console.log('not built: the compiler is a development package, and those were left out');
     process.exit(0);
   }

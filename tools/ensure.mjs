@@ -50,7 +50,9 @@ export async function ensureInstalled() {
   console.log('installing what it needs (npm ci); the first time this takes a minute');
   // What `prepare` does is done next, for all to see.
   const words = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
-  const code = await run('npm', words);
+  // A calling npm exports its own options, and these would skip the compiler.
+  const local = ['--global=false', '--location=project', '--include=dev', `--prefix=${top}`];
+  const code = await run('npm', [...words, ...local]);
   if (code !== 0) process.exit(code);
 }
 
