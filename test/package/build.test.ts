@@ -5,11 +5,11 @@ import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { top } from '../../tools/files.mjs';
 
-const clone = mkdtempSync(join(tmpdir(), 'doozer-clone-'));
+const clone = mkdtempSync(join(tmpdir(), 'git-clone'));
 const programs = join(clone, 'programs');
 
 beforeAll(() => {
-  for (const name of ['build', 'ensure', 'files']) {
+  for (const name of ['build', 'ensure', 'files', 'global-install']) {
     cpSync(join(top, 'tools', `${name}.mjs`), join(clone, 'tools', `${name}.mjs`));
   }
   mkdirSync(programs);
@@ -21,13 +21,14 @@ beforeAll(() => {
 afterAll(() => rmSync(clone, { recursive: true, force: true }));
 
 /** What `npm COMMAND` gets from its `prepare` where no package is installed. */
-function prepare(command: string) {
+function prepare(command: string, env = {}) {
   const { status, stdout } = spawnSync(process.execPath, [join(clone, 'tools', 'build.mjs')], {
     encoding: 'utf8',
     env: {
       PATH: `${programs}${delimiter}${process.env.PATH}`,
       npm_command: command,
       npm_lifecycle_event: 'prepare',
+      ...env,
     },
   });
   return { status, last: stdout.trim().split('\n').at(-1) };
@@ -36,6 +37,15 @@ function prepare(command: string) {
 test('a clone in which nothing is installed is never packed without its programs', () => {
   expect(prepare('pack')).toEqual({ status: 7, last: 'npm ci' });
   expect(prepare('publish')).toEqual({ status: 7, last: 'npm ci' });
+});
+
+test('a global installation from git builds with --install-links, and fails without it', () => {
+  const global = { npm_config_global: 'true' };
+  expect(prepare('install', global)).toEqual({ status: 1, last: '' });
+  expect(prepare('install', { ...global, npm_config_install_links: 'true' })).toEqual({
+    status: 7,
+    last: 'npm ci',
+  });
 });
 
 test('an installation without development packages needs no compiler', () => {
