@@ -25,6 +25,7 @@ export {
 export type { HostRoutes, Route } from './routes.ts';
 export {
   anyHost,
+  parseRouteFile,
   parseRoutes,
   routeFile,
   routeHost,

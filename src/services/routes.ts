@@ -85,6 +85,10 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
   return routes;
 }
 
+/** Like `parseRoutes`, but also checks the file name: gateways match hosts in lower case. */
+export const parseRouteFile = (host: string, body: Uint8Array): HostRoutes | string =>
+  host === host.toLowerCase() ? parseRoutes(body) : 'its name must be lower case';
+
 /** What people typed as the beginning of paths, as routes have it. `null`: it is none. */
 export const routePrefix = (text: string): string | null =>
   text.startsWith('/') && !/[?#\s]|\p{Surrogate}/u.test(text) ? routePath(text) : null;

@@ -77,7 +77,10 @@ describe('doozer access add', () => {
     ['add deploy -read /{a,b}', 2, 'no path holds {'],
     ['add deploy -write /ctl', 2, 'nobody gets the right to write /ctl'],
     ['add deploy -read /ctl/seen/*', 2, 'nobody gets the right to read /ctl/seen'],
-    ['list', 127, 'unknown action "list"; use add, remove, renew, drop-old, or none'],
+    ['renew deploy -read /a', 127, 'access renew takes no -read or -write'],
+    ['change deploy', 2, 'deploy would have no right'],
+    ['change deploy -read /a', 1, 'there is no client deploy'],
+    ['list', 127, 'unknown action "list"; use add, change, remove, renew, drop-old, or none'],
   ])('%s: refused, with the way out', async (words, status, errors) => {
     expect(await access(...words.split(' '))).toMatchObject({
       status,
@@ -101,7 +104,7 @@ describe('doozer access add', () => {
       status: 1,
       output: '',
       errors:
-        'Error: deploy is there already, and may read and write /config/*, and read /**: take another name, or "doozer access remove deploy" first\n',
+        'Error: deploy is there already, and may read and write /config/*, and read /**: take another name, or use "doozer access change deploy"\n',
     });
     expect(cluster.textAt('/ctl/access/deploy')).toBe(before);
   });
@@ -238,10 +241,11 @@ web     /config/**  /services/web     2h5m ago   10.0.0.7
     cluster.set('/config/a');
     const offered = async (...words: string[]) =>
       (await run('completion', 'candidates', 'doozer', 'access', ...words)).output;
-    expect(await offered('')).toBe('add\nremove\nrenew\ndrop-old\n');
+    expect(await offered('')).toBe('add\nchange\nremove\nrenew\ndrop-old\n');
     expect(await offered('add', 'x', '--w')).toMatch(/^--write\t/);
     expect(await offered('add', 'x', '-write', '/con')).toBe('/config/\n');
     expect(await offered('remove', 'd')).toBe('deploy\n');
+    expect(await offered('change', 'd')).toBe('deploy\n');
     expect(await offered('drop-old', 'd')).toBe('deploy\n');
     expect(await offered('add', 'd')).toBe('');
   });

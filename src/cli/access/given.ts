@@ -1,9 +1,13 @@
 // What people type for names and patterns: taken as they mean it, or refused with the reason and the way out.
+import { existsSync } from 'node:fs';
 import { blanks, limits, utf8 } from '../../base/index.ts';
 import { accessFolder, controlFolder, keysFolder, seenFolder } from '../../paths/index.ts';
 import { isAccessName, operatorName } from '../../protocol/index.ts';
 import { Complaint } from '../complaint.ts';
+import { allGiven } from '../go-flags.ts';
 import { typographicQuotes } from '../quoted.ts';
+import type { VerbContext } from '../verb.ts';
+import type { Rights } from './clients.ts';
 
 /** Blanks and quotes around a word: they came with what was copied, or a shell knows only others. */
 const wrapping = `[${blanks}'"\`${typographicQuotes}]+`;
@@ -36,13 +40,46 @@ export function refuseStray(words: readonly string[]): void {
   );
 }
 
+const rightsFlags = ({ flags }: VerbContext): string[] => [
+  ...allGiven(flags, 'read'),
+  ...allGiven(flags, 'write'),
+];
+
+export const hasRightsGiven = (context: VerbContext): boolean => rightsFlags(context).length > 0;
+
+/** Parses `-read` and `-write` for the client `name`. @throws Complaint */
+export function rightsGiven({ flags }: VerbContext, name: string): Rights {
+  const read = patternsGiven('read', allGiven(flags, 'read'));
+  const write = patternsGiven('write', allGiven(flags, 'write'));
+  const count = read.length + write.length;
+  if (count === 0) {
+    throw wrong(`${name} would have no right: say -read GLOB or -write GLOB, or both`);
+  }
+  const { accessPatternsMax: max } = limits;
+  if (count > max) {
+    throw wrong(
+      `${name} would have ${count} patterns, and may have ${max}: a path without * takes two, "/a/**" one`,
+    );
+  }
+  return { read, write };
+}
+
+/** Warns about patterns that the shell may have expanded. */
+export function noteLocalFiles(context: VerbContext): void {
+  for (const path of rightsFlags(context).filter((given) => existsSync(given))) {
+    context.note(
+      `${path} is also a file of this machine: if a pattern was typed, it needs quotes, or the shell replaces it`,
+    );
+  }
+}
+
 /**
  * The patterns that `texts` mean. A path without * and ? is the file there, or the directory with all that is in it:
  * which of them, may change.
  *
  * @throws Complaint
  */
-export function patternsGiven(right: 'read' | 'write', texts: readonly string[]): string[] {
+function patternsGiven(right: 'read' | 'write', texts: readonly string[]): string[] {
   const words = texts.flatMap((text) => text.replace(outer, '').split(between));
   return [...new Set(words.flatMap((word) => patternsOf(right, word)))];
 }

@@ -110,7 +110,7 @@ async function clientCalled(client: Client, text: string): Promise<Found> {
   const entry = parseAccess(file.body);
   if (entry === null) {
     throw new Complaint(
-      `Error: ${accessFolder}/${name} cannot be read: remove ${name}, and add it anew`,
+      `Error: ${accessFolder}/${name} cannot be read: repair it with "doozer access change ${name}"`,
     );
   }
   const seen = await client.get(`${seenFolder}/${name}`);
@@ -132,9 +132,11 @@ async function change(
       ...(seen === null ? [] : [put(`${seenFolder}/${name}`, formatSeen(seen))]),
     ],
   });
-  if (succeeded) return;
-  throw new Complaint(
-    `Error: somebody else has just changed ${name}: look at "doozer access", then give the command again`,
+  if (!succeeded) throw changedConcurrently(name);
+}
+
+export const changedConcurrently = (name: string): Complaint =>
+  new Complaint(
+    `Error: another command has just changed ${name}: check "doozer access", then retry`,
     status.mismatch,
   );
-}

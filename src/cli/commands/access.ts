@@ -1,17 +1,22 @@
-import { existsSync } from 'node:fs';
-import { limits } from '../../base/index.ts';
 import { accessFolder, seenFolder } from '../../paths/index.ts';
 import { formatAccess, parseAccess } from '../../protocol/index.ts';
+import { change } from '../access/change.ts';
 import { clientJson, clientTable, namedClients, rightsText } from '../access/clients.ts';
-import { nameGiven, patternsGiven, refuseStray } from '../access/given.ts';
+import {
+  hasRightsGiven,
+  nameGiven,
+  noteLocalFiles,
+  refuseStray,
+  rightsGiven,
+} from '../access/given.ts';
 import { dropOld, newSecret, renew, unknownClient } from '../access/renew.ts';
 import { Complaint, status } from '../complaint.ts';
-import { allGiven } from '../go-flags.ts';
 import { jsonLine } from '../output.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 const actions: Readonly<Record<string, (context: VerbContext, text: string) => Promise<void>>> = {
   add,
+  change,
   remove,
   renew,
   'drop-old': dropOld,
@@ -21,7 +26,7 @@ export const access: Verb = {
   name: 'access',
   args: ['[action]', '[client...]'],
   hasActions: true,
-  usage: '[add NAME -read GLOB -write GLOB | remove NAME | renew NAME | drop-old NAME]',
+  usage: '[add|change NAME -read GLOB -write GLOB | remove NAME | renew NAME | drop-old NAME]',
   words: { action: Object.keys(actions) },
   summary: 'give clients secrets of their own, with rights',
   help: `Without an action, prints who has a secret of its own, what it may read and write (and so read, too), and when and from
@@ -31,6 +36,8 @@ where it was last seen, to within ten minutes. All this needs the read-write sec
                A path means the file there, or the directory with all that is in it. Nobody gets the right to write /ctl,
                but for /ctl/keys/SPACE: that lets it take keys.
                With the first name, clients without a secret lose the right to read
+  change NAME  replaces all of the client's rights with the given -read and -write, and keeps its secret. Also repairs
+               a file in /ctl/access that a manual edit made invalid
   remove NAME  takes all rights from it, on open connections too
   renew NAME   makes a new secret for it, and prints it, this once. The old one counts as well, until
   drop-old NAME
@@ -39,7 +46,8 @@ where it was last seen, to within ten minutes. All this needs the read-write sec
   SECRET=$(doozer access add deploy -read '/**' -write '/config/**')
 
 With -json, for each client {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"}; of add
-{"name", "read", "write", "secret"}; of remove {"removed": NAME}; of renew {"name", "secret"}; of drop-old {"name", "dropped"}.`,
+{"name", "read", "write", "secret"}; of change {"name", "read", "write"}; of remove {"removed": NAME};
+of renew {"name", "secret"}; of drop-old {"name", "dropped"}.`,
   run: async (context, [name, ...words]) => {
     if (name === undefined) return print(context);
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
@@ -47,13 +55,18 @@ With -json, for each client {"name", "read", "write", "lastSeen", "address", "ol
       const line = `doozer: unknown action "${name}"; use ${Object.keys(actions).join(', ')}, or none to see who has access`;
       throw new Complaint(line, status.usage);
     }
-    if (action === add) refuseStray(words);
+    const takesRights = action === add || action === change;
+    if (takesRights) refuseStray(words);
+    else if (hasRightsGiven(context)) {
+      const line = `doozer: access ${name} takes no -read or -write; use: doozer access change NAME -read GLOB -write GLOB`;
+      throw new Complaint(line, status.usage);
+    }
     const [text] = words;
     if (text !== undefined && words.length === 1) {
       await action(context, text);
       return status.done;
     }
-    const use = `doozer access ${name} NAME${action === add ? ' -read GLOB -write GLOB' : ''}`;
+    const use = `doozer access ${name} NAME${takesRights ? ' -read GLOB -write GLOB' : ''}`;
     throw new Complaint(`doozer: wrong number of arguments; use: ${use}`, status.usage);
   },
 };
@@ -71,7 +84,7 @@ async function print({ connect, isJson, note, terminal }: VerbContext): Promise<
     }
     if (trouble !== null) {
       note(
-        `${name} has no right: ${accessFolder}/${name} cannot be read: ${trouble}; remove it, and add it anew`,
+        `${name} has no right: ${accessFolder}/${name} cannot be read: ${trouble}; repair it with "doozer access change"`,
       );
     }
   }
@@ -80,22 +93,7 @@ async function print({ connect, isJson, note, terminal }: VerbContext): Promise<
 
 async function add(context: VerbContext, text: string): Promise<void> {
   const name = nameGiven(text);
-  const readTexts = allGiven(context.flags, 'read');
-  const writeTexts = allGiven(context.flags, 'write');
-  const read = patternsGiven('read', readTexts);
-  const write = patternsGiven('write', writeTexts);
-  const count = read.length + write.length;
-  if (count === 0) {
-    throw new Complaint(
-      `Error: ${name} would have no right: say -read GLOB or -write GLOB, or both`,
-    );
-  }
-  const { accessPatternsMax: max } = limits;
-  if (count > max) {
-    throw new Complaint(
-      `Error: ${name} would have ${count} patterns, and may have ${max}: a path without * takes two, "/a/**" one`,
-    );
-  }
+  const { read, write } = rightsGiven(context, name);
   const { secret, hash } = newSecret(name);
   const file = `${accessFolder}/${name}`;
   const client = await context.connect();
@@ -114,18 +112,14 @@ async function add(context: VerbContext, text: string): Promise<void> {
     const rights = parseAccess(decision.results[0]?.body ?? new Uint8Array(0));
     const what = rights === null ? '' : `, and ${rightsText(rights)}`;
     throw new Complaint(
-      `Error: ${name} is there already${what}: take another name, or "doozer access remove ${name}" first`,
+      `Error: ${name} is there already${what}: take another name, or use "doozer access change ${name}"`,
       status.mismatch,
     );
   }
   const { note } = context;
   await context.print(`${secret}\n`, { name, read, write, secret });
   note(`${name} ${rightsText({ read, write })}`);
-  for (const path of [...readTexts, ...writeTexts].filter((given) => existsSync(given))) {
-    note(
-      `${path} is also a file of this machine: if a pattern was typed, it needs quotes, or the shell replaces it`,
-    );
-  }
+  noteLocalFiles(context);
   if (others.length === 0) {
     note('it is the first with a secret of its own: clients that show none have no right any more');
   }

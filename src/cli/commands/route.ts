@@ -5,6 +5,7 @@ import { nameOf, parsePath } from '../../paths/index.ts';
 import {
   anyHost,
   type HostRoutes,
+  parseRouteFile,
   parseRoutes,
   type Route,
   routeFile,
@@ -144,8 +145,7 @@ async function print(context: VerbContext): Promise<number> {
   for await (const { body, path } of client.walk(`${routesFolder}/*`)) {
     const known = parsePath(path);
     const host = known === null ? path : nameOf(known);
-    // Gateways match hosts in lower case, and ignore other files.
-    const routes = host === host.toLowerCase() ? parseRoutes(body) : 'its name must be lower case';
+    const routes = parseRouteFile(host, body);
     if (typeof routes === 'string') {
       context.note(`doozer: ${path} holds no routes: ${routes}`);
       continue;

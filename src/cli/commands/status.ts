@@ -6,6 +6,7 @@ import {
   type Problem,
   type Verdict,
 } from '../operators/cluster-status.ts';
+import { checkFiles, type FileCheck } from '../operators/invalid-files.ts';
 import { oldSecretsOfClients, oldSecretText } from '../operators/old-secrets.ts';
 import type { ReplicaStatus } from '../operators/replicas.ts';
 import { survey } from '../operators/survey.ts';
@@ -27,8 +28,8 @@ written committed now, how many more voters may be lost, what is to be done next
 The last line shows how much of the memory quota the data uses.
 While a secret is changed, it says who still shows the old one.
 Status 0: healthy. 1: it works, and somebody should look: a member does not answer or is behind, a slot is empty, too few vote,
-a disk is slow, an alarm stands. 2: nothing is written, because nobody leads or too few voters keep up, or no node answers; or the memory
-quota is reached.
+a disk is slow, an alarm is raised, an access or route file is invalid. 2: nothing is written, because nobody leads or too few voters
+keep up, or no node answers; or the memory quota is reached.
 
   LAG    entries a member is behind what is committed
   HEARD  how long ago the leader heard of it
@@ -41,13 +42,23 @@ With -json: one object with "cluster", "verdict", "why", "writes", "sinceCommitM
 "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "members", "replicas", "oldSecrets" and "memory".`,
   run: async (context) => {
     const nodes = clusterStatusOf(await survey(context));
-    // Without a leader nobody can tell.
-    const ofClients = nodes.writes ? await oldSecretsOfClients(context) : [];
-    const found = { ...nodes, oldSecrets: [...nodes.oldSecrets, ...ofClients] };
+    // Files cannot be read without a leader.
+    const found = nodes.writes ? withFiles(nodes, await checkFiles(context)) : nodes;
     await context.print(textOf(found), found);
     return statusFor[found.verdict];
   },
 };
+
+function withFiles(nodes: ClusterStatus, files: FileCheck): ClusterStatus {
+  const { clients, invalidCount: count, problems } = files;
+  const invalid = `${count} access or route ${count === 1 ? 'file is' : 'files are'} invalid`;
+  return {
+    ...nodes,
+    ...(count > 0 && { verdict: 'degraded', why: [...nodes.why, invalid] }),
+    problems: [...nodes.problems, ...problems],
+    oldSecrets: [...nodes.oldSecrets, ...oldSecretsOfClients(clients)],
+  };
+}
 
 function textOf(it: ClusterStatus): string {
   const verdict = it.why.length === 0 ? it.verdict : `${it.verdict}: ${it.why.join('; ')}`;

@@ -1,9 +1,7 @@
 // Secrets that still count though others have replaced them, and who shows them.
-import { ClusterError } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import { msOf } from '../../protocol/index.ts';
-import { type NamedClient, namedClients } from '../access/clients.ts';
-import type { VerbContext } from '../verb.ts';
+import type { NamedClient } from '../access/clients.ts';
 import { spanText } from './table.ts';
 
 type User = {
@@ -64,18 +62,8 @@ function merged(all: readonly User[]): User[] {
   return [...users.values()].sort((a, b) => a.agoMs - b.agoMs);
 }
 
-/** Those of clients with rights of their own. Only operators may know them: for others there are none. */
-export async function oldSecretsOfClients({ connect }: VerbContext): Promise<OldSecretStatus[]> {
-  try {
-    const clients = await namedClients(await connect(), askMs);
-    return clients.filter(({ secrets }) => secrets > 1).map(statusOf);
-  } catch (error) {
-    if (error instanceof ClusterError) return [];
-    throw error;
-  }
-}
-
-const askMs = 2000;
+export const oldSecretsOfClients = (clients: readonly NamedClient[]): OldSecretStatus[] =>
+  clients.filter(({ secrets }) => secrets > 1).map(statusOf);
 
 function statusOf({ name, seen }: NamedClient): OldSecretStatus {
   const old = seen?.old ?? null;

@@ -1,0 +1,81 @@
+// Finds the access and route files that nodes and gateways ignore, for `doozer status`.
+import { ClusterError, decodeText, escapeControls, limits, shown } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import { accessFolder } from '../../paths/index.ts';
+import { isAccessName } from '../../protocol/index.ts';
+import { parseRouteFile, routesFolder, servicesFolder } from '../../services/index.ts';
+import { type NamedClient, namedClients } from '../access/clients.ts';
+import type { VerbContext } from '../verb.ts';
+import type { Problem } from './cluster-status.ts';
+
+const timeoutMs = 2000;
+const reportedMax = 10;
+
+export type FileCheck = {
+  readonly clients: readonly NamedClient[];
+  readonly invalidCount: number;
+  readonly problems: readonly Problem[];
+};
+
+/** Checks the files that the caller may read. */
+export async function checkFiles({ connect }: VerbContext): Promise<FileCheck> {
+  const unchecked: Problem[] = [];
+  const read = async <T>(what: string, list: (client: Client) => Promise<T[]>): Promise<T[]> => {
+    try {
+      return await list(await connect());
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      if (error.code === 'ERR_ACCESS_DENIED') return [];
+      const cause = `the files in ${what} could not be checked: ${error.message}`;
+      unchecked.push(problem('files-unchecked', cause, 'retry: `doozer status`'));
+      return [];
+    }
+  };
+  const [clients, routes] = await Promise.all([
+    read(accessFolder, (client) => namedClients(client, timeoutMs)),
+    read(routesFolder, invalidRoutes),
+  ]);
+  const access = clients.flatMap(invalidAccess);
+  return {
+    clients,
+    invalidCount: access.length + routes.length,
+    problems: [...access.slice(0, reportedMax), ...routes.slice(0, reportedMax), ...unchecked],
+  };
+}
+
+const problem = (name: string, cause: string, next: string): Problem => ({
+  name,
+  cause: escapeControls(cause),
+  next,
+  forMs: null,
+  at: null,
+});
+
+function invalidAccess({ name, trouble }: NamedClient): Problem[] {
+  if (trouble === null) return [];
+  const cause = `${accessFolder}/${shown(name)} is invalid, so this client has no access: ${trouble}`;
+  const next = isAccessName(name)
+    ? `set its rights again: \`doozer access change ${name} -read GLOB -write GLOB\``
+    : 'remove the client: `doozer access remove NAME`';
+  return [problem('invalid-access', cause, next)];
+}
+
+async function invalidRoutes(client: Client): Promise<Problem[]> {
+  const problems: Problem[] = [];
+  let usesRoutes = false;
+  let count = 0;
+  for await (const { path, body } of client.walk(`${routesFolder}/*`, { timeoutMs })) {
+    const routes = parseRouteFile(path.slice(routesFolder.length + 1), body);
+    usesRoutes ||= /^\s*\{\s*\W?\//.test(decodeText(body.subarray(0, 64)) ?? '');
+    if (typeof routes === 'string') {
+      const cause = `${shown(path)} is invalid, so gateways have no routes for this host: ${routes}`;
+      const next = 'correct the file, or delete it and add the routes again with `doozer route`';
+      problems.push(problem('invalid-routes', cause, next));
+    }
+    if (++count === limits.routeHostsMax) break;
+  }
+  if (usesRoutes || problems.length === 0) return problems;
+  // /route is not reserved: a cluster without services may keep unrelated data there.
+  for await (const _ of client.walk(`${servicesFolder}/*/*`, { timeoutMs })) return problems;
+  return [];
+}
