@@ -413,6 +413,8 @@ export const limits = {
   storeBytesPerMs: 32,
   storeBufferedBytesMax: 8 * mib,
   storeTriesMax: 6,
+  /** Redirects that one attempt of a request to S3 follows. Beyond: ERR_STORE_REFUSED. */
+  storeRedirectsMax: 5,
   /** The pause before the next try: up to the least, and twice as long each time, up to the most. */
   storePauseMsMin: 100,
   storePauseMsMax: 5000,
