@@ -1,6 +1,9 @@
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
+import { join } from 'node:path';
 import { assert } from '../base/index.ts';
 import { codeOf } from './folder.ts';
+import { isAlive, processAt } from './processes.ts';
 
 /** A name that one process, and who inherits `fd` from it, has on this machine until they have all ended. */
 export type Claim = {
@@ -32,6 +35,30 @@ export async function claim(name: string): Promise<Claim | null> {
   if (refusal !== null) return noNames;
   server.unref();
   return { fd: fdOf(server), release: () => void server.close() };
+}
+
+/**
+ * Mutual exclusion for systems without abstract sockets. Each candidate creates a file in `directory` and then looks for the
+ * file of another running process, so of two candidates at least one sees the other. Returns `null` then: retry later.
+ */
+export function claimByFile(directory: string): Claim | null {
+  const own = `claim.${process.pid}.${processAt(process.pid)?.start}`;
+  const remove = (file: string): void => rmSync(join(directory, file), { force: true });
+  try {
+    writeFileSync(join(directory, own), '', { mode: 0o600 });
+  } catch {
+    // A full disk must not keep the program from starting.
+  }
+  for (const file of readdirSync(directory)) {
+    const [kind, pid, start = ''] = file.split('.');
+    if (kind !== 'claim' || file === own) continue;
+    if (isAlive({ pid: Number(pid), start })) {
+      remove(own);
+      return null;
+    }
+    remove(file);
+  }
+  return { fd: null, release: () => remove(own) };
 }
 
 /** Node has no public name for it. */

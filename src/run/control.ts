@@ -1,6 +1,6 @@
 import { statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Claim, claim, keeperName, programName } from './claim.ts';
+import { type Claim, claim, claimByFile, keeperName, programName } from './claim.ts';
 import type { RunFolder } from './folder.ts';
 import { type KeptView, keptViews } from './keep/keeping.ts';
 import { Keeper, type Order, type RunPlan } from './keeper.ts';
@@ -90,9 +90,12 @@ async function claimKeeper(folder: RunFolder): Promise<Claim | null> {
   for (let attempt = 0; attempt < 20; attempt++) {
     const [other] = folder.read('keeper')?.split(' ') ?? [];
     const isThere = keepersOf(folder).some(({ pid }) => pid === Number(other));
-    const name = isThere ? null : await claim(keeperName(folder.mark()));
-    if (name !== null || isThere) return name;
-    await sleep(50);
+    if (isThere) return null;
+    const socket = await claim(keeperName(folder.mark()));
+    const name = socket?.fd === null ? claimByFile(folder.path) : socket;
+    if (name !== null) return name;
+    // Random, so that two candidates do not keep colliding.
+    await sleep(25 + Math.random() * 50);
   }
   return null;
 }

@@ -1,12 +1,13 @@
-import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../base/index.ts';
+import { pidsWithArgument, pidsWithEnvironment, processesOfPs } from './ps.ts';
 
 /** A process that lives. Its number is given to others after its end: only `start` tells which one is meant. */
 export type Process = {
   readonly pid: number;
   readonly parent: number;
+  readonly group: number;
   /** The process that began its session; without /proc its group. */
   readonly session: number;
   /** When it started, as the system says it. */
@@ -22,17 +23,18 @@ export const hasProc = existsSync('/proc/self/stat');
 const killedMs = 5000;
 
 export function processAt(pid: number): Process | null {
-  if (!hasProc) return processesOfPs().find((one) => one.pid === pid) ?? null;
+  if (!hasProc) return pid > 0 ? (processesOfPs(pid)[0] ?? null) : null;
   const stat = textAt(`/proc/${pid}/stat`);
   // The second field is the name in parentheses, and may hold anything.
-  const [state = 'X', parent, , session, ...rest] = stat
+  const [state = 'X', parent, group, session, ...rest] = stat
     .slice(stat.lastIndexOf(')') + 2)
     .split(' ');
   // What ended and was not collected by its parent yet.
   if (state === 'Z' || state === 'X' || stat === '') return null;
   const isStopped = state.toUpperCase() === 'T';
   const start = rest[15] ?? '';
-  return { pid, parent: Number(parent), session: Number(session), start, isStopped };
+  const ids = { pid, parent: Number(parent), group: Number(group), session: Number(session) };
+  return { ...ids, start, isStopped };
 }
 
 export const isAlive = ({ pid, start }: Pick<Process, 'pid' | 'start'>): boolean =>
@@ -48,7 +50,8 @@ export function allProcesses(): readonly Process[] {
 
 /** For how long it has run, whatever was done to the clock since. */
 export function ageMs({ start }: Pick<Process, 'start'>): number {
-  if (!hasProc) return Date.now() - Date.parse(start);
+  // `ps` rounds the start down to a second. Never report more than the real age.
+  if (!hasProc) return Math.max(0, Date.now() - (Number(start) + 1) * 1000);
   // In hundredths of a second since the machine started, on every system that Node knows.
   return Number.parseFloat(textAt('/proc/uptime')) * 1000 - Number(start) * 10;
 }
@@ -56,23 +59,28 @@ export function ageMs({ start }: Pick<Process, 'start'>): number {
 /** The one with `word` among its arguments. */
 export function processWith(word: string): Process | null {
   if (!hasProc) {
-    const line = psLines('pid=,args').find((one) => one.split(' ').includes(word));
-    return line === undefined ? null : processAt(Number.parseInt(line, 10));
+    const [pid] = pidsWithArgument(word);
+    return pid === undefined ? null : processAt(pid);
   }
   const isIt = ({ pid }: Process) => textAt(`/proc/${pid}/cmdline`).split('\0').includes(word);
   return allProcesses().find(isIt) ?? null;
 }
 
 /**
- * All that belongs to a run: what bears its mark in its environment, what is in the session of `leader`, which lives or did
- * a moment ago, and all that these have started. Never this process.
+ * Returns the processes of a program: those with `mark` in their environment, those in the session of `leader` (which runs, or
+ * did a moment ago), those of `known` that still run, and the descendants of all these. Never includes this process.
  */
-export function processesOf(mark: string, leader: Process | null): readonly Process[] {
+export function processesOf(
+  mark: string,
+  leader: Pick<Process, 'pid'> | null,
+  known: readonly Process[] = [],
+): readonly Process[] {
   const all = allProcesses();
-  const own = new Set<number>();
-  for (const { pid, session } of all) {
-    if (session === leader?.pid || (hasProc && textAt(`/proc/${pid}/environ`).includes(mark)))
-      own.add(pid);
+  const own = new Set(hasProc ? [] : pidsWithEnvironment(mark));
+  const starts = new Map(known.map(({ pid, start }) => [pid, start]));
+  for (const { pid, session, start } of all) {
+    const isMember = session === leader?.pid || starts.get(pid) === start;
+    if (isMember || (hasProc && textAt(`/proc/${pid}/environ`).includes(mark))) own.add(pid);
   }
   own.delete(process.pid);
   for (let count = -1; count !== own.size; ) {
@@ -105,19 +113,15 @@ export function holdersOf(name: string): readonly Process[] {
  * after `graceMs`, or as soon as `hurry` is aborted. Resolves with those that do not end even so.
  */
 async function endProcesses(
-  find: () => readonly Process[],
+  find: (known: readonly Process[]) => readonly Process[],
   graceMs: number,
   hurry?: AbortSignal,
 ): Promise<readonly Process[]> {
-  let left = find();
-  // Whose parent ended meanwhile is not found any more.
-  const look = () => [
-    ...new Map([...left.filter(isAlive), ...find()].map((one) => [one.pid, one])).values(),
-  ];
+  let left = find([]);
   for (const one of graceMs > 0 ? left : []) {
-    signalTo(one, 'SIGTERM');
+    sendSignal(one.pid, 'SIGTERM');
     // What stands still would not hear it.
-    signalTo(one, 'SIGCONT');
+    sendSignal(one.pid, 'SIGCONT');
   }
   const began = performance.now();
   let killedAt: number | null = null;
@@ -128,9 +132,9 @@ async function endProcesses(
       pauseMs = 2;
     }
     if (killedAt !== null && now - killedAt > killedMs) return left;
-    if (killedAt !== null) for (const one of left) signalTo(one, 'SIGKILL');
+    if (killedAt !== null) for (const one of left) sendSignal(one.pid, 'SIGKILL');
     await sleep(pauseMs);
-    left = look();
+    left = find(left);
   }
   return [];
 }
@@ -148,34 +152,24 @@ export async function endRun(
   graceMs: number,
   hurry?: AbortSignal,
 ): Promise<readonly Process[]> {
-  const left = await endProcesses(() => processesOf(mark, leader), graceMs, hurry);
+  const left = await endProcesses((known) => processesOf(mark, leader, known), graceMs, hurry);
   const restMs = Math.min(graceMs, limits.runRestMs);
   return left.length > 0 ? left : endProcesses(() => holdersOf(name), restMs, hurry);
 }
 
 /** To this very process, or to none. */
 export function signalTo(one: Pick<Process, 'pid' | 'start'>, signal: NodeJS.Signals): void {
+  if (isAlive(one)) sendSignal(one.pid, signal);
+}
+
+/** Signals a process that was just listed, or a group (negative id). Returns whether the signal was sent. */
+export function sendSignal(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
-    if (isAlive(one)) process.kill(one.pid, signal);
+    return process.kill(pid, signal);
   } catch {
-    // It is gone, or another user's.
+    // It has exited, or belongs to another user.
+    return false;
   }
-}
-
-/** What `ps` says, on every system. */
-export function processesOfPs(): readonly Process[] {
-  return psLines('pid=,ppid=,pgid=,stat=,lstart').flatMap((line) => {
-    const [pid, parent, session, state = 'Z', ...start] = line.trim().split(/\s+/);
-    if (state.startsWith('Z')) return [];
-    const numbers = { pid: Number(pid), parent: Number(parent), session: Number(session) };
-    return [{ ...numbers, start: start.join(' '), isStopped: state.startsWith('T') }];
-  });
-}
-
-function psLines(fields: string): readonly string[] {
-  const env = { ...process.env, LC_ALL: 'C' };
-  const output = execFileSync('ps', ['-A', '-ww', '-o', `${fields}=`], { env });
-  return output.toString().split('\n').filter(Boolean);
 }
 
 const linkAt = (path: string): string => {

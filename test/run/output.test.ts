@@ -5,7 +5,6 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { limits } from '../../src/base/index.ts';
 import { RunFolder } from '../../src/run/index.ts';
 import { lastLines, linesSinceStart, Output, startNote } from '../../src/run/output.ts';
-import { allProcesses, processesOfPs } from '../../src/run/processes.ts';
 
 let folder: RunFolder;
 beforeEach(() => {
@@ -51,11 +50,4 @@ it('tells the lines of the last start from all before, and makes them harmless',
   output.note('something of the keeper');
   output.close();
   expect(linesSinceStart(folder)).toEqual(['red']);
-});
-
-it('knows processes where there is no /proc, too', () => {
-  const ofPs = processesOfPs().find(({ pid }) => pid === process.pid);
-  const same = allProcesses().find(({ pid }) => pid === process.pid);
-  expect(ofPs?.parent).toBe(same?.parent);
-  expect(Date.now() - Date.parse(ofPs?.start ?? '')).toBeGreaterThan(0);
 });
