@@ -61,6 +61,7 @@ async function packaged() {
   const { outputFiles } = await build({
     entryPoints: {
       cli: from('cli'),
+      'guard-main': join(top, 'dist', 'src', 'cli', 'guard-main.js'),
       doozer: from('connect'),
       node: from('embed'),
       ...Object.fromEntries(

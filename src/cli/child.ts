@@ -1,16 +1,22 @@
 import { type StdioOptions, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { constants } from 'node:os';
 import { Complaint, status } from './complaint.ts';
 
 /** A program that was started. */
 export type Child = {
-  /** The number of its session and group; `null`: it is no process. */
-  readonly group: number | null;
+  /** Its process group and the id in its environment, by which other processes find it; `null`: it is no process. */
+  readonly identity: { readonly group: number; readonly id: string } | null;
   /** Its exit status as shells give it: 128 and the signal's number when it died of one. */
   readonly ended: Promise<number>;
   /** Sends a signal to it and to everything it has started. */
   readonly signal: (name: NodeJS.Signals) => void;
+  /** The ids of its running processes, including descendants that outlived it. */
+  readonly running: () => readonly number[];
 };
+
+/** The text in `DOOZER_HOLD_ID` that identifies the descendants of one program. */
+export const holdMark = (id: string): string => `doozer-hold-${id}`;
 
 export const statusOfSignal = (name: NodeJS.Signals): number => 128 + constants.signals[name];
 
@@ -21,14 +27,19 @@ export const statusOfSignal = (name: NodeJS.Signals): number => 128 + constants.
  *
  * @throws Complaint, with status 127 when there is no such program, 126 when it cannot be run.
  */
-export function startChild(
+export async function startChild(
   words: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
   stdio: StdioOptions,
 ): Promise<Child> {
   const [program = '', ...args] = words;
+  const { Descendants } = await import('../run/index.ts');
+  const id = randomUUID();
+  // A program under nested locks belongs to all of them.
+  const marks = [env['DOOZER_HOLD_ID'], holdMark(id)].filter(Boolean).join(' ');
   return new Promise((started, failed) => {
-    const child = spawn(program, args, { env, stdio, detached: true });
+    const options = { env: { ...env, DOOZER_HOLD_ID: marks }, stdio, detached: true };
+    const child = spawn(program, args, options);
     child.once('error', (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === 'ENOENT';
       const reason = isMissing ? 'no such program' : (error.code ?? error.message);
@@ -42,16 +53,12 @@ export function startChild(
     });
     child.once('spawn', () => {
       const { pid: group = 0 } = child;
+      const descendants = new Descendants(group, holdMark(id));
       started({
-        group,
+        identity: { group, id },
         ended,
-        signal: (name) => {
-          try {
-            process.kill(-group, name);
-          } catch {
-            // None of them is left.
-          }
-        },
+        signal: (name) => descendants.signal(name),
+        running: () => descendants.running(),
       });
     });
   });

@@ -1,4 +1,6 @@
 import { spawn } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import type { Child } from './child.ts';
 
 /** Ends a program under a lock if this process is killed. */
 export type Guard = {
@@ -12,24 +14,27 @@ export type Guard = {
 const used = 0.7;
 
 /**
- * Reads until this process is gone; any line before means that no time is left. `$1`: the program's group, `$2`: its time in
- * tenths of a second.
+ * Reads until this process is gone; any line before means that no time is left. `$1` is the program's group, `$2` its time in
+ * tenths of a second, and the rest is the command that ends all descendants. The shell also kills the group itself, in case
+ * Node starts too slowly or not at all.
  */
-const script = `trap '' HUP INT QUIT TERM USR1
-left=$2
+const script = `trap '' HUP INT QUIT TERM USR1 USR2
+group=$1 left=$2
+shift 2
 while read -r line; do left=0; done
-kill -TERM "-$1" 2>/dev/null
-kill -CONT "-$1" 2>/dev/null
-while [ "$left" -gt 0 ] && kill -0 "-$1" 2>/dev/null; do
+{ "$@" "$left" || { kill -TERM "-$group"; kill -CONT "-$group"; }; } &
+while [ "$left" -gt 0 ] && kill -0 "-$group" 2>/dev/null; do
   sleep 0.1 2>/dev/null || { sleep 1; left=$((left - 9)); }
   left=$((left - 1))
 done
-kill -KILL "-$1" 2>/dev/null`;
+kill -KILL "-$group" 2>/dev/null`;
 
-/** Watches over the processes of `group` while this one lives. It is a shell, in a session of its own. */
-export function guardGroup(group: number, graceMs: number): Guard {
+/** Starts the guard: a shell in its own session, which needs far less memory than a second Node. */
+export function startGuard({ group, id }: NonNullable<Child['identity']>, graceMs: number): Guard {
   const tenths = String(Math.floor((graceMs * used) / 100));
-  const shell = spawn('/bin/sh', ['-c', script, 'doozer: guard', String(group), tenths], {
+  const main = fileURLToPath(new URL('./guard-main.js', import.meta.url));
+  const args = [String(group), tenths, process.execPath, main, String(group), id];
+  const shell = spawn('/bin/sh', ['-c', script, 'doozer: guard', ...args], {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });

@@ -1,16 +1,14 @@
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../base/index.ts';
-import type { Client, Lock } from '../client/index.ts';
+import type { Client } from '../client/index.ts';
 import { type Child, statusOfSignal } from './child.ts';
 import { Complaint, status } from './complaint.ts';
 import { durationText, signalAfter } from './durations.ts';
-import { type Guard, guardGroup } from './guard.ts';
+import { type Guard, startGuard } from './guard.ts';
+import { type Held, untilEnd } from './hold-end.ts';
 import type { EndingSignal } from './signals.ts';
 import type { VerbContext } from './verb.ts';
-
-/** A lock or leadership, as far as running a program under it goes. */
-type Held = Pick<Lock, 'path' | 'token' | 'lease' | 'lost' | 'isLost'>;
 
 /** How a program is run under it. */
 type Plan<H extends Held> = {
@@ -25,8 +23,6 @@ type Plan<H extends Held> = {
   ) => Promise<H>;
   readonly release: (held: H) => Promise<void>;
 };
-/** Of the grace, when the lease may end: the rest is for a machine that is busy. */
-const graceUsed = 0.7;
 type Times = { readonly lengthMs: number; readonly graceMs: number };
 
 const lengthMsByDefault = 15_000;
@@ -34,8 +30,10 @@ const lengthMsByDefault = 15_000;
 const releaseMs = 2000;
 
 /** How what a program runs under ends, alike for `lock` and `elect`. */
-export const holdHelp = `The program is passed every SIGINT, SIGTERM, SIGHUP and SIGQUIT. It runs in a session of its own, so that it can
-be ended with everything it has started; it has no controlling terminal, though its input may be one.
+export const holdHelp = `SIGINT, SIGTERM, SIGHUP and SIGQUIT are forwarded to the program and all its descendants. doozer then releases only
+when all of them have exited, and kills them after -grace. After SIGHUP or SIGQUIT that time starts when the program
+itself exits. If the program exits without a signal, doozer releases at once and leaves its descendants running.
+The program runs in its own session: it has no controlling terminal, though its input may be one.
 
 When the cluster was out of reach for so long that less than -grace of the lease is left, the program gets
 SIGTERM, and SIGKILL before the lease is over: then somebody else may have it. When it is lost before, because
@@ -93,6 +91,7 @@ export async function runUnder<H extends Held>(
   const times = timesOf(context);
   const command = commandAfter(plan.verb, words);
   const waiting = new AbortController();
+  const [any, stop] = [new AbortController(), new AbortController()];
   let signalled: EndingSignal | null = null;
   let child: Child | null = null;
   let guard: Guard | null = null;
@@ -100,6 +99,8 @@ export async function runUnder<H extends Held>(
     signalled = signal;
     if (child === null) waiting.abort();
     else child.signal(signal);
+    any.abort();
+    if (signal === 'SIGTERM' || signal === 'SIGINT') stop.abort();
   });
   try {
     const held = await taken(context, plan, times.lengthMs, waiting.signal);
@@ -111,9 +112,11 @@ export async function runUnder<H extends Held>(
         [`${plan.prefix}_PATH`]: held.path,
         [`${plan.prefix}_TOKEN`]: String(held.token),
       });
-      guard = child.group === null ? null : guardGroup(child.group, times.graceMs);
+      guard = child.identity && startGuard(child.identity, times.graceMs);
       if (signalled !== null) child.signal(signalled);
-      return await untilEnd(context, plan.name, command, times.graceMs, held, child, guard);
+      const note = (line: string): void => context.note(`doozer: ${plan.name} ${line}`);
+      const running = { child, program: command[0] ?? '', graceMs: times.graceMs, note };
+      return await untilEnd(running, { any: any.signal, stop: stop.signal }, held, guard);
     } finally {
       guard?.end();
       await release(context, plan, times.lengthMs, held);
@@ -143,55 +146,6 @@ async function taken<H extends Held>(
       `Error: ${name} timeout: not had within ${durationText(timeoutMs)}: others have it, or the cluster does not answer`,
     );
   }
-}
-
-/**
- * The program's exit status. When less than the grace is certain of the lease the program is asked to end (SIGTERM), and ended
- * (SIGKILL) before the lease is. When the lock is lost already no time is left.
- */
-async function untilEnd(
-  { note }: VerbContext,
-  name: string,
-  [program = '']: readonly string[],
-  graceMs: number,
-  held: Held,
-  child: Child,
-  guard: Guard | null,
-): Promise<number> {
-  const over = new AbortController();
-  const ended = child.ended.finally(() => over.abort());
-  const end = await Promise.race([ended, inDanger(held, graceMs, over.signal)]);
-  if (end !== null) return end;
-  guard?.hurry();
-  const leftMs = held.isLost ? 0 : Math.min(graceMs, held.lease.leftMs());
-  const why = held.isLost
-    ? `is lost: ${reasonOf(held)}`
-    : `ends in ${durationText(Math.round(leftMs))}, since the cluster does not answer`;
-  note(`doozer: ${name} ${why}; ending "${program}"`);
-  child.signal('SIGTERM');
-  // What stands still would not hear it.
-  child.signal('SIGCONT');
-  const patience = sleep(leftMs * graceUsed, null, {
-    signal: AbortSignal.any([over.signal, held.lost]),
-  });
-  await Promise.race([ended, patience.catch(() => null)]);
-  child.signal('SIGKILL');
-  await ended;
-  return status.lost;
-}
-
-const reasonOf = ({ lost }: Held): string =>
-  lost.reason instanceof Error ? lost.reason.message : 'it was let go';
-
-/** Resolves with `null` when it is lost, or when less than `graceMs` is certain; or never, once it is over. */
-async function inDanger(held: Held, graceMs: number, over: AbortSignal): Promise<null> {
-  const signal = AbortSignal.any([held.lost, over]);
-  while (!held.isLost && held.lease.leftMs() > graceMs) {
-    const spareMs = Math.ceil(held.lease.leftMs() - graceMs);
-    await sleep(spareMs, null, { signal }).catch(() => null);
-    if (over.aborted) return new Promise(() => undefined);
-  }
-  return null;
 }
 
 /** Releases it; if the cluster does not answer, it ends with the lease. */

@@ -1,6 +1,7 @@
 export type { Cluster, Turn } from './cluster.ts';
 export type { RunView } from './control.ts';
 export { isKept, keep, order, viewOf } from './control.ts';
+export { Descendants } from './descendants.ts';
 export { RunFolder, runNames, stateFolder } from './folder.ts';
 export { keptDataPrefixes } from './keep/holders.ts';
 export type { KeptPlace } from './keep/keeping.ts';

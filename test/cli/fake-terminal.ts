@@ -4,7 +4,8 @@ import { ClosedOutput, type Terminal } from '../../src/cli/terminal.ts';
 
 /** A program that ends when the test says so. */
 export class FakeChild implements Child {
-  readonly group = null;
+  readonly identity = null;
+  readonly running = (): readonly number[] => [];
   readonly words: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly signals: string[] = [];

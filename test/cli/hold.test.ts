@@ -122,6 +122,19 @@ describe('doozer lock', () => {
     expect(await places('/lock/a')).toEqual([]);
   });
 
+  it('kills the program after the grace for SIGINT, but not for SIGHUP or SIGQUIT', async () => {
+    const { child, ended, terminal } = begin('lock', '-grace', '0s', 'a', '--', 'server');
+    const program = await child();
+    program.onSignal = (name) => name === 'SIGKILL' && program.end(137);
+    terminal.receive('SIGHUP');
+    terminal.receive('SIGQUIT');
+    // This timer fires after that of the grace would.
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    terminal.receive('SIGINT');
+    expect(await ended).toBe(137);
+    expect(program.signals).toEqual(['SIGHUP', 'SIGQUIT', 'SIGINT', 'SIGKILL']);
+  });
+
   it('asks the program to end when the lock is lost, and ends with 123', async () => {
     const { child, ended, terminal } = begin('lock', 'a', '--', 'work');
     const program = await child();

@@ -1,0 +1,22 @@
+// Started by the guard shell (guard.ts) after doozer was killed, to end the program and its descendants.
+// Arguments: the program's process group, the id of the hold, and the time until SIGKILL in tenths of a second.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Descendants } from '../run/index.ts';
+import { holdMark } from './child.ts';
+import { ignoreDebugSignal } from './debug-signal.ts';
+
+const pollMs = 50;
+/** A process that survives SIGKILL for this long is stuck in the kernel or belongs to another user. */
+const giveUpMs = 5000;
+
+ignoreDebugSignal();
+const [group, id = '', tenths] = process.argv.slice(2);
+const descendants = new Descendants(Number(group), holdMark(id));
+// `performance.now()` counts from the start of this process, so Node's start-up is part of the time.
+const killAtMs = Number(tenths) * 100;
+descendants.signal('SIGTERM');
+descendants.signal('SIGCONT');
+while (descendants.running().length > 0 && performance.now() < killAtMs + giveUpMs) {
+  if (performance.now() >= killAtMs) descendants.signal('SIGKILL');
+  await sleep(pollMs);
+}

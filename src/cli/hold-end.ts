@@ -1,0 +1,151 @@
+// Decides when a program under `lock` or `elect` has ended, and ends it after a signal or when the lease is at risk.
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Lock } from '../client/index.ts';
+import type { Child } from './child.ts';
+import { status } from './complaint.ts';
+import { durationText } from './durations.ts';
+import type { Guard } from './guard.ts';
+
+/** Of the grace, when the lease may end: the rest is for a machine that is busy. */
+const graceUsed = 0.7;
+/** Processes that survive SIGKILL for this long are reported. */
+const killedMs = 5000;
+const pollMsMax = 100;
+
+/** A lock or leadership, as far as running a program under it goes. */
+export type Held = Pick<Lock, 'path' | 'token' | 'lease' | 'lost' | 'isLost'>;
+
+/** A program that runs under a hold. */
+type Running = {
+  readonly child: Child;
+  /** For messages. */
+  readonly program: string;
+  readonly graceMs: number;
+  readonly note: (line: string) => void;
+};
+
+/** The signals that doozer has passed on to the program. */
+type Received = {
+  /** Aborted at the first signal of any kind. */
+  readonly any: AbortSignal;
+  /** Aborted at the first SIGTERM or SIGINT. Many programs handle SIGHUP or SIGQUIT and continue. */
+  readonly stop: AbortSignal;
+};
+
+/** Resolves with the exit status once the hold may be released. */
+export async function untilEnd(
+  running: Running,
+  received: Received,
+  held: Held,
+  guard: Guard | null,
+): Promise<number> {
+  const over = new AbortController();
+  const danger = inDanger(held, running.graceMs, over.signal);
+  const end = await Promise.race([untilFinished(running, received, over.signal), danger]);
+  over.abort();
+  if (end !== null) return end;
+  guard?.hurry();
+  await endBeforeLease(running, held);
+  return status.lost;
+}
+
+/** Resolves with the program's status. After a signal it first waits for all descendants, and kills them after the grace. */
+async function untilFinished(
+  running: Running,
+  received: Received,
+  cancelled: AbortSignal,
+): Promise<number> {
+  const { child, graceMs, note, program } = running;
+  await Promise.race([child.ended, untilAborted(received.stop)]);
+  if (!received.any.aborted) return child.ended;
+  const isGone = await withTimeout(graceMs, cancelled, (signal) => untilGone(child, signal));
+  if (isGone || cancelled.aborted) return child.ended;
+  note(
+    `is still in use after -grace ${durationText(graceMs)}; killing the processes of "${program}"`,
+  );
+  if (!(await kill(running, cancelled))) await untilGone(child, cancelled);
+  return child.ended;
+}
+
+/** Sends SIGTERM, and SIGKILL before the lease expires. If the hold is already lost, SIGKILL follows at once. */
+async function endBeforeLease(running: Running, held: Held): Promise<void> {
+  const { child, graceMs, note, program } = running;
+  const leftMs = held.isLost ? 0 : Math.min(graceMs, held.lease.leftMs());
+  const why = held.isLost
+    ? `is lost: ${reasonOf(held)}`
+    : `ends in ${durationText(Math.round(leftMs))}, since the cluster does not answer`;
+  note(`${why}; ending "${program}"`);
+  // Listing processes takes time, which must not postpone SIGKILL.
+  const isGone = await withTimeout(leftMs * graceUsed, held.lost, (signal) => {
+    child.signal('SIGTERM');
+    // A stopped process handles no signal.
+    child.signal('SIGCONT');
+    return untilGone(child, signal);
+  });
+  if (isGone || (await kill(running, new AbortController().signal))) return;
+  await untilGone(child, held.lost);
+}
+
+/** Kills all processes of the program. Resolves with `false`, and reports them, if some survive. */
+async function kill({ child, note }: Running, cancelled: AbortSignal): Promise<boolean> {
+  if (await withTimeout(killedMs, cancelled, (signal) => killAll(child, signal))) return true;
+  if (cancelled.aborted) return false;
+  const cause = 'it is stuck in the kernel or belongs to another user';
+  note(`is not released while process ${child.running().join(', ')} survives SIGKILL: ${cause}`);
+  return false;
+}
+
+const reasonOf = ({ lost }: Held): string =>
+  lost.reason instanceof Error ? lost.reason.message : 'it was let go';
+
+/** Resolves with `null` when it is lost, or when less than `graceMs` is certain; or never, once it is over. */
+async function inDanger(held: Held, graceMs: number, over: AbortSignal): Promise<null> {
+  const signal = AbortSignal.any([held.lost, over]);
+  while (!held.isLost && held.lease.leftMs() > graceMs) {
+    const spareMs = Math.ceil(held.lease.leftMs() - graceMs);
+    await sleep(spareMs, null, { signal }).catch(() => null);
+    if (over.aborted) return new Promise(() => undefined);
+  }
+  return null;
+}
+
+/** Waits until the program and all its descendants have exited. Resolves with `false` if `signal` aborts first. */
+async function untilGone(child: Child, signal: AbortSignal): Promise<boolean> {
+  // No need to scan the process table while the main process runs.
+  await Promise.race([child.ended, untilAborted(signal)]);
+  for (let pauseMs = 5; !signal.aborted; pauseMs = Math.min(pollMsMax, pauseMs * 2)) {
+    if (child.running().length === 0) return true;
+    await sleep(pauseMs, null, { signal }).catch(() => null);
+  }
+  return false;
+}
+
+/** Sends SIGKILL until no process is left, since one may fork meanwhile. Resolves with `false` if `signal` aborts first. */
+async function killAll(child: Child, signal: AbortSignal): Promise<boolean> {
+  do {
+    child.signal('SIGKILL');
+    if (await withTimeout(pollMsMax, signal, (round) => untilGone(child, round))) return true;
+  } while (!signal.aborted);
+  return false;
+}
+
+/** Runs `work` with a signal that aborts after `ms`, or together with `signal`. */
+async function withTimeout<T>(
+  ms: number,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const timeout = new AbortController();
+  const timer = setTimeout(() => timeout.abort(), ms);
+  try {
+    return await work(AbortSignal.any([signal, timeout.signal]));
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+const untilAborted = (signal: AbortSignal): Promise<void> =>
+  new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    else signal.addEventListener('abort', () => resolve(), { once: true });
+  });

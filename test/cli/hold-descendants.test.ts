@@ -1,0 +1,89 @@
+// `doozer lock` and `elect` with programs whose descendants outlive them.
+import { once } from 'node:events';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import type { Client } from '../../src/connect/index.ts';
+import { allProcesses, processAt, signalTo } from '../../src/run/processes.ts';
+import { FakeCluster } from '../client/fake-cluster.ts';
+import { connected, type FakeServer, serve } from '../client/fake-server.ts';
+import { isThere } from '../run/runs.ts';
+import { canHideProc, startWithoutProc } from '../run/without-proc.ts';
+import { until } from './fake-terminal.ts';
+import { startProgram } from './program.ts';
+
+let server: FakeServer;
+let client: Client;
+beforeEach(async () => {
+  server = await serve(new FakeCluster());
+  client = await connected({ addresses: [server.address] });
+});
+
+const loop = 'echo "pid $$"; while :; do sleep 0.05; done 2>/dev/null';
+const stubborn = `trap 'echo TERM' TERM; ${loop}`;
+/** One child in the program's group, one in another session without the environment, and an orphan in another session. */
+const family = 'sh -c "$0" & env -i setsid sh -c "$0" & (setsid sh -c "$0" &); wait';
+
+const systems = [
+  { name: 'with /proc', launch: startProgram, isAvailable: process.platform === 'linux' },
+  { name: 'without /proc', launch: startWithoutProc, isAvailable: canHideProc },
+];
+
+for (const { isAvailable, launch, name } of systems) {
+  async function start(options: readonly string[], script: string, each: string, count: number) {
+    const env = { DOOZER_URI: `doozer:?ca=${server.address}` };
+    const started = launch(['doozer', ...options, 'a', '--', 'sh', '-c', script, each], { env });
+    const pids = () =>
+      [...started.said.output.matchAll(/pid (\d+)\n/g)].map(([, id]) => Number(id));
+    await until(() => pids().length === count, 'the descendants');
+    const processes = pids().flatMap((pid) => processAt(pid) ?? []);
+    onTestFinished(() => {
+      for (const one of processes) signalTo(one, 'SIGKILL');
+    });
+    const terms = () => started.said.output.match(/TERM/g)?.length ?? 0;
+    return { ...started, pids: pids(), terms };
+  }
+
+  describe.runIf(isAvailable)(name, () => {
+    it.each([
+      ['lock', '/lock/a'],
+      ['elect', '/election/a'],
+    ])('%s releases after SIGTERM only when the last descendant has exited', async (verb, path) => {
+      const options = [verb, '-length', '60s'];
+      const { child, exit, pids, said, terms } = await start(options, family, stubborn, 3);
+      child.kill('SIGTERM');
+      await until(() => terms() === 3, 'SIGTERM in every descendant');
+      for (const pid of pids) {
+        expect(await client.stat(path)).not.toBeNull();
+        process.kill(pid, 'SIGKILL');
+        await until(() => !isThere(pid), 'its exit');
+      }
+      expect((await exit).code).toBe(143);
+      expect([await client.stat(path), terms(), said.errors]).toEqual([null, 3, '']);
+    });
+
+    it('kills the program and its descendants after -grace', async () => {
+      const script = `trap '' TERM; ${family}`;
+      const { child, pids, said } = await start(['lock', '-grace', '100ms'], script, loop, 3);
+      const next = client.lock('/lock/a').then(() => pids.filter(isThere));
+      child.kill('SIGTERM');
+      expect(await once(child, 'close')).toEqual([137, null]);
+      expect(await next).toEqual([]);
+      expect(said.errors).toContain('is still in use after -grace 100 ms');
+    });
+
+    it('exits after a lost lock only when all descendants are gone', async () => {
+      const { child, pids } = await start(['lock'], family, stubborn, 3);
+      const exited = once(child, 'exit');
+      for await (const { path } of client.walk('/lock/a/*')) await client.delete(path, -1);
+      expect(await exited).toEqual([123, null]);
+      expect(pids.filter(isThere)).toEqual([]);
+    });
+
+    it('ends all descendants after kill -9 of doozer', async () => {
+      const { child, pids } = await start(['lock', '-grace', '1s'], family, stubborn, 3);
+      const children = () => allProcesses().filter(({ parent }) => parent === child.pid);
+      await until(() => children().length === 2, 'the guard');
+      child.kill('SIGKILL');
+      await until(() => !pids.some(isThere), 'the exit of all descendants');
+    });
+  });
+}
