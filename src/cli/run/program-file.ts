@@ -45,7 +45,7 @@ export function checkProgram(program: string, path: string | undefined, cwd: str
 
 /** What was typed as a shell reads it, and no program does. */
 function wayFor(program: string): string {
-  if (/^\w+=/.test(program)) return `; use "env ${shown(program)}"`;
+  if (/^[\w.-]+=/.test(program)) return `; use "env ${shown(program)}"`;
   return /\s/.test(program) ? '; leave out the quotes, or use "sh -c" before them' : '';
 }
 

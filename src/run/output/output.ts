@@ -31,6 +31,8 @@ const reserveMs = 1000;
 const pollMs = 10;
 /** How long the pipes may take to drain after the program has exited. */
 const settleMs = 300;
+/** The minimum interval between two notes about a full disk. */
+const diskNoteMs = 60_000;
 
 export class Output {
   readonly #folder: RunFolder;
@@ -44,7 +46,7 @@ export class Output {
   readonly #reservedAtMs = new Map<string, number>();
   /** The exit of the relays that this process started; null before the first start. */
   #relaysExited: Promise<unknown> | null = null;
-  #isDiskFull = false;
+  #diskNotedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Resumes where the previous supervisor stopped. `saveCheckpoint` must store `checkpoint`. */
   constructor(folder: RunFolder, print: Print, saveCheckpoint: () => void) {
@@ -167,15 +169,14 @@ export class Output {
   }
 
   #checkDisk(): void {
-    const wasFull = this.#isDiskFull;
+    if (performance.now() - this.#diskNotedAtMs < diskNoteMs) return;
     try {
-      this.#isDiskFull = statfsSync(this.#folder.path).bavail === 0;
+      if (statfsSync(this.#folder.path).bavail > 0) return;
     } catch {
       return;
     }
-    if (this.#isDiskFull && !wasFull) {
-      this.note(`the disk of ${this.#folder.path} is full; output may be lost until it has space`);
-    }
+    this.#diskNotedAtMs = performance.now();
+    this.note(`the disk of ${this.#folder.path} is full; output may be lost until it has space`);
   }
 
   /** Preallocates a file, so that output continues for a while on a full disk. Best effort. */
