@@ -62,7 +62,10 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
   return {
     env: process.env,
     isForPeople: process.stdout.isTTY === true,
-    readInput: (bytesMax) => inputOf(process.stdin, bytesMax),
+    readInput: (bytesMax) => {
+      if (isSeen && isatty(0)) writeSync(2, inputPrompt);
+      return inputOf(process.stdin, bytesMax);
+    },
     write: async (output) => {
       if (failure !== null) throw failure;
       await new Promise<void>((done, failed) => {
@@ -92,6 +95,8 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
     start: (words, env) => startChild(words, { ...process.env, ...env }, 'inherit'),
   };
 }
+
+const inputPrompt = 'doozer: reading standard input; end it with Ctrl-D, or cancel with Ctrl-C\n';
 
 /** Takes away what stands in the line. */
 const emptyLine = '\r\u001b[K';

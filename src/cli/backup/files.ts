@@ -66,6 +66,8 @@ export const put: Action = {
   run: async (context) => {
     const input = await context.terminal.readInput(limits.backupPutBytesMax);
     const files = readFiles(input);
+    if (files.length === 0)
+      context.note('doozer: warning: standard input lists no files, so nothing was written');
     const client = await context.connect();
     let isWhole = true;
     for (let at = 0; at < files.length; at += putsTogether) {

@@ -1,5 +1,6 @@
 // Commands that write one file.
-import { limits } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { isOn } from '../go-flags.ts';
 import { numberOf, revisionArgument } from '../numbers.ts';
@@ -27,6 +28,8 @@ export const set: Verb = {
   help: `Reads the body from standard input, to its end, and writes it to the file at <path>, if the file's
 revision is <rev> or less. With <rev> 0 there must be no such file; with -1 any revision will do.
 Fails with REV_MISMATCH, status 1, when the file changed since <rev>.
+An empty body is rejected, with status 2, if the cluster has not reached <rev>: that number was probably meant as the body.
+If an empty body replaces a value and <rev> is not that file's revision, a warning goes to standard error.
 A body of more than 1 MiB is refused before anything is sent.
 With -lease, the file is deleted when that lease ends.
 
@@ -36,7 +39,7 @@ Prints the new revision. With -json: {"path": PATH, "revision": REV}.`,
 
 /** Writes standard input to the file at `path`. */
 async function write(
-  { connect, flags, print, terminal }: VerbContext,
+  { connect, flags, note, print, terminal }: VerbContext,
   path: string,
   guard: number,
 ): Promise<undefined> {
@@ -44,9 +47,36 @@ async function write(
   const client = await connect();
   const body = await terminal.readInput(limits.valueBytesMax);
   const lease = numberOf(flags, 'lease');
+  const warning = body.length === 0 ? await checkEmptyBody(client, path, guard) : null;
   const revision = await client.set(path, body, guard, lease === null ? {} : { lease });
+  if (warning !== null) note(warning);
   await print(`${revision}\n`, { path, revision });
 }
+
+/**
+ * Catches `doozer set /port 8080` without input, where the value is taken as the revision. Returns a warning if the
+ * write would erase a value that the caller has not read.
+ *
+ * @throws Complaint if `guard` cannot be a revision that the caller has seen.
+ */
+async function checkEmptyBody(client: Client, path: string, guard: number): Promise<string | null> {
+  if (guard === 0) return null;
+  const [current, file] = await Promise.all([client.revision(), statIfAllowed(client, path)]);
+  if (guard > current) {
+    throw new Complaint(
+      `Error: standard input is empty and the cluster is only at revision ${current}, so nothing was written; to store ${guard} as the value, run: printf ${guard} | doozer set ${path} -1`,
+    );
+  }
+  if (file?.kind !== 'file' || file.size === 0 || file.revision === guard) return null;
+  return `doozer: warning: standard input was empty, so ${path} is now empty; "doozer history ${path}" shows its previous value`;
+}
+
+/** A client may have permission to write a file but not to read it. */
+const statIfAllowed = (client: Client, path: string) =>
+  client.stat(path).catch((error: unknown) => {
+    if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return null;
+    throw error;
+  });
 
 export const del: Verb = {
   name: 'del',
