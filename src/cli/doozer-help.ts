@@ -219,6 +219,12 @@ export const doozerFlagTable: readonly Flag[] = [
     verbs: ['run'],
   },
   {
+    name: 'stop-signal',
+    value: 'name',
+    text: 'the signal that asks the main process to exit, such as INT or QUIT (default TERM)',
+    verbs: ['run'],
+  },
+  {
     name: 'stop-time',
     value: 'duration',
     text: 'how long a stop may take (default 90s)',

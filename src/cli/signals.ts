@@ -1,3 +1,6 @@
+import { readFileSync } from 'node:fs';
+import { constants } from 'node:os';
+
 /** Signals that end a process unless it does something about them. */
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 export type EndingSignal = (typeof endingSignals)[number];
@@ -20,6 +23,7 @@ export const noSignals: Signals = {
 export function processSignals(): Signals {
   const controller = new AbortController();
   let taker: ((signal: EndingSignal) => void) | null = null;
+  if (process.pid === 1) exitLikeOtherProcesses(() => taker !== null);
   process.on('SIGINT', () => {
     if (taker !== null) return taker('SIGINT');
     if (controller.signal.aborted) process.exit(130);
@@ -42,4 +46,23 @@ export function processSignals(): Signals {
       };
     },
   };
+}
+
+/** The kernel discards a signal to process 1 that has no handler, so a container would ignore its stop. */
+function exitLikeOtherProcesses(isTaken: () => boolean): void {
+  const exit = (name: 'SIGINT' | 'SIGTERM'): never => process.exit(128 + constants.signals[name]);
+  for (const name of ['SIGINT', 'SIGTERM'] as const) if (arrivedDuringBoot(name)) exit(name);
+  process.on('SIGTERM', () => isTaken() || exit('SIGTERM'));
+}
+
+/** Node boots with one-shot handlers for SIGINT and SIGTERM. If only one of them is left, the other signal has arrived. */
+function arrivedDuringBoot(name: 'SIGINT' | 'SIGTERM'): boolean {
+  try {
+    const [, mask] = /^SigCgt:\s*(\w+)/m.exec(readFileSync('/proc/self/status', 'latin1')) ?? [];
+    const isCaught = (one: typeof name): boolean =>
+      ((BigInt(`0x${mask}`) >> BigInt(constants.signals[one] - 1)) & 1n) === 1n;
+    return !isCaught(name) && isCaught(name === 'SIGINT' ? 'SIGTERM' : 'SIGINT');
+  } catch {
+    return false;
+  }
 }

@@ -2,15 +2,19 @@ import { statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Claim, claim, claimByFile, keeperName, programName } from './claim.ts';
 import type { RunFolder } from './folder.ts';
+import { forwardSignals } from './forward.ts';
 import { type KeptView, keptViews } from './keep/keeping.ts';
 import { Keeper, type Order, type RunPlan } from './keeper.ts';
+import { isStopPending } from './process-one.ts';
 import {
   ageMs,
-  allProcesses,
   endRun,
+  hasProc,
   holdersOf,
+  mainProcessIn,
   type Process,
   processAt,
+  processesOf,
   signalTo,
 } from './processes.ts';
 import { shellOf } from './program.ts';
@@ -54,8 +58,8 @@ export function viewOf(folder: RunFolder): RunView | null {
 /** What was started by the shell around it, or is left without one. */
 function mainProcessOf(mark: string): Process | null {
   const shell = shellOf(mark);
-  if (shell === null) return holdersOf(programName(mark))[0] ?? null;
-  return allProcesses().find(({ parent }) => parent === shell.pid) ?? shell;
+  if (shell !== null) return mainProcessIn(shell) ?? shell;
+  return (hasProc ? holdersOf(programName(mark)) : processesOf(mark, null))[0] ?? null;
 }
 
 /** Those that live. One that is done may still wait for a terminal that was stopped. */
@@ -76,11 +80,19 @@ export async function keep(
 ): Promise<number | null> {
   const name = await claimKeeper(plan.folder);
   if (name === null) return null;
+  const mark = plan.folder.mark();
+  const endForwarding = forwardSignals((signal) => {
+    const shell = shellOf(mark);
+    const main = shell && mainProcessIn(shell);
+    if (main !== null) signalTo(main, signal);
+  });
   try {
     const keeper = new Keeper(plan);
     takeSignals(() => keeper.stop());
+    if (isStopPending()) keeper.stop();
     return await keeper.run();
   } finally {
+    endForwarding();
     name.release();
   }
 }
@@ -145,9 +157,10 @@ export async function order(
     } else if (!isKept(folder)) {
       const name = now && (await claimKeeper(folder));
       if (now !== null && name === null) continue;
-      const left = await endRun({ leader: now, mark, name: programName(mark) }, graceMs);
-      name?.release();
       const record = readRecord(folder);
+      const first = now && { shell: now, signal: record?.stopSignal ?? 'SIGTERM' };
+      const left = await endRun({ leader: now, first, mark, name: programName(mark) }, graceMs);
+      name?.release();
       if (now !== null && record !== null) {
         writeRecord(folder, { ...record, state: 'ended', since: new Date().toISOString() });
       }

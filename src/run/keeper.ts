@@ -35,7 +35,9 @@ export type RunPlan = HealthPlan & {
   readonly cwd: string;
   /** For the program, beside the environment of this process. */
   readonly env: Readonly<Record<string, string>>;
-  /** From SIGTERM to SIGKILL. */
+  /** Asks the main process to exit. */
+  readonly stopSignal: NodeJS.Signals;
+  /** From the stop signal to SIGKILL. */
   readonly graceMs: number;
   /** The words that start this keeper again; `null`: there is no second keeper. */
   readonly again: readonly string[] | null;
@@ -118,6 +120,7 @@ export class Keeper {
       program,
       ...begunBy,
       cwd,
+      stopSignal: plan.stopSignal,
       state: 'waiting',
       since: new Date().toISOString(),
       health: null,
@@ -333,7 +336,8 @@ export class Keeper {
     this.#wellSinceMs = null;
     // Long after its end its number may be that of another session.
     const leader = this.#pace.isOnTimeSince(performance.now() - 2000) ? shell : null;
-    const run = { leader, mark: this.#mark, name: programName(this.#mark) };
+    const first = shell && { shell, signal: this.#plan.stopSignal };
+    const run = { leader, first, mark: this.#mark, name: programName(this.#mark) };
     const hurry = [this.#hurry.signal, ...(this.#turn === null ? [] : [this.#turn.over])];
     const left = await endRun(run, graceMs, AbortSignal.any(hurry));
     endingSeen(this.#plan.folder);

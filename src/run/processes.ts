@@ -108,22 +108,57 @@ export function holdersOf(name: string): readonly Process[] {
   return allProcesses().filter((one) => one.pid !== process.pid && holds(one));
 }
 
+/** The shell around a program, and the signal that asks the program to exit. */
+export type MainStop = { readonly shell: Process; readonly signal: NodeJS.Signals };
+
+/** Returns the program's main process, the only child of the shell around it. */
+export const mainProcessIn = (shell: Process): Process | null =>
+  allProcesses().find(({ parent }) => parent === shell.pid) ?? null;
+
+/** Signals only the main process and waits up to `timeoutMs` for its exit. Returns its id, if it was signalled. */
+async function stopMain(
+  { shell, signal }: MainStop,
+  timeoutMs: number,
+  hurry?: AbortSignal,
+): Promise<number | undefined> {
+  const endMs = performance.now() + timeoutMs;
+  let main: Process | null = null;
+  for (let pauseMs = 2; isAlive(shell); pauseMs = Math.min(100, pauseMs * 1.5)) {
+    if (main === null) {
+      // A shell that was just started has no child yet.
+      main = mainProcessIn(shell);
+      if (main !== null) sendSignal(main.pid, signal);
+    }
+    if (performance.now() >= endMs || hurry?.aborted === true) break;
+    await sleep(pauseMs);
+  }
+  return main?.pid;
+}
+
 /**
- * Ends what `find` gives, again and again until it gives nothing: SIGTERM to those that are there now, and SIGKILL to all
- * after `graceMs`, or as soon as `hurry` is aborted. Resolves with those that do not end even so.
+ * Ends the processes that `find` returns, until it returns none: `first` is asked to exit, then the others get SIGTERM, and all
+ * get SIGKILL after `graceMs` or when `hurry` aborts. Resolves with those that survive.
  */
 async function endProcesses(
   find: (known: readonly Process[]) => readonly Process[],
   graceMs: number,
   hurry?: AbortSignal,
+  first?: MainStop | null,
 ): Promise<readonly Process[]> {
-  let left = find([]);
-  for (const one of graceMs > 0 ? left : []) {
-    sendSignal(one.pid, 'SIGTERM');
-    // What stands still would not hear it.
-    sendSignal(one.pid, 'SIGCONT');
-  }
   const began = performance.now();
+  let left = find([]);
+  if (graceMs > 0) {
+    // A stopped process handles no signal.
+    for (const { pid } of left) sendSignal(pid, 'SIGCONT');
+    let main: number | undefined;
+    if (first) {
+      // The main process may be a script that waits for a child without forwarding the signal.
+      const reservedMs = Math.min(limits.runRestMs, graceMs / 5);
+      main = await stopMain(first, graceMs - reservedMs, hurry);
+      left = find(left);
+    }
+    for (const { pid } of left) if (pid !== main) sendSignal(pid, 'SIGTERM');
+  }
   let killedAt: number | null = null;
   for (let pauseMs = 2; left.length > 0; pauseMs = Math.min(100, pauseMs * 1.5)) {
     const now = performance.now();
@@ -144,15 +179,18 @@ async function endProcesses(
  * else. Resolves with those that do not end.
  */
 export async function endRun(
-  {
-    leader,
-    mark,
-    name,
-  }: { readonly leader: Process | null; readonly mark: string; readonly name: string },
+  run: {
+    readonly leader: Process | null;
+    readonly mark: string;
+    readonly name: string;
+    readonly first?: MainStop | null;
+  },
   graceMs: number,
   hurry?: AbortSignal,
 ): Promise<readonly Process[]> {
-  const left = await endProcesses((known) => processesOf(mark, leader, known), graceMs, hurry);
+  const { first, leader, mark, name } = run;
+  const find = (known: readonly Process[]) => processesOf(mark, leader, known);
+  const left = await endProcesses(find, graceMs, hurry, first);
   const restMs = Math.min(graceMs, limits.runRestMs);
   return left.length > 0 ? left : endProcesses(() => holdersOf(name), restMs, hurry);
 }

@@ -9,6 +9,8 @@ export type RunRecord = {
   /** The unit of systemd that began it; `null`: somebody typed the line. */
   readonly unit: string | null;
   readonly cwd: string;
+  /** For a stop while no supervisor runs. Release 0.2.0 did not write it. */
+  readonly stopSignal?: NodeJS.Signals;
   /** On how many machines it may run; not given: others know nothing of it. */
   readonly among?: 'one' | 'many';
   /** `waiting`: for its next start. `standby`: another machine runs it. `ended`: as somebody wished. */

@@ -14,7 +14,7 @@ const silentLooks = 10;
  * `started N` puts the start of process N into `started`, or nothing when it has ended.
  */
 const script = `trap 'echo stop 1<>order' INT QUIT TERM
-trap '' HUP USR1
+trap '' HUP USR1 USR2
 started() {
   line= started=
   { read -r line <"/proc/$1/stat"; } 2>/dev/null
@@ -74,6 +74,7 @@ export const keeperVariables = [
   'DOOZER_RUN_CWD',
   'DOOZER_RUN_LOOP',
   'DOOZER_RUN_SECOND',
+  'DOOZER_RUN_STOP',
   'DOOZER_RUN_UNIT',
 ] as const;
 

@@ -21,6 +21,7 @@ import { isEmpty, type Others, othersOf, othersRows, quickly } from '../run/othe
 import { checkProgram } from '../run/program-file.ts';
 import { restartAll } from '../run/restarts.ts';
 import { screenOf, stateText } from '../run/screen.ts';
+import { parseStopSignal } from '../run/stop-signal.ts';
 import { holdsSecret, leftOut, lineOfUnit, unitOf } from '../run/unit.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
@@ -49,8 +50,9 @@ means that its configuration is wrong.
   doozer run -stop web      ends it for good
   doozer run -unit ...      prints a unit for systemd, instead of starting it
 
-Ctrl-C and SIGTERM stop it, too: the program and all it has started get SIGTERM, and SIGKILL after -grace, or at a second Ctrl-C.
-A terminal that is closed does not. Two processes watch over the program, and over each other: after kill -9 of either the
+Ctrl-C and SIGTERM stop it too. The main process gets -stop-signal (TERM) first, and the other processes get SIGTERM once it has
+exited. All get SIGKILL after -grace, or at a second Ctrl-C. SIGUSR1, SIGUSR2, SIGWINCH and SIGHUP are forwarded to the main process.
+Closing the terminal does not affect it. Two processes watch over the program, and over each other: after kill -9 of either the
 other goes on, and the program notices nothing.
 
 Two questions are asked, and have two answers:
@@ -138,6 +140,7 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
   }
   const times = timesOf(context);
   const { graceMs } = times;
+  const stopSignal = parseStopSignal(flags);
   const cluster = isOn(flags, 'local') ? alone : await clusterOf(context, folder, times);
   const checks = await checksOf(flags, cluster.place);
   const kept = await keptOf(context, folder, cluster.env);
@@ -154,7 +157,7 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
   makeFolder(folder);
   // A keeper that is killed before it has begun leaves its order to the next one.
   if (!isSuccessor() && !isKept(folder)) folder.write('order', 'run');
-  if (!leaveProcessOne(again)) {
+  if (!(await leaveProcessOne(again))) {
     const way = 'start the container with --init, or use Node 22.15 or later';
     context.note(`doozer: orphans that end stay as zombies in this container; ${way}`);
   }
@@ -168,6 +171,7 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
       begunBy: { line: process.argv.slice(2).map(withoutSecrets), unit: unitName() },
       cwd,
       graceMs,
+      stopSignal,
       ...checks,
       env: cluster.env,
       join: cluster.join,

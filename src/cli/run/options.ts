@@ -4,7 +4,7 @@ import { misused } from './misused.ts';
 /** Options that say how a program is started. */
 const ofStart = [
   ...['advertise', 'alive', 'before-save', 'check', 'from', 'id', 'keep', 'length', 'local'],
-  ...['load', 'meta', 'one', 'port', 'save', 'start', 'tag', 'unit', 'watchdog'],
+  ...['load', 'meta', 'one', 'port', 'save', 'start', 'stop-signal', 'tag', 'unit', 'watchdog'],
 ];
 /** Of these, what is for other machines. */
 const ofOthers = ['advertise', 'id', 'length', 'meta', 'tag'];
