@@ -15,11 +15,13 @@ export async function* follow(
   glob: string,
   options: EventOptions,
 ): AsyncGenerator<ReadonlyMap<string, FollowedFile>, undefined> {
-  let files = new Map<string, FollowedFile>();
+  const files = new Map<string, FollowedFile>();
   try {
     for await (const change of changes(client, glob, options)) {
-      if (change.kind === 'all') files = new Map(change.files.map((file) => [file.path, file]));
-      else if (change.kind === 'set') files.set(change.path, change);
+      if (change.kind === 'all') {
+        files.clear();
+        for (const file of change.files) files.set(file.path, file);
+      } else if (change.kind === 'set') files.set(change.path, change);
       else if (!files.delete(change.path)) continue;
       yield files;
     }

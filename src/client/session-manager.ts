@@ -30,12 +30,15 @@ export class SessionManager implements Numbers {
   readonly #parts: CallParts;
   readonly #options: Options;
   readonly #keepAlives: KeepAlives;
-  readonly #waiting = new Set<Waiter>();
+  /** In order of arrival, each with the id of the last hold that started before it. */
+  readonly #waiting = new Map<Waiter, number>();
+  /** The ids of the active holds, in ascending order. */
+  readonly #holds = new Set<number>();
+  #lastHold = 0;
   #session: Session | null = null;
   #opening: Call<'grant'> | null = null;
   #pauses = 0;
   #pause: Timer | null = null;
-  #holds = 0;
   #lastRefusal: ClusterError | null = null;
   #closed = false;
 
@@ -52,7 +55,7 @@ export class SessionManager implements Numbers {
   enter(waiter: Waiter): void {
     if (this.#closed) return waiter.refused(closed());
     if (this.#waiting.size >= limits.proposalsMax) return waiter.refused(overloaded());
-    this.#waiting.add(waiter);
+    this.#waiting.set(waiter, this.#lastHold);
     this.#admit();
   }
 
@@ -71,14 +74,17 @@ export class SessionManager implements Numbers {
     this.#admit();
   }
 
-  /** No number is given until it is released as often. */
-  hold(): void {
-    this.#holds += 1;
-  }
-
-  release(): void {
-    this.#holds -= 1;
-    this.#admit();
+  /**
+   * Delays the writes that enter from now on, until the returned function is called. Earlier writes are not delayed,
+   * so overlapping holds cannot starve them.
+   */
+  holdLaterWrites(): () => void {
+    const id = ++this.#lastHold;
+    this.#holds.add(id);
+    return () => {
+      this.#holds.delete(id);
+      this.#admit();
+    };
   }
 
   /** What waits is refused, and so is what comes. */
@@ -90,9 +96,9 @@ export class SessionManager implements Numbers {
 
   /** Gives numbers while there are any. What that sets off may come back here. */
   #admit(): void {
-    while (this.#holds === 0) {
-      const [first] = this.#waiting;
-      if (first === undefined) return;
+    for (const [first, lastHold] of this.#waiting) {
+      const [oldestHold = Number.POSITIVE_INFINITY] = this.#holds;
+      if (oldestHold <= lastHold) return;
       const session = this.#session;
       if (this.#options.lengthMs === null) {
         this.#waiting.delete(first);
@@ -158,7 +164,7 @@ export class SessionManager implements Numbers {
   }
 
   #refuseAll(why: ClusterError): void {
-    const waiting = [...this.#waiting];
+    const waiting = [...this.#waiting.keys()];
     this.#waiting.clear();
     for (const waiter of waiting) waiter.refused(why);
   }

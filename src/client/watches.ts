@@ -53,11 +53,11 @@ export class Watches {
    * the question they could be in the answer, and a watch from the next revision on would miss them.
    */
   async #now(options: EventOptions = {}): Promise<number> {
-    this.#sessions.hold();
+    const release = this.#sessions.holdLaterWrites();
     try {
       return await this.#requests.revision(options);
     } finally {
-      this.#sessions.release();
+      release();
     }
   }
 }

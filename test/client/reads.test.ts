@@ -75,6 +75,21 @@ describe('a watch from now on', () => {
     expect((await watch.next()).value).toMatchObject({ revision: wrote });
   });
 
+  it('delays a write only for watches that started before it', async () => {
+    const { client, node, world } = await opened();
+    await client.nop();
+    world.fates('rev', 'slow', 'mute');
+    client.watch('/a');
+    const between = outcomeOf(client.set('/a', 'x'));
+    client.watch('/b');
+    const after = outcomeOf(client.set('/b', 'x'));
+    await settle();
+    expect(between.of()).toBe('pending');
+    node.answerLate();
+    await settle();
+    expect([between.of(), after.of()]).toEqual([2, 'pending']);
+  });
+
   it('holds writes back no longer than until it is known what now is', async () => {
     const { client, world } = begin(2);
     await client.nop();
@@ -88,4 +103,16 @@ describe('a watch from now on', () => {
     await settle();
     expect(write.of()).toBe(2);
   });
+});
+
+it('keeps the Map of follow() when it reads the state again after a compaction', async () => {
+  const { client, world } = await opened();
+  world.cluster.set('/d/old');
+  const changes = client.follow('/d/*');
+  const { value: files } = await changes.next();
+  world.cluster.delete('/d/old');
+  world.cluster.set('/d/new');
+  world.cluster.oldest = world.cluster.nop();
+  expect((await changes.next()).value).toBe(files);
+  expect([...files.keys()]).toEqual(['/d/new']);
 });
