@@ -13,6 +13,7 @@ import { errorOf, isDecided } from './answer-errors.ts';
 import { pauseMs } from './back-off.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
+import { deadline } from './deadline.ts';
 import { offAbort, onAbort } from './on-abort.ts';
 import {
   type Freshness,
@@ -142,7 +143,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
       onAbort(signal, this.#abort);
       const { clock } = this.#parts;
       this.#startedAtMs = clock.now();
-      this.#deadline = clock.after(timeoutMs, () => this.#checkDeadline());
+      this.#deadline = deadline(clock, timeoutMs, () => this.#checkDeadline());
       this.#begin();
     }
     return this.#promise;
@@ -279,7 +280,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     const { clock } = this.#parts;
     const leftMs = this.#plan.isExtensible ? this.#extendedDeadlineMs() - clock.now() : 0;
     if (leftMs < 1) return this.#expire();
-    this.#deadline = clock.after(Math.min(leftMs, recheckMs), () => this.#checkDeadline());
+    this.#deadline = deadline(clock, Math.min(leftMs, recheckMs), () => this.#checkDeadline());
   }
 
   /** The timeout restarts with each progress of a slow message, up to `limits.transferMsMax`. */

@@ -12,6 +12,7 @@ import {
   encodeClientHello,
   encodeRequests,
 } from '../protocol/client/index.ts';
+import { deadline } from './deadline.ts';
 import { beatMs, Liveness } from './liveness.ts';
 
 type Welcome = Extract<ServerHello, { kind: 'welcome' }>;
@@ -296,7 +297,7 @@ export async function openConnection(
       socket.close();
       failed(why);
     };
-    const timer = clock.after(leftMs, () => {
+    const timer = deadline(clock, leftMs, () => {
       if (connection === null) fail(unreachable(address, 'no answer'));
     });
     socket.onClose((reason) => {

@@ -4,6 +4,7 @@ import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
 import { errorOf } from './answer-errors.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
+import { deadline } from './deadline.ts';
 import { offAbort, onAbort } from './on-abort.ts';
 import type { LogState } from './types.ts';
 
@@ -98,7 +99,7 @@ export class StateReader implements PendingRequest {
   async #next(withinMs: number): Promise<Piece> {
     const { clock, connections, timeoutMs } = this.#parts;
     const ms = withinMs + timeoutMs;
-    const timer: Timer = clock.after(ms, () => {
+    const timer: Timer = deadline(clock, ms, () => {
       const words = `${action}: no answer within ${ms} ms`;
       this.#end(new ClusterError('ERR_TIMEOUT', words, { cause: connections.lastFailure }));
     });

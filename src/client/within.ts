@@ -1,6 +1,7 @@
 import { ClusterError } from '../base/index.ts';
 import type { Clock } from '../ports/index.ts';
 import { aTime } from './arguments.ts';
+import { deadline } from './deadline.ts';
 import { offAbort, onAbort } from './on-abort.ts';
 import type { EventOptions, WaitOptions } from './types.ts';
 
@@ -15,18 +16,19 @@ export async function within<T>(
   wait: (bounds: EventOptions) => Promise<T>,
 ): Promise<T> {
   if (timeoutMs === undefined) return wait(signal ? { signal } : {});
+  aTime(timeoutMs, 'timeoutMs');
   const ended = new AbortController();
   const isLate = new ClusterError('ERR_TIMEOUT', `${action}: not within ${timeoutMs} ms`);
   let giveUp = (): void => undefined;
   const givenUp = new Promise<never>((_, reject) => {
     giveUp = () => reject(isLate);
   });
-  let timer = clock.after(aTime(timeoutMs, 'timeoutMs'), () => {
+  const abort = (): void => ended.abort(signal?.reason);
+  onAbort(signal, abort);
+  let timer = deadline(clock, timeoutMs, () => {
     timer = clock.after(tidyMs, giveUp);
     ended.abort(isLate);
   });
-  const abort = (): void => ended.abort(signal?.reason);
-  onAbort(signal, abort);
   try {
     return await Promise.race([wait({ signal: ended.signal }), givenUp]);
   } catch (error) {

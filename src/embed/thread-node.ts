@@ -85,7 +85,8 @@ export class ThreadNode implements RunningNode {
       };
       const cancel = () => giveUp('ERR_CANCELLED', ': cancelled');
       const within = ` within ${timeoutMs / 1000} s`;
-      const timer = setTimeout(() => giveUp('ERR_TIMEOUT', within), timeoutMs);
+      // After a blocked event loop, the thread's "ready" may be waiting to be read.
+      const timer = setTimeout(() => setImmediate(giveUp, 'ERR_TIMEOUT', within), timeoutMs);
       signal?.addEventListener('abort', cancel);
       if (signal?.aborted === true) cancel();
       isOver = () => {
