@@ -1,3 +1,4 @@
+export { isAbortSignal } from './abort-signal.ts';
 export type { Alarm, AlarmListener } from './alarms.ts';
 export { Alarms } from './alarms.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
@@ -17,6 +18,7 @@ export {
   wordAt,
 } from './bytes.ts';
 export { parseDuration } from './durations.ts';
+export { editDistance } from './edit-distance.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
 export { ClusterError, errorCodes, isDiskFull, isErrorCode } from './errors.ts';
 export { Guesses, plainAddress } from './guesses.ts';
@@ -89,6 +91,7 @@ export {
 } from './membership.ts';
 export type { MemoryBudget, MemoryLimits } from './memory-budget.ts';
 export { memoryBudget, unlimitedBudget } from './memory-budget.ts';
+export { intendedOption, optionHint } from './option-names.ts';
 export type { Prng } from './prng.ts';
 export { prng } from './prng.ts';
 export { Ring } from './ring.ts';

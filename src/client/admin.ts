@@ -7,6 +7,9 @@ import type {
   NodeReport,
 } from '../protocol/client/index.ts';
 import { aBody } from './arguments.ts';
+import { bindMethods } from './bind-methods.ts';
+import { callRules, disconnectRules, entriesRules, loopRules } from './option-rules.ts';
+import { captureOptions } from './options.ts';
 import type { Requests } from './requests.ts';
 import type { Question, ReplyTo } from './retry.ts';
 import { StateReader } from './state-reader.ts';
@@ -28,12 +31,12 @@ export class Admin {
 
   constructor(requests: Requests) {
     this.#requests = requests;
+    bindMethods(this);
   }
 
   /** What the node this client is connected to knows of itself. */
   async status(options: CallOptions = {}): Promise<NodeReport> {
-    return (await this.#requests.ask('Cannot ask for the status', { kind: 'status' }, options))
-      .report;
+    return (await this.#ask('Cannot ask for the status', { kind: 'status' }, options)).report;
   }
 
   /**
@@ -42,11 +45,7 @@ export class Admin {
    * @throws ERR_ACCESS_DENIED without the right to read.
    */
   async health(options: CallOptions = {}): Promise<Health> {
-    const reply = await this.#requests.ask(
-      'Cannot ask for the health',
-      { kind: 'health' },
-      options,
-    );
+    const reply = await this.#ask('Cannot ask for the health', { kind: 'health' }, options);
     return { ...reply.report, ...reply.health };
   }
 
@@ -56,7 +55,7 @@ export class Admin {
    */
   async logLevel(level: LogLevel | null, options: CallOptions = {}): Promise<LogLevel> {
     const request = { kind: 'logLevel', level } as const;
-    return (await this.#requests.ask('Cannot change the log level', request, options)).level;
+    return (await this.#ask('Cannot change the log level', request, options)).level;
   }
 
   /**
@@ -66,7 +65,7 @@ export class Admin {
    */
   async connections(options: CallOptions = {}): Promise<readonly ConnectionReport[]> {
     const action = 'Cannot ask who is connected';
-    return (await this.#requests.ask(action, { kind: 'connections' }, options)).connections;
+    return (await this.#ask(action, { kind: 'connections' }, options)).connections;
   }
 
   /**
@@ -79,8 +78,9 @@ export class Admin {
     address: string,
     options: CallOptions & { readonly port?: number } = {},
   ): Promise<readonly ConnectionReport[]> {
-    const request = { kind: 'disconnect', address, port: options.port ?? null } as const;
-    return (await this.#requests.ask('Cannot close connections', request, options)).connections;
+    const { port = null, ...bounds } = captureOptions(options, disconnectRules);
+    const request = { kind: 'disconnect', address, port } as const;
+    return (await this.#ask('Cannot close connections', request, bounds)).connections;
   }
 
   /**
@@ -110,7 +110,7 @@ export class Admin {
    */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     const action = 'Cannot ask which cluster the node belongs to';
-    const { belongs, nodeId, seeds } = await this.#requests.ask(action, { kind: 'home' }, options);
+    const { belongs, nodeId, seeds } = await this.#ask(action, { kind: 'home' }, options);
     return { nodeId, belongs, seeds };
   }
 
@@ -126,7 +126,8 @@ export class Admin {
    * @throws ERR_WRONG_CLUSTER, ERR_MEMBERSHIP_REFUSED with the reason.
    */
   async join(node: Joiner, options: CallOptions = {}): Promise<Members> {
-    const { seenAt: membershipIndexSeen, ...joiner } = node;
+    const { address, clusterName, lineage, nodeId, seenAt: membershipIndexSeen } = node;
+    const joiner = { address, clusterName, lineage: lineage && { ...lineage }, nodeId };
     const request = { kind: 'join', ...joiner, membershipIndexSeen } as const;
     return this.#members(`Cannot attach ${node.nodeId}`, request, options);
   }
@@ -143,7 +144,11 @@ export class Admin {
     options: CallOptions = {},
   ): Promise<Members> {
     const verb = change.kind === 'setAddress' ? 'readdress' : change.kind;
-    const request = { kind: 'change', change, ifMembershipAt: ifAt } as const;
+    const request = {
+      kind: 'change',
+      change: { ...change },
+      ifMembershipAt: ifAt && { ...ifAt },
+    } as const;
     return this.#members(`Cannot ${verb} a member`, request, options);
   }
 
@@ -155,12 +160,17 @@ export class Admin {
    */
   async entries(after: LogPlace, options: EntriesOptions = {}): Promise<LogEntries> {
     const { epochId, index, term } = after;
-    const { waitMs = 0, bytesMax = limits.feedBytesMax, replica = null } = options;
+    const {
+      waitMs = 0,
+      bytesMax = limits.feedBytesMax,
+      replica = null,
+      ...bounds
+    } = captureOptions(options, entriesRules);
     const place = { epochId, after: { index, term } as LogPosition };
     const defaultTimeoutMs = this.#requests.timeoutMs + Math.min(waitMs, limits.feedWaitMsMax);
     const request = { kind: 'entries', ...place, waitMs, bytesMax, replica } as const;
     const action = `Cannot read the log after ${index}`;
-    const reply = await this.#requests.ask(action, request, options, { defaultTimeoutMs });
+    const reply = await this.#ask(action, request, bounds, { defaultTimeoutMs });
     const { kind: _kind, tag: _tag, ...found } = reply;
     return found;
   }
@@ -174,7 +184,7 @@ export class Admin {
     return new StateReader({
       ...this.#requests.parts,
       timeoutMs: this.#requests.timeoutMs,
-      signal: options.signal,
+      signal: captureOptions(options, loopRules).signal,
     }).open();
   }
 
@@ -186,7 +196,7 @@ export class Admin {
   async relay(command: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const request = { kind: 'relay', command: aBody(command) } as const;
     const size = request.command.length;
-    return (await this.#requests.ask('', request, options, { size })).reply;
+    return (await this.#ask('', request, options, { size })).reply;
   }
 
   /** For how long each of these leases lasts, in ms, after a sign of life if `renew`; 0: it is not there. For replicas. */
@@ -195,16 +205,23 @@ export class Admin {
     renew: boolean,
     options: CallOptions = {},
   ): Promise<readonly number[]> {
-    const request = { kind: 'keepAlive', leases: leases as readonly LeaseId[], renew } as const;
-    return (await this.#requests.ask('', request, options)).leftMs;
+    const request = {
+      kind: 'keepAlive',
+      leases: leases.slice() as readonly number[] as readonly LeaseId[],
+      renew,
+    } as const;
+    return (await this.#ask('', request, options)).leftMs;
   }
+
+  readonly #ask: Requests['ask'] = (action, request, options, more) =>
+    this.#requests.ask(action, request, captureOptions(options, callRules), more);
 
   async #members<Kind extends 'members' | 'join' | 'change' | 'transfer' | 'finishUpgrade'>(
     action: string,
     request: Question<Kind>,
     options: CallOptions,
   ): Promise<Members> {
-    const reply = (await this.#requests.ask(action, request, options)) as ReplyTo<'members'>;
+    const reply = (await this.#ask(action, request, options)) as ReplyTo<'members'>;
     const { clusterName, lineage, membership, membershipAt } = reply;
     this.#requests.parts.connections.learn([...membership.addresses.values()]);
     return { clusterName, lineage, membership, membershipAt };

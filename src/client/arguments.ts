@@ -48,11 +48,11 @@ export function checkReadable(action: string, request: object): void {
   }
 }
 
-/** `body` as bytes. */
+/** Returns a copy of `body` as bytes. A request is encoded later, and again for each retry. */
 export function aBody(body: Uint8Array | string): Uint8Array {
-  const bytes = typeof body === 'string' ? utf8(body) : body;
-  if (!(bytes instanceof Uint8Array)) throw new TypeError('A body is bytes or text');
-  return bytes;
+  if (typeof body === 'string') return utf8(body);
+  if (!(body instanceof Uint8Array)) throw new TypeError('A body is bytes or text');
+  return new Uint8Array(body);
 }
 
 /** Refused before anything is sent. */

@@ -4,7 +4,9 @@ import type { LogPosition, MemberChange, NodeHome, NodeReport } from '../protoco
 import { whyNoName } from '../services/index.ts';
 import { Admin } from './admin.ts';
 import { aBody, aText, aWhole, sizeOf } from './arguments.ts';
+import { bindMethods } from './bind-methods.ts';
 import { type Event, FileContent, WalkedFile } from './bodies.ts';
+import { captureTransaction } from './capture-transaction.ts';
 import { Cleanups } from './cleanups.ts';
 import { componentsOf } from './components.ts';
 import {
@@ -27,6 +29,22 @@ import type { Listing } from './listing.ts';
 import { type LockOptions, lock, tryLock } from './lock.ts';
 import { loop } from './loop.ts';
 import { onAbort } from './on-abort.ts';
+import {
+  callRules,
+  campaignRules,
+  countRules,
+  createRules,
+  grantRules,
+  instanceRules,
+  listRules,
+  lockRules,
+  loopRules,
+  readRules,
+  serviceRules,
+  tryLockRules,
+  watchRules,
+} from './option-rules.ts';
+import { captureOptions, checkOptionNames, type OptionRules } from './options.ts';
 import { type Lock, type QueueClient, QueueEntry } from './queue.ts';
 import { firstPage } from './queue-search.ts';
 import {
@@ -40,7 +58,6 @@ import { followService, type Service, type ServiceOptions } from './service.ts';
 import { sessionless } from './session.ts';
 import type { SessionManager } from './session-manager.ts';
 import {
-  checkTransaction,
   type Decision,
   decisionOf,
   del,
@@ -136,6 +153,7 @@ export class Client {
     this.admin = new Admin(requests);
     this.#whenClosed = parts.closed;
     this.#warn = parts.warn;
+    bindMethods(this);
   }
 
   /** The highest revision this client has seen. No answer goes back behind it. */
@@ -165,7 +183,7 @@ export class Client {
    * @throws ERR_UNREACHABLE, ERR_ACCESS_DENIED, ERR_WRONG_CLUSTER.
    */
   async open(options: CallOptions = {}): Promise<void> {
-    await this.#requests.ask('', { kind: 'ping' }, options);
+    await this.#requests.ask('', { kind: 'ping' }, captureOptions(options, callRules));
   }
 
   /**
@@ -187,7 +205,8 @@ export class Client {
   async read(path: string, options: ReadOptions = {}): Promise<Reading> {
     const action = `Cannot get ${aText(path, 'path')}`;
     this.#noteSlash(path);
-    const reply = await this.#requests.read(action, { kind: 'get', path }, options);
+    const captured = captureOptions(options, readRules);
+    const reply = await this.#requests.read(action, { kind: 'get', path }, captured);
     const { ageMs, at } = reply;
     const file = reply.revision === 0 ? null : new FileContent(reply);
     return { file, at, ageMs };
@@ -277,12 +296,13 @@ export class Client {
     body: Uint8Array | string,
     options: LeaseOptions = {},
   ): Promise<Created> {
+    const captured = captureOptions(options, createRules);
     const action = `Cannot create ${aText(prefix, 'prefix')}`;
     const bytes = aBody(body);
     const size = sizeOf(action, prefix, bytes);
-    const lease = heldLease(action, options.lease);
+    const lease = heldLease(action, captured.lease);
     const request = { kind: 'create', prefix, body: bytes, lease } as const;
-    const { path, revision } = await this.#requests.ask(action, request, options, { size });
+    const { path, revision } = await this.#requests.ask(action, request, captured, { size });
     return { path, revision };
   }
 
@@ -297,11 +317,12 @@ export class Client {
    * @throws as `set`; ERR_BAD_ARGUMENT when the file holds something else; ERR_RANGE beyond 2^53.
    */
   async count(path: string, delta: number, options: CountOptions = {}): Promise<Counted> {
+    const captured = captureOptions(options, countRules);
     const action = `Cannot count ${aText(path, 'path')}`;
     aWhole(delta, 'delta');
-    const rev = aWhole(options.guard ?? -1, 'guard');
+    const rev = aWhole(captured.guard ?? -1, 'guard');
     const request = { kind: 'count', path, delta, rev } as const;
-    const { revision, value } = await this.#requests.ask(action, request, options);
+    const { revision, value } = await this.#requests.ask(action, request, captured);
     return { value, revision };
   }
 
@@ -316,15 +337,16 @@ export class Client {
     const F extends readonly Operation[] = readonly [],
   >(transaction: Transaction<T, F>, options: CallOptions = {}): Promise<Decision<T, F>> {
     const action = 'Cannot transact';
-    const { size, ...branches } = checkTransaction(action, transaction);
+    const { bounds, branches, size } = captureTransaction(action, transaction, options);
     const request = { kind: 'transact', ...branches } as const;
-    const reply = await this.#requests.ask(action, request, options, { size });
+    const reply = await this.#requests.ask(action, request, bounds, { size });
     return decisionOf(action, branches, reply) as Decision<T, F>;
   }
 
   /** Takes a revision and changes nothing. */
   async nop(options: CallOptions = {}): Promise<number> {
-    return (await this.#requests.ask('Cannot take a revision', { kind: 'nop' }, options)).revision;
+    const captured = captureOptions(options, callRules);
+    return (await this.#requests.ask('Cannot take a revision', { kind: 'nop' }, captured)).revision;
   }
 
   /**
@@ -334,7 +356,7 @@ export class Client {
    * @throws ERR_OVERLOADED when the cluster has as many as it keeps; ERR_UNKNOWN_VERB when it knows none.
    */
   async grant(lengthMs: number, options: GrantOptions = {}): Promise<Lease & Releasable> {
-    return this.#leases.grant(lengthMs, options);
+    return this.#leases.grant(lengthMs, captureOptions(options, grantRules));
   }
 
   /**
@@ -343,17 +365,18 @@ export class Client {
    * @throws ERR_NO_LEASE when it is not there.
    */
   async revoke(lease: Lease | number, options: CallOptions = {}): Promise<number> {
-    return this.#leases.revoke(lease, options);
+    return this.#leases.revoke(lease, captureOptions(options, callRules));
   }
 
   /** Keeps any lease alive, once. How long it lasts from now on at least; `null`: it is not there. */
   async renew(lease: Lease | number, options: CallOptions = {}): Promise<number | null> {
-    return this.#leases.leftMs(`Cannot renew lease ${idOf(lease)}`, lease, true, options);
+    const captured = captureOptions(options, callRules);
+    return this.#leases.leftMs(`Cannot renew lease ${idOf(lease)}`, lease, true, captured);
   }
 
   /** What the cluster knows of a lease; `null`: it is not there. */
   async lease(lease: Lease | number, options: CallOptions = {}): Promise<LeaseReport | null> {
-    return this.#leases.report(lease, options);
+    return this.#leases.report(lease, captureOptions(options, callRules));
   }
 
   /**
@@ -382,17 +405,19 @@ export class Client {
    *   lease, or somebody deleted the file; what `grant` and `create` throw.
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
+    const captured = captureLockOptions(options, lockRules);
     const action = `Cannot get the lock ${aText(path, 'path')}`;
-    return this.#within(action, options, (bounds) =>
-      lock(this.#queues, path, { ...options, ...bounds }),
+    return this.#within(action, captured, (bounds) =>
+      lock(this.#queues, path, { ...captured, ...bounds }),
     );
   }
 
   /** Takes the lock at `path` if nobody has it or waits for it; else `null`. @throws as `lock`. */
   async tryLock(path: string, options: LockOptions = {}): Promise<Lock | null> {
+    const captured = captureLockOptions(options, tryLockRules);
     const action = `Cannot try the lock ${aText(path, 'path')}`;
-    return this.#within(action, options, (bounds) =>
-      tryLock(this.#queues, path, { ...options, ...bounds }),
+    return this.#within(action, captured, (bounds) =>
+      tryLock(this.#queues, path, { ...captured, ...bounds }),
     );
   }
 
@@ -404,15 +429,19 @@ export class Client {
     noted: Pick<Lock, 'path' | 'token'> & { readonly lease: number },
     options: CallOptions = {},
   ): Promise<Lock | null> {
+    const captured = captureOptions(options, callRules);
+    const { path, token } = noted;
+    aText(path, 'path');
+    aWhole(token, 'token');
     const id = idOf(noted.lease);
-    const leftMs = await this.renew(id, options);
+    const leftMs = await this.renew(id, captured);
     const goodUntilMs = this.#requests.parts.clock.now() + (leftMs ?? 0);
-    const report = leftMs === null ? null : await this.lease(id, options);
-    const file = report && (await this.get(noted.path, options));
-    if (report === null || file?.created !== noted.token) return null;
+    const report = leftMs === null ? null : await this.lease(id, captured);
+    const file = report && (await this.get(path, captured));
+    if (report === null || file?.created !== token) return null;
     return QueueEntry.resume(
       this.#queues,
-      noted,
+      { path, token },
       this.#leases.held(id, report.lengthMs, goodUntilMs, true),
     );
   }
@@ -428,15 +457,17 @@ export class Client {
     value: Uint8Array | string,
     options: CampaignOptions = {},
   ): Promise<Leadership> {
+    const captured = captureOptions(options, campaignRules);
     const action = `Cannot lead at ${aText(path, 'path')}`;
-    return this.#within(action, options, (bounds) =>
-      campaign(this.#queues, path, value, { ...options, ...bounds }),
+    const bytes = aBody(value);
+    return this.#within(action, captured, (bounds) =>
+      campaign(this.#queues, path, bytes, { ...captured, ...bounds }),
     );
   }
 
   /** Who leads at `path`; `null`: nobody. */
   async leader(path: string, options: CallOptions = {}): Promise<Leader | null> {
-    return leader(this.#queues, path, options);
+    return leader(this.#queues, path, captureOptions(options, readRules));
   }
 
   /**
@@ -448,7 +479,9 @@ export class Client {
     options: EventOptions = {},
   ): AsyncIterableIterator<Leader | null, undefined> {
     aText(path, 'path');
-    return loop(options, (bounds) => observe(this.#queues, path, bounds));
+    return loop(captureOptions(options, loopRules), (bounds) =>
+      observe(this.#queues, path, bounds),
+    );
   }
 
   /**
@@ -457,7 +490,7 @@ export class Client {
    * @throws ERR_NO_LEADER, ERR_TIMEOUT without a majority.
    */
   async revision(options: CallOptions = {}): Promise<number> {
-    return this.#requests.revision(options);
+    return this.#requests.revision(captureOptions(options, callRules));
   }
 
   /** As `revision`. */
@@ -467,7 +500,8 @@ export class Client {
 
   /** The id of the node this client is connected to. */
   async self(options: CallOptions = {}): Promise<NodeId> {
-    return (await this.#requests.ask('Cannot ask for the id', { kind: 'self' }, options)).nodeId;
+    const captured = captureOptions(options, callRules);
+    return (await this.#requests.ask('Cannot ask for the id', { kind: 'self' }, captured)).nodeId;
   }
 
   /** Reads have always found nothing there, and programs may go by that. */
@@ -481,7 +515,8 @@ export class Client {
   async stat(path: string, options: ReadOptions = {}): Promise<FileStat | null> {
     const action = `Cannot stat ${aText(path, 'path')}`;
     this.#noteSlash(path);
-    const reply = await this.#requests.read(action, { kind: 'stat', path }, options);
+    const captured = captureOptions(options, readRules);
+    const reply = await this.#requests.read(action, { kind: 'stat', path }, captured);
     const { by, count, created, lease, revision, what } = reply;
     if (what === 'missing') return null;
     if (what === 'directory') return { kind: 'directory', count };
@@ -494,13 +529,14 @@ export class Client {
    * @throws ERR_NO_ENTRY, ERR_NOT_DIRECTORY; ERR_COMPACTED as for `walk`.
    */
   list(path: string, options: ListOptions = {}): Listing<string> {
+    const captured = captureOptions(options, listRules);
     const action = `Cannot list ${aText(path, 'path')}`;
     return this.#requests.listing<string>(
-      options,
+      captured,
       (name) => name,
       async (part, freshness) => {
         const request = { kind: 'list', path, ...part } as const;
-        const page = await this.#requests.read(action, request, options, freshness);
+        const page = await this.#requests.read(action, request, captured, freshness);
         return { ...page, items: page.names };
       },
     );
@@ -514,13 +550,14 @@ export class Client {
    *   overwritten meanwhile, or the client moved to a node that has compacted it. `after` resumes at a later revision.
    */
   walk(glob: string, options: ListOptions = {}): Listing<WalkedFile> {
+    const captured = captureOptions(options, listRules);
     const action = `Cannot walk ${aText(glob, 'glob')}`;
     return this.#requests.listing<WalkedFile>(
-      options,
+      captured,
       (file) => file.path,
       async (part, freshness) => {
         const request = { kind: 'walk', glob, ...part } as const;
-        const page = await this.#requests.read(action, request, options, freshness);
+        const page = await this.#requests.read(action, request, captured, freshness);
         return { ...page, items: page.files.map((file) => new WalkedFile(file)) };
       },
     );
@@ -535,7 +572,7 @@ export class Client {
    */
   async wait(glob: string, from: number, options: WaitOptions = {}): Promise<Event> {
     const action = `Cannot wait for ${aText(glob, 'glob')}`;
-    return this.#within(action, options, (bounds) =>
+    return this.#within(action, captureOptions(options, callRules), (bounds) =>
       this.#watches.first(action, glob, from, bounds),
     );
   }
@@ -553,7 +590,7 @@ export class Client {
    */
   watch(glob: string, options: WatchOptions = {}): AsyncIterableIterator<Event, undefined> {
     const action = `Cannot go on watching ${aText(glob, 'glob')}`;
-    return this.#watches.start(action, glob, options);
+    return this.#watches.start(action, glob, captureOptions(options, watchRules));
   }
 
   /**
@@ -569,7 +606,7 @@ export class Client {
     options: EventOptions = {},
   ): AsyncIterableIterator<ReadonlyMap<string, FollowedFile>, undefined> {
     aText(glob, 'glob');
-    return loop(options, (bounds) => follow(this, glob, bounds));
+    return loop(captureOptions(options, loopRules), (bounds) => follow(this, glob, bounds));
   }
 
   /**
@@ -583,12 +620,13 @@ export class Client {
    * @throws ERR_ACCESS_DENIED without the right to read /service/NAME.
    */
   async service(name: string, options: ServiceOptions = {}): Promise<Service> {
+    const captured = captureOptions(options, serviceRules);
     const why = whyNoName(aText(name, 'name') && name);
     if (why !== null)
       throw new TypeError(`${JSON.stringify(name)} is no name of a service: ${why}`);
-    const { signal, tag = null } = options;
+    const { signal, tag = null } = captured;
     if (tag !== null) aText(tag, 'tag');
-    return this.#within(`Cannot follow service ${name}`, options, (bounds) =>
+    return this.#within(`Cannot follow service ${name}`, captured, (bounds) =>
       followService(this, this.#requests.parts, { name, tag }, bounds, signal),
     );
   }
@@ -604,13 +642,15 @@ export class Client {
     instance: InstanceOptions,
     options: WaitOptions = {},
   ): Promise<Registration> {
+    const captured = captureOptions(options, callRules);
+    checkOptionNames(instance, instanceRules);
     const checked = checkedInstance(service, instance);
     const parts = { ...this.#requests.parts, keepAlives: this.#keepAlives, leases: this.#leases };
     const registered = new Registered(this, parts, service, checked);
     this.#registered.add(registered);
     onAbort(registered.lost, () => this.#registered.delete(registered));
     const action = `Cannot register ${service}`;
-    await this.#within(action, options, ({ signal }) => registered.startWithin(action, signal));
+    await this.#within(action, captured, ({ signal }) => registered.startWithin(action, signal));
     return registered;
   }
 
@@ -674,7 +714,7 @@ export class Client {
   }
 
   async #close(): Promise<void> {
-    await Promise.all([...this.#registered].map((registered) => registered.close(closeMs)));
+    await Promise.all([...this.#registered].map((registered) => registered.closeWithin(closeMs)));
     this.#cleanups.close();
     this.#sessions.close();
     const leases = this.#keepAlives.close();
@@ -691,4 +731,13 @@ export class Client {
   ): Promise<T> {
     return within(this.#requests.parts.clock, action, options, wait);
   }
+}
+
+/** The body is copied too, because it is written only after the lease was granted. */
+function captureLockOptions(
+  options: LockOptions,
+  rules: OptionRules<keyof LockOptions>,
+): LockOptions {
+  const captured = captureOptions(options, rules);
+  return captured.body === undefined ? captured : { ...captured, body: aBody(captured.body) };
 }

@@ -13,6 +13,8 @@ export type { Lease, LeaseOptions } from './lease.ts';
 export type { Listing } from './listing.ts';
 export type { LockOptions } from './lock.ts';
 export { offAbort, onAbort } from './on-abort.ts';
+export type { OptionRules } from './options.ts';
+export { captureOptions, checkOptionNames } from './options.ts';
 export { pause } from './pause.ts';
 export type { Lock, PlaceOptions } from './queue.ts';
 export type { InstanceOptions, Registration } from './registration.ts';

@@ -1,6 +1,8 @@
 import { type KeyForm, keyForms, limits } from '../base/index.ts';
 import { aText } from './arguments.ts';
 import { type KeyOf, Keys, type KeysOptions } from './keys.ts';
+import { keysRules } from './option-rules.ts';
+import { captureOptions } from './options.ts';
 import type { Requests } from './requests.ts';
 
 /** The spaces that one client takes keys of. */
@@ -15,13 +17,8 @@ export class KeySpaces {
 
   /** As `Client.keys`. */
   of<Form extends KeyForm>(space: string, options: KeysOptions<Form>): Keys<KeyOf<Form>> {
-    const { form = null, skip = null, start = null, ...others } = options;
+    const { form = null, skip = null, start = null } = captureOptions(options, keysRules);
     const action = `Cannot take keys of ${aText(space, 'space')}`;
-    const [unknown] = Object.keys(others);
-    // Where a space begins is for good: a misspelt "start" must not make one at 1.
-    if (unknown !== undefined) {
-      throw new TypeError(`${action}: there is no option "${unknown}", only form, start, skip`);
-    }
     if (form !== null && !keyForms.includes(form)) {
       throw new TypeError(`The form must be one of ${keyForms.join(', ')}, not ${String(form)}`);
     }

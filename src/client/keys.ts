@@ -1,7 +1,10 @@
 // Keys of one space, taken in sets and given one by one.
 import { ClusterError, type KeyForm, type KeySet, keysIn, limits } from '../base/index.ts';
 import type { Clock } from '../ports/index.ts';
+import { bindMethods } from './bind-methods.ts';
 import { offAbort, onAbort } from './on-abort.ts';
+import { callRules } from './option-rules.ts';
+import { captureOptions } from './options.ts';
 import type { CallOptions, WaitOptions } from './types.ts';
 import { within } from './within.ts';
 
@@ -59,6 +62,7 @@ export class Keys<Key extends string | number = string | number> {
   constructor(clock: Clock, ask: Ask) {
     this.#clock = clock;
     this.#ask = ask;
+    bindMethods(this);
   }
 
   /**
@@ -68,15 +72,19 @@ export class Keys<Key extends string | number = string | number> {
    *   ERR_ACCESS_DENIED; ERR_OUTCOME_UNKNOWN and what may pass: ask again, nothing comes twice.
    */
   async next(options?: WaitOptions): Promise<Key> {
+    const bounds = options === undefined ? undefined : captureOptions(options, callRules);
     if (this.#left > 0 && this.#waiting.length === 0) return this.#give();
-    const [key] = await this.take(1, options);
+    const [key] = await this.take(1, bounds);
     return key as Key;
   }
 
   /** The next `count` keys, 1,000,000 at most. @throws as `next`. */
   async take(count: number, options: WaitOptions = {}): Promise<Key[]> {
-    return within(this.#clock, 'Cannot take keys', options, ({ signal }) =>
-      this.#take(count, signal),
+    return within(
+      this.#clock,
+      'Cannot take keys',
+      captureOptions(options, callRules),
+      ({ signal }) => this.#take(count, signal),
     );
   }
 
@@ -112,7 +120,7 @@ export class Keys<Key extends string | number = string | number> {
    * @throws as `next`.
    */
   async begin(at: number, options?: CallOptions): Promise<void> {
-    await this.#ask(0, at, options);
+    await this.#ask(0, at, captureOptions(options, callRules));
     this.#stocks.length = 0;
     this.#left = 0;
   }

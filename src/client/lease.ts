@@ -1,7 +1,10 @@
-import { ClusterError, type LeaseId, leaseId, noLease } from '../base/index.ts';
+import { ClusterError, isRecord, type LeaseId, leaseId, noLease } from '../base/index.ts';
 import type { Clock, Timer } from '../ports/index.ts';
 import type { Added } from './added.ts';
+import { bindMethods } from './bind-methods.ts';
 import type { KeptLease } from './keep-alives.ts';
+import { callRules } from './option-rules.ts';
+import { captureOptions } from './options.ts';
 import type { CallOptions } from './types.ts';
 
 type LeaseParts = {
@@ -59,6 +62,7 @@ export class HeldLease implements Lease, KeptLease {
     this.lengthMs = lengthMs;
     this.#goodUntilMs = goodUntilMs;
     this.#watch();
+    bindMethods(this);
   }
 
   get goodUntilMs(): number {
@@ -80,8 +84,10 @@ export class HeldLease implements Lease, KeptLease {
   }
 
   async release(options: CallOptions = {}): Promise<void> {
+    // As an event listener or in `then`, it receives a value that is not meant as options.
+    const bounds = isRecord(options) ? captureOptions(options as CallOptions, callRules) : {};
     this.end('released');
-    await this.#parts.release(this.id, options);
+    await this.#parts.release(this.id, bounds);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

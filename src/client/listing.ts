@@ -1,5 +1,6 @@
 import { comparePaths, type Path } from '../paths/index.ts';
 import type { Added } from './added.ts';
+import { bindMethods } from './bind-methods.ts';
 
 /** A part of a listing, from some offset on, as of revision `at`. */
 export type Page<T> = {
@@ -56,6 +57,7 @@ export function listing<T>(
     }
   }
   const items = all();
+  bindMethods(items, ['next', 'return', 'throw']);
   return Object.defineProperties(items, {
     at: { get: () => first?.at ?? null },
     ageMs: { get: () => first?.ageMs ?? null },

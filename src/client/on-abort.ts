@@ -18,9 +18,6 @@ export function onAbort(signal: AbortSignal | undefined, call: () => void): void
     known.calls.add(call);
     return;
   }
-  if (typeof signal.addEventListener !== 'function') {
-    throw new TypeError(`The signal must be an AbortSignal, not ${String(signal)}`);
-  }
   const calls = new Set([call]);
   const callAll = (): void => {
     listening.delete(signal);

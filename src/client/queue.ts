@@ -1,5 +1,6 @@
 import { ClusterError } from '../base/index.ts';
 import { mayPass } from './answer-errors.ts';
+import { bindMethods } from './bind-methods.ts';
 import type { Event } from './bodies.ts';
 import type { Cleanups } from './cleanups.ts';
 import type { JoinLimiter } from './join-limiter.ts';
@@ -117,6 +118,7 @@ export class QueueEntry implements Lock {
     this.token = file.revision;
     this.lease = lease;
     this.#ownsLease = ownsLease;
+    bindMethods(this);
     onAbort(lease.lost, this.#leaseLost);
     void this.#watchOwnFile();
   }

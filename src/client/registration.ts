@@ -13,6 +13,7 @@ import {
 import { mayPass } from './answer-errors.ts';
 import { aLeaseLength } from './arguments.ts';
 import { pauseMs } from './back-off.ts';
+import { bindMethods } from './bind-methods.ts';
 import type { Event } from './bodies.ts';
 import type { KeepAlives } from './keep-alives.ts';
 import type { Lease, LeaseOptions } from './lease.ts';
@@ -135,6 +136,7 @@ export class Registered implements Registration {
     this.service = service;
     this.#id = id;
     this.#instance = instance;
+    bindMethods(this);
   }
 
   get id(): string {
@@ -146,6 +148,9 @@ export class Registered implements Registration {
   }
 
   report(state: InstanceState, reason = ''): void {
+    // Readers would ignore a file with an invalid state, and the instance would vanish.
+    const parsed = parseInstance(utf8(JSON.stringify({ address: this.#instance.address, state })));
+    if (typeof parsed === 'string') throw new TypeError(`Cannot report: ${parsed}`);
     this.#instance = { ...this.#instance, state, reason: reason.slice(0, reasonMax) };
     this.#wake();
   }
@@ -155,7 +160,12 @@ export class Registered implements Registration {
     this.#wake();
   }
 
-  close(timeoutMs = closeMs): Promise<void> {
+  close(): Promise<void> {
+    return this.closeWithin(closeMs);
+  }
+
+  /** `timeoutMs` applies to each of the two last requests. */
+  closeWithin(timeoutMs: number): Promise<void> {
     this.#closing ??= this.#leave(timeoutMs);
     return this.#closing;
   }

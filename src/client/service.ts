@@ -1,6 +1,7 @@
 import { ClusterError, type Prng } from '../base/index.ts';
 import type { Clock } from '../ports/index.ts';
 import { type Endpoint, type ServiceFile, ServiceTable, serviceFolder } from '../services/index.ts';
+import { bindMethods } from './bind-methods.ts';
 import type { WalkedFile } from './bodies.ts';
 import { type Changes, type ChangesClient, changes } from './changes.ts';
 import { loop } from './loop.ts';
@@ -99,6 +100,7 @@ class FollowedService implements Service {
     this.#parts = parts;
     this.#tag = tag;
     this.name = name;
+    bindMethods(this);
   }
 
   get ended(): AbortSignal {

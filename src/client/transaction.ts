@@ -1,4 +1,4 @@
-import { ClusterError, type LeaseId, limits, noLease } from '../base/index.ts';
+import { ClusterError, type LeaseId, noLease } from '../base/index.ts';
 import { sequencePath } from '../paths/index.ts';
 import {
   type NativeCompare,
@@ -7,11 +7,12 @@ import {
   type NativeReply,
   type NativeResult,
   relations,
-  transactionBytes,
 } from '../protocol/client/index.ts';
-import { aBody, aText, aWhole, frameOverheadBytes, tooLarge } from './arguments.ts';
+import { aBody, aText, aWhole } from './arguments.ts';
 import { FileContent } from './bodies.ts';
 import { heldLease, idOf, type Lease } from './lease.ts';
+import { counterTerms, creationTerms, otherConditions } from './option-rules.ts';
+import { captureOptions, type OptionRules } from './options.ts';
 import type { Counted, Created } from './types.ts';
 
 /** Something that must hold of a file; `when` makes them. */
@@ -119,12 +120,24 @@ type WriteTerms = {
   readonly lease?: Lease | number;
 };
 
+const putRules = {
+  names: ['guard', 'ifAbsent', 'lease'],
+  unsupported: otherConditions,
+} as const satisfies OptionRules;
+const delRules = {
+  names: ['guard'],
+  unsupported: (name, value) =>
+    name === 'recursive' ? 'del() deletes one file' : otherConditions(name, value),
+} as const satisfies OptionRules;
+const createRules = { names: ['lease'], unsupported: creationTerms } as const satisfies OptionRules;
+const countRules = { names: ['guard'], unsupported: counterTerms } as const satisfies OptionRules;
+
 const leaseOf = (path: string, lease: Lease | number | undefined): LeaseId =>
   heldLease(`Cannot write ${aText(path, 'path')}`, lease);
 
 /** JavaScript would pass over it, and the write take what others wrote. */
 function refuseRevision(path: string, terms: object): void {
-  if (!('ifRevision' in terms)) return;
+  if (!('ifRevision' in Object(terms))) return;
   const instead = `when.changed(${aText(path, 'path')}, '=', revision)`;
   throw new TypeError(`In a transaction a compare stands for "ifRevision": ${instead}`);
 }
@@ -136,7 +149,8 @@ export const put = (
   terms: WriteTerms = {},
 ): OperationOf<'set'> => {
   refuseRevision(path, terms);
-  const { ifAbsent = false, guard = ifAbsent ? 0 : -1, lease } = terms;
+  const { ifAbsent = false, guard = ifAbsent ? 0 : -1, lease } = captureOptions(terms, putRules);
+  if (ifAbsent && guard !== 0) throw new TypeError('Give only one of "ifAbsent", "guard"');
   return {
     kind: 'set',
     path: aPath(path),
@@ -149,60 +163,47 @@ export const put = (
 /** Deletes a file. */
 export const del = (path: string, terms: Pick<WriteTerms, 'guard'> = {}): OperationOf<'delete'> => {
   refuseRevision(path, terms);
-  return { kind: 'delete', path: aPath(path), rev: aWhole(terms.guard ?? -1, 'guard') };
+  const { guard } = captureOptions(terms, delRules);
+  return { kind: 'delete', path: aPath(path), rev: aWhole(guard ?? -1, 'guard') };
 };
 
 /** Makes a file with a name of its own, as `Client.create`. */
 export const create = (
   prefix: string,
   body: Uint8Array | string,
-  { lease }: Pick<WriteTerms, 'lease'> = {},
+  terms: Pick<WriteTerms, 'lease'> = {},
 ): OperationOf<'create'> => ({
   kind: 'create',
   prefix: aPath(prefix),
   body: aBody(body),
-  lease: leaseOf(prefix, lease),
+  lease: leaseOf(prefix, captureOptions(terms, createRules).lease),
 });
+
+function counterGuard(terms: Pick<WriteTerms, 'guard'>): number {
+  const { guard = -1 } = captureOptions(terms, countRules);
+  return guard;
+}
 
 /** Adds to a number, as `Client.count`. */
 export const count = (
   path: string,
   delta: number,
-  { guard = -1 }: Pick<WriteTerms, 'guard'> = {},
+  terms: Pick<WriteTerms, 'guard'> = {},
 ): OperationOf<'count'> => ({
   kind: 'count',
   path: aPath(path),
   delta: aWhole(delta, 'delta'),
-  rev: aWhole(guard, 'guard'),
+  rev: aWhole(counterGuard(terms), 'guard'),
 });
 
 /** Reads a file, as those before it in the branch left it. */
 export const get = (path: string): OperationOf<'get'> => ({ kind: 'get', path: aPath(path) });
 
-type Branches = {
+export type Branches = {
   readonly compares: readonly Compare[];
   readonly ifTrue: readonly Operation[];
   readonly ifFalse: readonly Operation[];
 };
-
-/** Its parts, and about how many bytes it takes to send. @throws ERR_TOO_LARGE. */
-export function checkTransaction(
-  action: string,
-  { compares = [], ifTrue = [], ifFalse = [] }: Transaction,
-): Branches & { readonly size: number } {
-  const { transactionBytesMax, transactionOperationsMax } = limits;
-  const parts = [...compares, ...ifTrue, ...ifFalse];
-  if (parts.length > transactionOperationsMax) {
-    const most = `a transaction has at most ${transactionOperationsMax} compares and operations`;
-    throw tooLarge(action, `${most}, this one ${parts.length}`);
-  }
-  const bytes = transactionBytes(parts);
-  if (bytes > transactionBytesMax) {
-    const most = `paths and bodies of a transaction have at most ${transactionBytesMax} bytes`;
-    throw tooLarge(action, `${most}, these ${bytes}`);
-  }
-  return { compares, ifTrue, ifFalse, size: bytes + frameOverheadBytes };
-}
 
 /** The answer, each result as its operation says. @throws ERR_BAD_FRAME when they do not fit together. */
 export function decisionOf(

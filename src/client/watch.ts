@@ -3,6 +3,7 @@ import type { Clock, Timer } from '../ports/index.ts';
 import type { NativeEvent, NativeReply, NativeRequest } from '../protocol/client/index.ts';
 import { errorOf } from './answer-errors.ts';
 import { pauseMs } from './back-off.ts';
+import { bindMethods } from './bind-methods.ts';
 import { Event } from './bodies.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
@@ -75,6 +76,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     this.#plan = plan;
     this.#last = plan.to ?? Number.POSITIVE_INFINITY;
     this.#next = plan.from ?? 1;
+    bindMethods(this, ['next', 'return']);
   }
 
   start(): this {

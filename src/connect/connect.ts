@@ -6,28 +6,15 @@ import type { TlsFiles, TlsTexts } from '../ports/index.ts';
 import { clientTls } from '../tls/index.ts';
 import { processClock } from './clock.ts';
 import { webSocketDial } from './dial.ts';
+import {
+  type ConnectOptions,
+  captureConnectOptions,
+  captureTlsFiles,
+  checkedTlsTexts,
+} from './options.ts';
 
 /** How long `connect` looks for a node, unless told. */
 const openTimeoutMs = 5000;
-
-/** Where a cluster is: a URI, or its parts. */
-export type ConnectOptions = Omit<ClientOptions, 'addresses'> & {
-  /** `doozer:?ca=HOST:PORT&cn=NAME&sk=SECRET`; `doozers:?...` with TLS. */
-  readonly uri?: string;
-  /** host:port of nodes, beside those of the URI. */
-  readonly addresses?: readonly string[];
-  /** A cluster in which the `cn` of the URI is looked up. Without it `cn` has no meaning, as ever. */
-  readonly bootUri?: string;
-  /**
-   * TLS, with the public CAs (`true`), with files, or with the texts that a function returns for each connection. Files beat those of the
-   * URI. With a URI it must begin with `doozers:`; with addresses alone this is what turns TLS on.
-   */
-  readonly tls?: boolean | TlsFiles | (() => TlsTexts);
-  /** How long to look for a node before giving up. Default 5,000 ms. */
-  readonly openTimeoutMs?: number;
-  /** Stops looking. Without meaning once the client is there. */
-  readonly signal?: AbortSignal;
-};
 
 /** The client's own options, and how its connections are encrypted. */
 type Resolved = {
@@ -49,10 +36,11 @@ type Resolved = {
  * await client.close();
  */
 export async function connect(where: string | ConnectOptions): Promise<Client> {
-  const options = typeof where === 'string' ? { uri: where } : where;
-  if (typeof options !== 'object' || options === null) {
-    throw new TypeError(`connect() takes a URI or options, not ${String(options)}`);
+  const given = typeof where === 'string' ? { uri: where } : where;
+  if (typeof given !== 'object' || given === null) {
+    throw new TypeError(`connect() takes a URI or options, not ${String(given)}`);
   }
+  const options = captureConnectOptions(given);
   const { openTimeoutMs: timeoutMs = openTimeoutMs, signal } = options;
   const endMs = performance.now() + aTime(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
@@ -142,8 +130,8 @@ function tlsOf(
   if (!['boolean', 'object', 'function'].includes(typeof option)) {
     throw new TypeError(`"tls" is true, false, files or a function, not ${String(option)}`);
   }
-  if (typeof option === 'function') return option;
-  return clientTls(option === true ? ofUri : { ...ofUri, ...option });
+  if (typeof option === 'function') return checkedTlsTexts(option);
+  return clientTls(option === true ? ofUri : captureTlsFiles(option, ofUri));
 }
 
 function addressesOf(given: readonly string[]): string[] {

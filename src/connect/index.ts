@@ -99,5 +99,5 @@ export type {
   WrittenBy,
 } from '../protocol/client/index.ts';
 export type { Endpoint, Instance, InstanceState } from '../services/index.ts';
-export type { ConnectOptions } from './connect.ts';
 export { connect } from './connect.ts';
+export type { ConnectOptions } from './options.ts';

@@ -1,3 +1,4 @@
+import { intendedOption } from '../base/index.ts';
 import { type Client, connect } from '../connect/index.ts';
 import type { NodeOrders } from './messages.ts';
 import type { ClientOfNode } from './types.ts';
@@ -10,9 +11,15 @@ export function uriOf(addresses: readonly string[], { tls }: NodeOrders): string
 }
 
 /** A client with the secret and the certificates of the nodes, unless `options` has others. */
-export const connectTo = (
+export async function connectTo(
   addresses: readonly string[],
   { clusterName, secrets, tls }: NodeOrders,
   options: ClientOfNode,
-): Promise<Client> =>
-  connect({ addresses, clusterName, secret: secrets.rw, tls: tls ?? false, ...options });
+): Promise<Client> {
+  // The default would hide a misspelled `secret` from `connect`, and give the client the right to write.
+  const namesSecret = (name: string): boolean =>
+    name !== 'secrets' && intendedOption(name, ['secret']) !== null;
+  const hasOwnSecret = Object.keys(options ?? {}).some(namesSecret);
+  const secret = hasOwnSecret ? {} : { secret: secrets.rw };
+  return connect({ addresses, clusterName, ...secret, tls: tls ?? false, ...options });
+}

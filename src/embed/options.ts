@@ -1,7 +1,7 @@
 // Options as a program gives them, checked before anything is started.
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { limits, logLevels, parseLogLevel } from '../base/index.ts';
+import { isAbortSignal, limits, logLevels, optionHint, parseLogLevel } from '../base/index.ts';
 import {
   defaultWebPort,
   isClusterName,
@@ -142,8 +142,9 @@ function checkKinds(
     const name = within + key;
     const kind = Object.hasOwn(expected, key) ? expected[key] : undefined;
     if (kind === undefined) {
-      const names = Object.keys(expected).join(', ');
-      throw new TypeError(`There is no option "${name}"; there are: ${names}`);
+      throw new TypeError(
+        `There is no option "${name}"; ${optionHint(key, Object.keys(expected))}`,
+      );
     }
     if (value !== undefined) checkKind(name, value, kind);
   }
@@ -159,7 +160,7 @@ function checkKind(name: string, value: unknown, kind: Kind): void {
     );
   }
   if (kind === 'signal') {
-    if (typeof (value as Partial<AbortSignal> | null)?.addEventListener === 'function') return;
+    if (isAbortSignal(value)) return;
     throw wrong(name, value, 'an AbortSignal');
   }
   if (kind === 'list') {

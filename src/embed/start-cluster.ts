@@ -65,7 +65,7 @@ export async function startCluster(
     );
   }
   const orders = ordersOf(options);
-  const { nodes, thread } = await started(count, orders, options);
+  const { nodes, thread } = await started(count, orders, { ...options });
   const addresses = nodes.map(({ address }) => address);
   let stopped: Promise<void> | null = null;
   const stopAll = async () => {

@@ -93,7 +93,7 @@ describe('keys', () => {
       await expect(orders.take(count)).rejects.toThrow(/^The count must be from 1 to 1000000/);
     }
     const misspelt = { form: 'short', strat: 10_001 } as const;
-    expect(() => client.keys('x', misspelt)).toThrow(/no option "strat", only form, start, skip/);
+    expect(() => client.keys('x', misspelt)).toThrow('no option "strat"; did you mean "start"?');
     expect(() => client.keys('x', { form: 'ulid' as never })).toThrow(
       'one of uuid, number, short, not ulid',
     );

@@ -134,6 +134,16 @@ describe('a signal', () => {
       expect(outcome).toMatchObject(ended(name) as object);
     });
 
+    it.each([
+      [{ signal: new AbortController(), timeoutMs: 50 }, 'not an AbortController'],
+      [{ signal: new EventTarget() }, 'must be an AbortSignal'],
+      [{ abortSignal: new AbortController().signal }, 'did you mean "signal"?'],
+    ])('is validated before anything starts: %#', async (options, message) => {
+      const world = new World();
+      await expect(async () => begin(world.client(), options)).rejects.toThrow(message);
+      expect([world.dialled, world.clock.timers]).toEqual([[], 0]);
+    });
+
     it('ends it before anything is sent, when it was aborted already', async () => {
       const world = new World();
       const [node] = world.nodes;

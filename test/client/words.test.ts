@@ -44,7 +44,7 @@ describe('a write', () => {
     await expect(client.set('/a', 'x', both)).rejects.toThrow(/"ifAbsent", "ifRevision"/);
     const misspelt = { ifabsent: true } as object;
     await expect(client.set('/a', 'x', misspelt)).rejects.toThrow(
-      /no option "ifabsent", only ifAb/,
+      'no option "ifabsent"; did you mean "ifAbsent"?',
     );
     for (const operation of [() => put('/a', 'x', newest), () => del('/a', newest)]) {
       expect(operation).toThrow(`when.changed("/a", '=', revision)`);

@@ -18,6 +18,7 @@ describe('a node inside a program', () => {
     expect(await client.self()).toBe(first.id);
     await client.set('/kept', 'body', 0);
     await client.close();
+    await expect(first.connect({ secert: 'x' })).rejects.toThrow('did you mean "secret"?');
     expect(lines.map(({ msg }) => msg)).toContain('cluster founded');
 
     const twice = startNode(options);
@@ -68,7 +69,9 @@ describe('a node inside a program', () => {
 
 test('options that are none are refused before anything starts', async () => {
   const refused: [object, string][] = [
-    [{ sede: [] }, 'TypeError: There is no option "sede"'],
+    [{ sede: [] }, 'TypeError: There is no option "sede"; did you mean "seed"?'],
+    [{ ssl: {} }, 'TypeError: There is no option "ssl"; did you mean "tls"?'],
+    [{ colour: 1 }, 'TypeError: There is no option "colour"; the options are listen, '],
     [{ seed: '10.0.0.1' }, 'TypeError: The option "seed" must be a list of texts, not "10.0.0.1"'],
     [{ seed: ['0.0.0.0:1'] }, 'TypeError: The option "seed" must be HOST or HOST:PORT'],
     [{ seed: ['a'], attach: ['b'] }, 'TypeError: Use "seed" or "attach"'],

@@ -1,0 +1,28 @@
+type Method = (...args: unknown[]) => unknown;
+
+/**
+ * Makes the methods of `handle` work without their receiver, as in `const { release } = lock`. Binds all methods of its
+ * class unless `names` are given.
+ *
+ * The bound methods are not enumerable, and call whatever the prototype has at the time of the call, so spreading a
+ * handle and instrumenting its class work as for any other object.
+ */
+export function bindMethods(handle: object, names?: readonly string[]): void {
+  const prototype = Object.getPrototypeOf(handle) as Record<PropertyKey, Method>;
+  for (const name of names ?? methodNames(prototype)) {
+    const value: Method = (...args) =>
+      prototype[name]?.apply(handle, isArrayCallback(args) ? [args[0]] : args);
+    Object.defineProperty(handle, name, { value, writable: true, configurable: true });
+  }
+}
+
+const methodNames = (prototype: object): PropertyKey[] =>
+  Reflect.ownKeys(prototype).filter(
+    (name) =>
+      name !== 'constructor' &&
+      typeof Object.getOwnPropertyDescriptor(prototype, name)?.value === 'function',
+  );
+
+/** `paths.map(client.delete)` also passes an index and the array, which are neither a guard nor options. */
+const isArrayCallback = (args: readonly unknown[]): boolean =>
+  typeof args[1] === 'number' && Array.isArray(args[2]) && args[2][args[1]] === args[0];

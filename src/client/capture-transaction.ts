@@ -1,0 +1,117 @@
+// Validates the arguments of `transact`, and copies them so that the caller may reuse its arrays and buffers.
+import { isRecord, limits, noLease, shown } from '../base/index.ts';
+import { transactionBytes } from '../protocol/client/index.ts';
+import { frameOverheadBytes, tooLarge } from './arguments.ts';
+import { callRules, isCondition, isLease, useCompare } from './option-rules.ts';
+import { captureOptions, type OptionRules } from './options.ts';
+import type { Branches, Compare, Operation, Transaction } from './transaction.ts';
+import type { CallOptions } from './types.ts';
+
+type Part = Compare | Operation;
+
+type CapturedTransaction = {
+  readonly branches: Branches;
+  /** About how many bytes it takes to send. */
+  readonly size: number;
+  readonly bounds: CallOptions;
+};
+
+const compareKinds: readonly unknown[] = ['changed', 'created', 'value', 'lease', 'exists'];
+const operationKinds: readonly unknown[] = ['set', 'delete', 'create', 'count', 'get'];
+const lists = ['compares', 'ifTrue', 'ifFalse'] as const;
+
+const isCompare = (part: unknown): boolean =>
+  isRecord(part) && compareKinds.includes(part['kind']) && 'path' in part;
+
+/** An event has the kind `set` or `delete` too, and a revision. */
+const isOperation = (part: unknown): boolean =>
+  isRecord(part) &&
+  operationKinds.includes(part['kind']) &&
+  ('path' in part || 'prefix' in part) &&
+  !('revision' in part);
+
+/** @throws TypeError, ERR_TOO_LARGE. */
+export function captureTransaction(
+  action: string,
+  transaction: Transaction,
+  givenOptions: CallOptions,
+): CapturedTransaction {
+  if (!transaction || isOperation(transaction) || isCompare(transaction)) {
+    throw new TypeError('Expected a transaction such as { compares: [...], ifTrue: [...] }');
+  }
+  const given = captureOptions(transaction, { names: lists });
+  const { compares = [], ifTrue = [], ifFalse = [] } = given;
+  for (const name of lists) {
+    if (given[name] === undefined || Array.isArray(given[name])) continue;
+    throw new TypeError(`"${name}" must be an array, as in { ${name}: [...] }`);
+  }
+  const parts = [...compares, ...ifTrue, ...ifFalse];
+  const options = captureOptions(givenOptions, optionRulesFor(parts));
+  checkNothingIsIgnored(transaction, parts, options);
+  const size = sizeOf(action, parts);
+  const branches = {
+    compares: compares.map(copyOf),
+    ifTrue: ifTrue.map(copyOf),
+    ifFalse: ifFalse.map(copyOf),
+  };
+  return { branches, size, bounds: options };
+}
+
+/** Conditions and leases belong in the transaction. A shared `lease` is harmless if every new file has a lease. */
+const optionRulesFor = (parts: readonly Part[]): OptionRules<keyof CallOptions> => ({
+  ...callRules,
+  unsupported: (name, value) => {
+    if (Array.isArray(value)) {
+      return ignoredParts(value, parts).some(isCompare)
+        ? 'pass it in the first argument'
+        : undefined;
+    }
+    if (isCondition(name, value) && !parts.includes(value as Part)) return useCompare;
+    const lacksLease = (part: Part): boolean =>
+      (part.kind === 'set' || part.kind === 'create') && part.lease === noLease;
+    return isLease(name) && parts.some(lacksLease) ? 'pass it to put() or create()' : undefined;
+  },
+});
+
+const ignoredParts = (values: readonly unknown[], parts: readonly unknown[]): unknown[] =>
+  values.filter((part) => !parts.includes(part));
+
+/** Finds compares and operations under any other name, and options that belong in the second argument. */
+function checkNothingIsIgnored(
+  transaction: Transaction,
+  parts: readonly Part[],
+  options: CallOptions,
+): void {
+  for (const [name, value] of Object.entries(transaction) as [string, unknown][]) {
+    if (!value || lists.some((list) => list === name)) continue;
+    const ignored = ignoredParts(Array.isArray(value) ? value : [value], parts);
+    let advice: string | undefined;
+    if (ignored.some(isCompare)) advice = 'did you mean "compares"?';
+    else if (transaction.ifTrue === undefined && ignored.some(isOperation)) {
+      advice = 'did you mean "ifTrue"?';
+    } else if ((name === 'signal' || name === 'timeoutMs') && options[name] === undefined) {
+      advice = 'pass it in the second argument';
+    } else if (name === 'ifRevision' || name === 'ifAbsent') advice = useCompare;
+    if (advice !== undefined)
+      throw new TypeError(`A transaction has no "${shown(name)}"; ${advice}`);
+  }
+}
+
+function sizeOf(action: string, parts: readonly Part[]): number {
+  const { transactionBytesMax, transactionOperationsMax } = limits;
+  if (parts.length > transactionOperationsMax) {
+    const most = `a transaction has at most ${transactionOperationsMax} compares and operations`;
+    throw tooLarge(action, `${most}, this one ${parts.length}`);
+  }
+  const bytes = transactionBytes(parts);
+  if (bytes > transactionBytesMax) {
+    const most = `paths and bodies of a transaction have at most ${transactionBytesMax} bytes`;
+    throw tooLarge(action, `${most}, these ${bytes}`);
+  }
+  return bytes + frameOverheadBytes;
+}
+
+const copyOf = <Kind extends Part>(part: Kind): Kind =>
+  'body' in part && part.body instanceof Uint8Array
+    ? { ...part, body: new Uint8Array(part.body) }
+    : { ...part };

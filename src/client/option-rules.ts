@@ -1,0 +1,104 @@
+// The options that each kind of method accepts.
+import { intendedOption } from '../base/index.ts';
+import type { OptionRules } from './options.ts';
+
+const bounds = ['signal', 'timeoutMs'] as const;
+const freshness = ['revision', 'local', 'atLeast'] as const;
+
+/** Whether the property asks for a conditional write. A guard of -1 is no condition. */
+export function isCondition(name: string, value: unknown): boolean {
+  if (name === 'guard') return value !== -1;
+  return (
+    /^(if[A-Z_]|compares?$)/.test(name) ||
+    intendedOption(name, ['ifAbsent', 'ifRevision', 'guard']) !== null
+  );
+}
+
+export const isLease = (name: string): boolean => intendedOption(name, ['lease']) !== null;
+
+const aCompare = 'a compare in a transaction, such as when.changed() or when.absent()';
+export const useCompare = `use ${aCompare}`;
+
+/** For an operation that takes a guard. */
+export const otherConditions = (name: string, value: unknown): string | undefined =>
+  isCondition(name, value) ? `use "guard", or ${aCompare}` : undefined;
+
+export const counterTerms = (name: string, value: unknown): string | undefined =>
+  isLease(name) ? 'a counter cannot be given a lease' : otherConditions(name, value);
+
+/** A numbered file is always new, so `ifAbsent` holds. */
+export const creationTerms = (name: string, value: unknown): string | undefined =>
+  name !== 'ifAbsent' && isCondition(name, value) ? useCompare : undefined;
+
+export const callRules = { names: bounds } as const satisfies OptionRules;
+
+export const loopRules = { names: ['signal'] } as const satisfies OptionRules;
+
+export const readRules = {
+  names: [...freshness, ...bounds],
+  unrelated: ['locale', 'locals'],
+} as const satisfies OptionRules;
+
+export const listRules = {
+  ...readRules,
+  names: ['after', ...readRules.names],
+  unsupported: (name) =>
+    name === 'limit' || name === 'offset'
+      ? 'leave the loop to stop early, and use "after" to continue'
+      : undefined,
+} as const satisfies OptionRules;
+
+export const watchRules = {
+  names: ['from', 'to', 'previous', 'signal'],
+} as const satisfies OptionRules;
+
+export const writeRules = {
+  names: ['ifAbsent', 'ifRevision', 'guard', 'lease', ...bounds],
+  isStrict: true,
+} as const satisfies OptionRules;
+
+export const createRules = {
+  names: ['lease', ...bounds],
+  unsupported: creationTerms,
+} as const satisfies OptionRules;
+
+export const countRules = {
+  names: ['guard', ...bounds],
+  unsupported: counterTerms,
+} as const satisfies OptionRules;
+
+export const grantRules = { names: ['keep', ...bounds] } as const satisfies OptionRules;
+
+export const campaignRules = {
+  names: ['lengthMs', 'lease', ...bounds],
+} as const satisfies OptionRules;
+
+export const lockRules = { names: [...campaignRules.names, 'body'] } as const satisfies OptionRules;
+
+/** `tryLock` does not wait, whatever these say. */
+export const tryLockRules = { ...lockRules, unrelated: ['wait'] } as const satisfies OptionRules;
+
+export const keysRules = {
+  names: ['form', 'start', 'skip'],
+  isStrict: true,
+} as const satisfies OptionRules;
+
+export const serviceRules = { names: ['tag', ...bounds] } as const satisfies OptionRules;
+
+export const instanceRules = {
+  names: ['address', 'id', 'ports', 'tags', 'version', 'meta', 'state', 'reason', 'lengthMs'],
+  unrelated: ['port', 'stage', 'stats'],
+  // An endpoint that `service` returned has a weight, and all of these fields.
+  unsupported: (name, _, given) =>
+    name === 'weight' && !['id', 'ports', 'meta', 'state'].every((field) => field in given)
+      ? 'set it with "doozer services -weight"'
+      : undefined,
+} as const satisfies OptionRules;
+
+export const disconnectRules = {
+  names: ['port', ...bounds],
+} as const satisfies OptionRules;
+
+export const entriesRules = {
+  names: ['waitMs', 'bytesMax', 'replica', ...bounds],
+} as const satisfies OptionRules;

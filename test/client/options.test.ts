@@ -1,0 +1,96 @@
+// Options that would be dropped are rejected before anything is sent. Harmless properties are ignored.
+import { describe, expect, it } from 'vitest';
+import { count, create, del, put, when } from '../../src/client/index.ts';
+import { begin, settle } from './world.ts';
+
+const { signal } = new AbortController();
+const ifTrue = [put('/a', 'x')];
+const compares = [when.exists('/none')];
+const address = '10.0.0.5:80';
+
+describe('a mistake that could change the outcome', () => {
+  it.each([
+    [(c) => c.transact({ compare: compares, ifTrue }), 'did you mean "compares"?'],
+    [(c) => c.transact({ checks: compares, ifTrue }), 'did you mean "compares"?'],
+    [(c) => c.transact({ compares: [], guard: compares[0], ifTrue }), 'did you mean "compares"?'],
+    [(c) => c.transact({ success: ifTrue }), 'did you mean "ifTrue"?'],
+    [(c) => c.transact({ writes: ifTrue }), 'did you mean "ifTrue"?'],
+    [(c) => c.transact({ ifTrue, else: ifTrue }), 'did you mean "ifFalse"?'],
+    [(c) => c.transact({ ifTrue, signal }), 'pass it in the second argument'],
+    [(c) => c.transact({ ifTrue }, { compares }), 'pass it in the first argument'],
+    [(c) => c.transact({ ifTrue }, { guard: compares[0] }), 'use a compare'],
+    [(c) => c.transact({ ifTrue }, { lease: 1 }), 'pass it to put()'],
+    [(c) => c.transact({ compares: compares[0], ifTrue }), '"compares" must be an array'],
+    [(c) => c.transact(ifTrue), 'not an array'],
+    [(c) => c.transact(ifTrue[0]), 'Expected a transaction'],
+    [(c) => c.set('/a', '', { revision: 1 }), 'did you mean "ifRevision"?'],
+    [(c) => c.set('/a', '', { ifAbsent: 'yes' }), '"ifAbsent" must be true or false'],
+    [(c) => c.set('/a', '', -1, { ifAbsent: true }), 'the guard -1 is the condition'],
+    [(c) => c.set('/a', '', -1, { ttl: 5 }), 'did you mean "lease"?'],
+    [(c) => c.set('/a', '', signal), 'did you mean { signal }?'],
+    [(c) => c.delete('/a', -1, { ifRevision: 1 }), 'the guard -1 is the condition'],
+    [(c) => c.create('/a/', '', { leaseId: 1 }), 'did you mean "lease"?'],
+    [(c) => c.create('/a/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
+    [(c) => c.count('/a', 1, { gaurd: 0 }), 'did you mean "guard"?'],
+    [(c) => c.count('/a', 1, { ifRevision: 1 }), 'use "guard"'],
+    [(c) => c.count('/a', 1, { lease: 1 }), 'cannot be given a lease'],
+    [(c) => c.get('/a', { rev: 1 }), 'did you mean "revision"?'],
+    [(c) => c.get('/a', 1), 'not a number'],
+    [(c) => c.get('/a', { local: 'false' }), '"local" must be true or false'],
+    [(c) => c.stat('/a', { atleast: 1 }), 'did you mean "atLeast"?'],
+    [(c) => c.walk('/*', { limit: 1 }), 'leave the loop'],
+    [(c) => c.watch('/a', { form: 1 }), 'did you mean "from"?'],
+    [(c) => c.watch('/a', { revision: 1 }), 'did you mean "from"?'],
+    [(c) => c.grant(1000, { keepAlive: false }), 'did you mean "keep"?'],
+    [(c) => c.lock('/a', { timeout: 1 }), 'did you mean "timeoutMs"?'],
+    [(c) => c.lock('/a', { wait: false }), 'did you mean "timeoutMs"?'],
+    [(c) => c.campaign('/a', '', { ttl: 5 }), 'did you mean "lengthMs"?'],
+    [(c) => c.resumeLock({ path: '/a/1', token: '1', lease: 1 }), 'token must be a whole number'],
+    [(c) => c.service('a', { tags: ['blue'] }), 'did you mean "tag"?'],
+    [(c) => c.register('a', { address, tag: 'blue' }), 'did you mean "tags"?'],
+    [(c) => c.register('a', { address, weight: 5 }), 'doozer services -weight'],
+    [(c) => c.admin.disconnect('10.0.0.5', { prot: 80 }), 'did you mean "port"?'],
+    [() => put('/a', '', { ifNotExists: true }), 'did you mean "ifAbsent"?'],
+    [() => put('/a', '', { ifAbsent: true, guard: 5 }), 'only one of'],
+    [() => del('/a', { rev: 1 }), 'did you mean "guard"?'],
+    [() => create('/a/', '', { Lease: 1 }), 'did you mean "lease"?'],
+    [() => count('/a', 1, { ifAbsent: true }), 'use "guard"'],
+  ])('is rejected: %s', async (call, message) => {
+    const { client, node } = begin();
+    await expect(async () => call(client)).rejects.toThrow(message);
+    await settle();
+    expect(node.requests).toEqual([]);
+  });
+});
+
+describe('a harmless property', () => {
+  const settings = { name: 'app', port: 80, locale: 'de', locals: {}, retries: 3, release: '1.0' };
+
+  it('of shared options or application settings is ignored', async () => {
+    const { client } = begin();
+    const lease = await client.grant(5000, settings);
+    const shared = { ...settings, signal, timeoutMs: 1000, timeout: 5, lease, ttl: undefined };
+    const revision = await client.set('/a', 'x', 0, { ...shared, ifAbsent: true });
+    expect(await client.get('/a', shared)).toMatchObject({ lease: lease.id });
+    const watch = client.watch('/a', { ...shared, revision, from: revision });
+    expect((await watch.next()).value).toMatchObject({ revision });
+    const plan = { ...settings, ifTrue: [put('/b', '', shared)], undo: [del('/b')] };
+    expect(await client.transact(plan, shared)).toMatchObject({ succeeded: true });
+    expect(await client.lock('/l', shared)).toMatchObject({ lease });
+    expect(await client.register('a', { ...settings, address }, shared)).toMatchObject({
+      service: 'a',
+    });
+    expect(await client.get('/a', false)).not.toBeNull();
+  });
+
+  it('of a result or a handle is ignored', async () => {
+    const { client } = begin();
+    const lock = await client.lock('/l');
+    const created = await client.create('/q/', '', lock);
+    expect(await client.get(created.path, created)).toMatchObject({ lease: lock.lease.id });
+    expect(await client.count('/n', 1, await client.count('/n', 1))).toMatchObject({ value: 2 });
+    await client.register('a', { address });
+    const endpoint = (await client.service('a')).pick();
+    expect(await client.register('b', endpoint)).toMatchObject({ id: endpoint.id });
+  });
+});
