@@ -37,7 +37,7 @@ export const folders = {
   run:       { kind: 'system', may: ['base', 'ports'], npm: [] },
   http:      { kind: 'system', may: ['base', 'paths', 'services', 'protocol', 'ports', 'server'], npm: [] },
   listeners: { kind: 'system', may: ['base', 'paths', 'tree', 'watch', 'protocol', 'ports', 'platform', 'tls', 'node', 'server', 'webview', 'http'], npm: ['ws', 'prom-client', 'preact', 'htm'] },
-  store:     { kind: 'system', may: ['base', 'ports'], npm: ['aws4fetch'] },
+  store:     { kind: 'system', may: ['base', 'ports'], npm: ['aws4fetch', 'undici'] },
   backup:    { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'protocol', 'ports', 'wal', 'client', 'node'], npm: [] },
   life:      { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'protocol', 'ports', 'wal', 'client', 'node', 'server', 'members', 'naming', 'backup'], npm: [] },
   sim:       { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'watch', 'protocol', 'ports', 'wal', 'client', 'links', 'node', 'server', 'members', 'naming', 'backup', 'life'], npm: [] },

@@ -3,21 +3,13 @@ import { exec } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { ClusterError, limits, trimmed } from '../base/index.ts';
+import { awsHost } from './bucket.ts';
+import { ask, type Credentials, fromJson, keys } from './credential-values.ts';
 import type { Env } from './env.ts';
-import { refused, unreachable } from './failure.ts';
-import { type Profile, readProfile } from './shared-files.ts';
-import { fetchText } from './web.ts';
-import { parseXml, textIn } from './xml.ts';
-
-export type Credentials = {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken: string | undefined;
-  /** `null`: no end is known. */
-  readonly endsMs: number | null;
-  /** Where they were found, for people. */
-  readonly source: string;
-};
+import { refused } from './failure.ts';
+import { endpointOf, type Profile, readProfile } from './shared-files.ts';
+import { assumeRole, assumeRoleWithWebIdentity, type Sts } from './sts.ts';
+import type { Fetch } from './web.ts';
 
 /** Where AWS gives credentials without being told where. */
 const places = {
@@ -72,20 +64,33 @@ export class CredentialSource {
   }
 }
 
-/** @throws ERR_STORE_REFUSED, ERR_STORE_UNREACHABLE */
-export async function findCredentials(env: Env, region: string): Promise<Credentials> {
-  const given = keys(
-    'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
-    env['AWS_ACCESS_KEY_ID'],
-    env['AWS_SECRET_ACCESS_KEY'],
-    env['AWS_SESSION_TOKEN'],
-  );
-  if (given !== null) return given;
-  if (env['AWS_WEB_IDENTITY_TOKEN_FILE'] && env['AWS_ROLE_ARN'])
-    return byWebIdentity(env, region, env['AWS_WEB_IDENTITY_TOKEN_FILE'], env['AWS_ROLE_ARN']);
+/** `send` makes the requests to STS. @throws ERR_STORE_REFUSED, ERR_STORE_UNREACHABLE */
+export async function findCredentials(
+  env: Env,
+  region: string,
+  send: Fetch = fetch,
+): Promise<Credentials> {
   const profile = await readProfile(env);
+  const sts: Sts = {
+    endpoint: endpointOf(env, profile, 'sts') ?? `https://${awsHost('sts', region)}`,
+    region,
+    sessionName: env['AWS_ROLE_SESSION_NAME'] || `doozer-${process.pid}`,
+    send,
+  };
+  const given = ofEnvironment(env);
+  const [tokenFile, role] = [env['AWS_WEB_IDENTITY_TOKEN_FILE'], env['AWS_ROLE_ARN']];
+  // Keys in the environment take precedence, unless the profile wants them for assuming its role.
+  const isSource =
+    profile.settings?.has('role_arn') &&
+    profile.settings.get('credential_source') === 'Environment';
+  if (given !== null && !isSource) return given;
+  if (given === null && tokenFile && role) return assumeRoleWithWebIdentity(sts, role, tokenFile);
+  if (profile.settings === null && env['AWS_PROFILE'])
+    throw refused(
+      `there is no profile "${profile.name}", which AWS_PROFILE names, in ~/.aws/config`,
+    );
   const found =
-    (await inProfile(env, region, profile)) ?? (await ofContainer(env)) ?? (await ofInstance(env));
+    (await inProfile(env, sts, profile, [])) ?? (await ofContainer(env)) ?? (await ofInstance(env));
   if (found !== null) return found;
   const unread = profile.unreadable.map((what) => `; cannot read ${what}`).join('');
   throw refused(
@@ -93,52 +98,89 @@ export async function findCredentials(env: Env, region: string): Promise<Credent
   );
 }
 
-function keys(
-  source: string,
-  accessKeyId = '',
-  secretAccessKey = '',
-  sessionToken = '',
-): Credentials | null {
-  const [id, secret] = [trimmed(accessKeyId), trimmed(secretAccessKey)];
-  if (id === '' && secret === '') return null;
-  if (id === '' || secret === '')
-    throw refused(`of the credentials for S3 one half is missing: set both ${source}`);
-  return {
-    accessKeyId: id,
-    secretAccessKey: secret,
-    sessionToken: trimmed(sessionToken) || undefined,
-    endsMs: null,
-    source,
-  };
-}
+const ofEnvironment = (env: Env): Credentials | null =>
+  keys(
+    'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+    env['AWS_ACCESS_KEY_ID'],
+    env['AWS_SECRET_ACCESS_KEY'],
+    env['AWS_SESSION_TOKEN'],
+  );
 
+/** `chain` lists the profiles whose `source_profile` led to this one. */
 async function inProfile(
   env: Env,
-  region: string,
-  { name, settings }: Profile,
+  sts: Sts,
+  profile: Profile,
+  chain: readonly string[],
 ): Promise<Credentials | null> {
+  const { name, settings } = profile;
+  if (settings === null) return null;
+  const role = settings.get('role_arn');
+  // As in AWS's tools, a source profile with keys ends the chain even if it has a role.
+  if (role === undefined || (chain.length > 0 && settings.has('aws_access_key_id')))
+    return ownCredentials(env, profile);
+  const session = { ...sts, sessionName: settings.get('role_session_name') ?? sts.sessionName };
+  const tokenFile = settings.get('web_identity_token_file');
+  if (tokenFile !== undefined) return assumeRoleWithWebIdentity(session, role, tokenFile);
+  if (settings.has('mfa_serial')) throw needsLogin(name, 'needs an MFA code');
+  const base = await roleSource(env, sts, profile, [...chain, name]);
+  if (base === null)
+    throw refused(
+      `the profile "${name}" has no credentials with which to assume ${role}: check its source_profile or credential_source`,
+    );
+  return assumeRole(session, role, base, settings);
+}
+
+/** Returns the credentials with which a profile assumes its role. */
+async function roleSource(
+  env: Env,
+  sts: Sts,
+  profile: Profile,
+  chain: readonly string[],
+): Promise<Credentials | null> {
+  const { name, settings } = profile;
+  const [from, provider] = [settings?.get('source_profile'), settings?.get('credential_source')];
+  if (from !== undefined && provider !== undefined)
+    throw refused(
+      `the profile "${name}" has both source_profile and credential_source: remove one`,
+    );
+  if (provider === 'Environment') return ofEnvironment(env);
+  if (provider === 'EcsContainer') return ofContainer(env);
+  if (provider === 'Ec2InstanceMetadata') return ofInstance(env);
+  if (provider !== undefined)
+    throw refused(
+      `the profile "${name}" has credential_source ${JSON.stringify(provider)}: use Environment, EcsContainer or Ec2InstanceMetadata`,
+    );
+  if (from === undefined || from === name) return ownCredentials(env, profile);
+  const source = await readProfile(env, from);
+  if (source.settings === null)
+    throw refused(`the source_profile "${from}" of the profile "${name}" does not exist`);
+  if (chain.includes(from) && !source.settings.has('aws_access_key_id'))
+    throw refused(`source_profile forms a loop: ${[...chain, from].join(', ')}`);
+  return inProfile(env, sts, source, chain);
+}
+
+/** Returns the credentials of a profile without regard to its role. */
+async function ownCredentials(env: Env, { name, settings }: Profile): Promise<Credentials | null> {
   const source = `the profile "${name}"`;
-  if (settings === null) {
-    if (!env['AWS_PROFILE']) return null;
-    throw refused(`there is no profile "${name}", which AWS_PROFILE names, in ~/.aws/config`);
-  }
   const given = keys(
     `aws_access_key_id and aws_secret_access_key in ${source}`,
-    settings.get('aws_access_key_id'),
-    settings.get('aws_secret_access_key'),
-    settings.get('aws_session_token'),
+    settings?.get('aws_access_key_id'),
+    settings?.get('aws_secret_access_key'),
+    settings?.get('aws_session_token'),
   );
   if (given !== null) return given;
-  const command = settings.get('credential_process');
+  const command = settings?.get('credential_process');
   if (command !== undefined) return byCommand(env, command, source);
-  const [token, role] = [settings.get('web_identity_token_file'), settings.get('role_arn')];
-  if (token !== undefined && role !== undefined) return byWebIdentity(env, region, token, role);
-  if (role === undefined && !settings.has('sso_session') && !settings.has('sso_start_url'))
-    return null;
-  throw refused(
-    `${source} logs in by SSO or takes a role; let AWS_PROFILE name a profile that has: credential_process = aws configure export-credentials --profile ${name} --format process`,
-  );
+  if (settings?.has('sso_session') || settings?.has('sso_start_url'))
+    throw needsLogin(name, 'logs in by SSO');
+  return null;
 }
+
+const needsLogin = (name: string, reason: string): ClusterError =>
+  refused(
+    `the profile "${name}" ${reason}; let AWS_PROFILE name a profile that has: credential_process = aws configure export-credentials --profile ${name} --format process`,
+  );
 
 async function byCommand(env: Env, command: string, source: string): Promise<Credentials> {
   const what = `credential_process of ${source}`;
@@ -156,40 +198,6 @@ async function byCommand(env: Env, command: string, source: string): Promise<Cre
     const why = trimmed(stderr).split('\n').at(-1)?.slice(0, 200) || 'it failed or took too long';
     throw refused(`${what} gave no credentials: ${why}`);
   }
-}
-
-async function byWebIdentity(
-  env: Env,
-  region: string,
-  tokenFile: string,
-  role: string,
-): Promise<Credentials> {
-  const source = `the role ${role}`;
-  let token: string;
-  try {
-    token = trimmed(await readFile(tokenFile, 'utf8'));
-  } catch (error) {
-    throw refused(`cannot read the token for ${source} in "${tokenFile}"`, error);
-  }
-  const endpoint =
-    env['AWS_ENDPOINT_URL_STS'] || env['AWS_ENDPOINT_URL'] || `https://${awsHost('sts', region)}`;
-  const answer = await ask(source, endpoint, limits.storeCredentialsMs, {
-    method: 'POST',
-    body: new URLSearchParams({
-      Action: 'AssumeRoleWithWebIdentity',
-      Version: '2011-06-15',
-      RoleArn: role,
-      RoleSessionName: env['AWS_ROLE_SESSION_NAME'] || `doozer-${process.pid}`,
-      WebIdentityToken: token,
-    }),
-  });
-  const found = parseXml(answer);
-  return complete(source, {
-    AccessKeyId: textIn(found, 'AccessKeyId'),
-    SecretAccessKey: textIn(found, 'SecretAccessKey'),
-    Token: textIn(found, 'SessionToken'),
-    Expiration: textIn(found, 'Expiration'),
-  });
 }
 
 async function ofContainer(env: Env): Promise<Credentials | null> {
@@ -246,41 +254,3 @@ async function ofInstance(env: Env): Promise<Credentials | null> {
   const [role = ''] = trimmed(await ask(source, roles, wait, { headers })).split('\n');
   return fromJson(source, await ask(source, roles + trimmed(role), wait, { headers }));
 }
-
-async function ask(source: string, url: string, ms: number, init: RequestInit): Promise<string> {
-  let answer: Awaited<ReturnType<typeof fetchText>>;
-  try {
-    answer = await fetchText(url, { ...init, signal: AbortSignal.timeout(ms) });
-  } catch {
-    throw unreachable(`no credentials: who gives those of ${source} does not answer`);
-  }
-  if (answer.status === 200) return answer.text;
-  const why = textIn(parseXml(answer.text), 'Code') ?? `status ${answer.status}`;
-  throw answer.status >= 500 || answer.status === 429
-    ? unreachable(`no credentials: who gives those of ${source} answers ${why}`)
-    : refused(`no credentials: those of ${source} were refused: ${why}`);
-}
-
-function fromJson(source: string, text: string): Credentials {
-  let found: unknown;
-  try {
-    found = JSON.parse(text);
-  } catch {
-    found = null;
-  }
-  return complete(source, typeof found === 'object' && found !== null ? { ...found } : {});
-}
-
-function complete(source: string, found: Readonly<Record<string, unknown>>): Credentials {
-  const word = (name: string): string | undefined =>
-    typeof found[name] === 'string' ? found[name] : undefined;
-  const token = word('SessionToken') ?? word('Token');
-  const given = keys(source, word('AccessKeyId'), word('SecretAccessKey'), token);
-  if (given === null) throw refused(`${source} gave no credentials for S3`);
-  const endsMs = Date.parse(word('Expiration') ?? '');
-  return { ...given, endsMs: Number.isNaN(endsMs) ? null : endsMs };
-}
-
-/** Where AWS has a service; China's regions are a world of their own. */
-export const awsHost = (service: string, region: string): string =>
-  `${service}.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;

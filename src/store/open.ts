@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { ClusterError, limits } from '../base/index.ts';
 import type { ObjectStore } from '../ports/index.ts';
 import { findBucket } from './bucket.ts';
-import { CredentialSource, findCredentials } from './credentials.ts';
+import { createFetch } from './connection.ts';
 import type { Env } from './env.ts';
 import { FolderStore } from './folder.ts';
 
@@ -31,13 +31,15 @@ export async function openBucket(
   pageNames: number = limits.storePageNames,
 ): Promise<ObjectStore> {
   // Only here: who keeps backups in a folder does not load it.
-  const [{ S3Calls }, { S3Store }] = await Promise.all([
+  const [{ CredentialSource, findCredentials }, { S3Calls }, { S3Store }] = await Promise.all([
+    import('./credentials.ts'),
     import('./s3-calls.ts'),
     import('./s3.ts'),
   ]);
   const bucket = await findBucket(url, env);
-  const credentials = new CredentialSource(() => findCredentials(env, bucket.region));
-  return new S3Store(bucket, new S3Calls(bucket, credentials, tryMs), pageNames);
+  const send = await createFetch(env);
+  const credentials = new CredentialSource(() => findCredentials(env, bucket.region, send));
+  return new S3Store(bucket, new S3Calls(bucket, credentials, tryMs, send), pageNames);
 }
 
 function pathOf(url: string): string {

@@ -2,17 +2,21 @@ import { createHash } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
 import { ClusterError, limits, textOf } from '../base/index.ts';
-import { type Bucket, encoded, placeOf, urlOf } from './bucket.ts';
-import type { CredentialSource, Credentials } from './credentials.ts';
+import { type Bucket, encoded, encryptionHeader, placeOf, urlOf } from './bucket.ts';
+import type { Credentials } from './credential-values.ts';
+import type { CredentialSource } from './credentials.ts';
+import { refused } from './failure.ts';
 import {
   answerFailure,
   credentialCodes,
   type Failure,
   networkFailure,
   type S3Answer,
+  unencrypted,
 } from './s3-failure.ts';
+import { redirectTarget } from './s3-redirect.ts';
 import { Download, ProgressWatchdog, uploadOptions } from './s3-transfer.ts';
-import { bodyOf } from './web.ts';
+import { bodyOf, type Fetch } from './web.ts';
 import { parseXml, textIn } from './xml.ts';
 
 export type S3Call = {
@@ -41,12 +45,14 @@ export class S3Calls {
   readonly #bucket: Bucket;
   readonly #credentials: CredentialSource;
   readonly #tryMs: number;
+  readonly #fetch: Fetch;
   readonly #keys = new Map<string, ArrayBuffer>();
   #region: string;
   /** How far the server's clock is ahead of ours. */
   #aheadMs = 0;
 
-  constructor(bucket: Bucket, credentials: CredentialSource, tryMs: number) {
+  constructor(bucket: Bucket, credentials: CredentialSource, tryMs: number, send: Fetch) {
+    this.#fetch = send;
     this.#bucket = bucket;
     this.#region = bucket.region;
     this.#credentials = credentials;
@@ -100,23 +106,26 @@ export class S3Calls {
     try {
       credentials = await this.#credentials.get();
     } catch (error) {
-      return credentialsFailure(error);
+      return unsentFailure(error);
     }
     let answer: S3Answer;
     const region = this.#region;
     try {
-      answer = await this.#send(call, credentials, transfer);
+      answer = await this.#follow(call, credentials, transfer);
     } catch (error) {
-      return networkFailure(error);
+      return error instanceof ClusterError ? unsentFailure(error) : networkFailure(error);
     }
     // A web server that is none of S3's may answer "200" to anything.
     const isTagged = call.key === '' || call.method === 'DELETE' || answer.headers.has('etag');
     const isGood = answer.status >= 200 && answer.status < 300 && answer.code === '' && isTagged;
+    const wantsEncryption =
+      call.method === 'PUT' && encryptionHeader in this.#bucket.encryptionHeaders;
+    if (isGood && wantsEncryption && !answer.headers.has(encryptionHeader)) return unencrypted;
     if (isGood || call.expects?.includes(answer.code)) return answer;
     try {
       if (await this.#mend(answer, region, credentials, mended)) return null;
     } catch (error) {
-      return credentialsFailure(error);
+      return unsentFailure(error);
     }
     return answerFailure(answer, region, credentials.source);
   }
@@ -151,18 +160,38 @@ export class S3Calls {
     );
   }
 
+  /** Sends the request, and signs it again for each redirect. Redirects are temporary, so their target is not cached. */
+  async #follow(call: S3Call, credentials: Credentials, transfer: Transfer): Promise<S3Answer> {
+    transfer.watchdog.start();
+    let url = urlOf(this.#bucket, this.#region, call.key);
+    url.search = Object.entries(call.query ?? {})
+      .map(([name, value]) => `${name}=${encoded(value)}`)
+      .join('&');
+    for (let redirects = 0; redirects <= limits.storeRedirectsMax; redirects++) {
+      const region = this.#region;
+      const answer = await this.#send(url, call, credentials, transfer);
+      const location =
+        answer.status === 307 || answer.status === 308 ? answer.headers.get('location') : null;
+      // `#mend` handles a response that names another region.
+      if (location === null || (answer.region ?? region) !== region) return answer;
+      url = redirectTarget(url, location, call.key);
+    }
+    throw refused(
+      `it redirects more than ${limits.storeRedirectsMax} times: correct AWS_ENDPOINT_URL`,
+    );
+  }
+
   async #send(
+    url: URL,
     call: S3Call,
     credentials: Credentials,
     { watchdog, download }: Transfer,
   ): Promise<S3Answer> {
-    watchdog.start();
     const { method, body } = call;
-    const url = urlOf(this.#bucket, this.#region, call.key);
-    url.search = Object.entries(call.query ?? {})
-      .map(([name, value]) => `${name}=${encoded(value)}`)
-      .join('&');
-    const headers: Record<string, string> = { ...call.headers };
+    const headers: Record<string, string> = {
+      ...call.headers,
+      ...(method === 'PUT' && this.#bucket.encryptionHeaders),
+    };
     const { resumeRange } = download;
     if (resumeRange !== null) headers['range'] = resumeRange;
     // Signed too, so that a plain connection can change nothing unnoticed; not every server compares it.
@@ -187,7 +216,7 @@ export class S3Calls {
     signed.headers.set('accept-encoding', 'identity');
     // A streamed body would be sent in chunked encoding, which S3 rejects.
     if (body !== undefined) signed.headers.set('content-length', String(body.length));
-    const response = await fetch(signed.url, {
+    const response = await this.#fetch(signed.url, {
       method,
       headers: signed.headers,
       ...(body !== undefined && uploadOptions(body, watchdog)),
@@ -219,7 +248,7 @@ export class S3Calls {
   }
 }
 
-function credentialsFailure(error: unknown): Failure {
+function unsentFailure(error: unknown): Failure {
   if (!(error instanceof ClusterError)) throw error;
   const isPassing = error.code === 'ERR_STORE_UNREACHABLE';
   return { code: error.code, message: error.message, cause: error, isPassing, isSent: false };

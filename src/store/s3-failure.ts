@@ -1,5 +1,6 @@
 // What an S3 server's refusals mean, in words for people.
 import { type ErrorCode, trimmed } from '../base/index.ts';
+import { ProxyFailure } from './connection.ts';
 
 export type S3Answer = {
   readonly status: number;
@@ -29,6 +30,16 @@ export type Failure = {
 const passing =
   /^(?:SlowDown|Throttling|RequestTimeout|InternalError|ServiceUnavailable|OperationAborted|ConditionalRequestConflict|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch|RequestLimitExceeded|TooManyRequests|BandwidthLimitExceeded)/;
 const passingStatus: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
+/** A CDN in front of the server, such as Cloudflare's for R2, reports trouble with its origin by these. */
+const isOriginStatus = (status: number): boolean => status >= 520 && status <= 530;
+
+export const unencrypted: Failure = {
+  code: 'ERR_STORE_REFUSED',
+  message:
+    'it stored an object without confirming server-side encryption: unset DOOZER_S3_SSE and DOOZER_S3_SSE_KMS_KEY_ID, and use -backup-key',
+  isPassing: false,
+  isSent: true,
+};
 
 export const credentialCodes: ReadonlySet<string> = new Set([
   'ExpiredToken',
@@ -43,7 +54,7 @@ const advice = new Map([
   ['NoSuchBucket', 'there is no such bucket: create it, or correct its name'],
   [
     'AccessDenied',
-    'this user has no right to that: s3:GetObject, s3:PutObject and s3:ListBucket are needed, and s3:DeleteObject to remove old backups',
+    'this user has no right to that: s3:GetObject, s3:PutObject and s3:ListBucket are needed, and s3:DeleteObject to remove old backups; a bucket policy may also require DOOZER_S3_SSE',
   ],
   ['InvalidAccessKeyId', 'it does not know the access key: correct the credentials'],
   ['SignatureDoesNotMatch', 'the secret key does not fit the access key: correct the credentials'],
@@ -58,7 +69,7 @@ const advice = new Map([
 /** What an answer that is no success means; `region` is what the request was signed for. */
 export function answerFailure(answer: S3Answer, region: string, source: string): Failure {
   const { status, code, region: other } = answer;
-  const isPassing = passing.test(code) || passingStatus.has(status);
+  const isPassing = passing.test(code) || passingStatus.has(status) || isOriginStatus(status);
   let why = advice.get(code.replace(/Exception$/, ''));
   if (code === 'AccessDenied') why += said(answer.message);
   if (why !== undefined && credentialCodes.has(code)) why += ` (from ${source})`;
@@ -89,12 +100,25 @@ const ofCertificates = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ERR_TLS|ERR_SSL|^EPROT
 /** What it means that there was no whole answer. */
 export function networkFailure(error: unknown): Failure {
   const { code, message } = innermost(error);
+  const via = error instanceof ProxyFailure ? ` through the proxy ${error.proxyHost}` : '';
+  // undici reports the proxy's status only in the text.
+  const [, proxyStatus] = /^Proxy .*\((\d{3})\)/.exec(message) ?? [];
+  if (proxyStatus !== undefined) {
+    const isPassing = Number(proxyStatus) >= 500 || passingStatus.has(Number(proxyStatus));
+    return {
+      code: isPassing ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
+      message: `no connection${via}, which responded with status ${proxyStatus}: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY`,
+      cause: error,
+      isPassing,
+      isSent: false,
+    };
+  }
   const isRefused = ofCertificates.test(code);
   return {
     code: isRefused ? 'ERR_STORE_REFUSED' : 'ERR_STORE_UNREACHABLE',
     message: isRefused
-      ? `no safe connection: ${code}; give its authority's certificate in NODE_EXTRA_CA_CERTS, or correct AWS_ENDPOINT_URL`
-      : `no answer: ${code || message}; look at the server and the way to it`,
+      ? `no safe connection${via}: ${code}; give its authority's certificate in AWS_CA_BUNDLE or NODE_EXTRA_CA_CERTS, or correct AWS_ENDPOINT_URL`
+      : `no answer${via}: ${code || message}; look at the server and the way to it`,
     cause: error,
     isPassing: !isRefused,
     isSent: !isRefused && !notSent.test(code),

@@ -11,19 +11,20 @@ export type Profile = {
   readonly name: string;
   /** `null`: no file has such a profile. */
   readonly settings: Settings | null;
-  /** The endpoint that it has for S3. */
-  readonly endpoint: string | undefined;
+  /** The `services` section that it refers to. */
+  readonly services: Settings | undefined;
   /** Files that are there and cannot be read, for people. */
   readonly unreadable: readonly string[];
 };
 
 /** The profile that the environment names. A service often cannot read its home, and needs no such file then. */
-export async function readProfile(env: Env): Promise<Profile> {
-  const name = env['AWS_PROFILE'] || env['AWS_DEFAULT_PROFILE'] || 'default';
+export async function readProfile(
+  env: Env,
+  name: string = env['AWS_PROFILE'] || env['AWS_DEFAULT_PROFILE'] || 'default',
+): Promise<Profile> {
   const unreadable: string[] = [];
   const read = async (variable: string, usual: string): Promise<ReadonlyMap<string, Settings>> => {
-    const home = env['HOME'] || homedir();
-    const path = (env[variable] || join('~', '.aws', usual)).replace(/^~(?=\/|$)/, () => home);
+    const path = expandHome(env, env[variable] || join('~', '.aws', usual));
     try {
       const text = decodeText(await readFile(path));
       if (text !== null) return parseIni(text);
@@ -46,9 +47,24 @@ export async function readProfile(env: Env): Promise<Profile> {
   return {
     name,
     settings: found.length === 0 ? null : settings,
-    endpoint: services?.get('s3.endpoint_url') ?? settings.get('endpoint_url'),
+    services,
     unreadable,
   };
+}
+
+export const expandHome = (env: Env, path: string): string =>
+  path.replace(/^~(?=\/|$)/, () => env['HOME'] || homedir());
+
+/** Returns the configured endpoint of a service, or `null` for AWS's own. */
+export function endpointOf(env: Env, profile: Profile, service: 's3' | 'sts'): string | null {
+  if (env['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS']?.toLowerCase() === 'true') return null;
+  return (
+    env[`AWS_ENDPOINT_URL_${service.toUpperCase()}`] ||
+    env['AWS_ENDPOINT_URL'] ||
+    profile.services?.get(`${service}.endpoint_url`) ||
+    profile.settings?.get('endpoint_url') ||
+    null
+  );
 }
 
 /** Sections, their names without quotes, and what stands in them. `s3 =` with indented lines below gives `s3.name`. */

@@ -1,5 +1,7 @@
 import { joined, limits, textOf } from '../base/index.ts';
 
+export type Fetch = (url: string | URL, init: RequestInit) => Promise<Response>;
+
 /** The body of an answer. @throws when it is cut, or longer than `bytesMax` */
 export async function bodyOf(
   response: Response,
@@ -23,8 +25,9 @@ export async function bodyOf(
 export async function fetchText(
   url: string,
   init: RequestInit,
+  send: Fetch,
 ): Promise<{ readonly status: number; readonly text: string }> {
-  const response = await fetch(url, { redirect: 'manual', ...init });
+  const response = await send(url, { redirect: 'manual', ...init });
   return {
     status: response.status,
     text: textOf(await bodyOf(response, limits.storeAnswerBytesMax)),

@@ -192,3 +192,86 @@ describe('where S3 is', () => {
     );
   });
 });
+
+describe('a profile with a role', () => {
+  const own = 'aws_access_key_id = OWN\naws_secret_access_key = S\n';
+  const base = '[profile base]\naws_access_key_id = BASE\naws_secret_access_key = S\n';
+  beforeEach(() => {
+    server.answers.set('POST /', {
+      body: `<R><AccessKeyId>ROLE</AccessKeyId><SecretAccessKey>S</SecretAccessKey><SessionToken>TO</SessionToken><Expiration>${ends}</Expiration></R>`,
+    });
+  });
+  /** Each call to STS as the key that signed it and the role. */
+  const calls = () =>
+    server.asked.map(({ headers, body }) => {
+      const key = /Credential=(\w+)\/\d+\/eu-west-3\/sts\//.exec(headers.authorization)?.[1];
+      return `${key} ${new URLSearchParams(body).get('RoleArn')}`;
+    });
+
+  test.each([
+    ['its own keys', own, ['OWN r']],
+    ['itself as the source', `${own}source_profile = default\n`, ['OWN r']],
+    ['a source profile, despite its own keys', `${own}source_profile = base\n${base}`, ['BASE r']],
+    [
+      'the keys of a source that has a role too',
+      `source_profile = base\n${base}role_arn = x\n`,
+      ['BASE r'],
+    ],
+    [
+      'a chain',
+      `source_profile = mid\n[profile mid]\nrole_arn = m\nsource_profile = base\n${base}`,
+      ['BASE m', 'ROLE r'],
+    ],
+  ])('assumes it with %s', async (_, text, expected) => {
+    write('.aws/config', `[default]\nrole_arn = r\n${text}`);
+    expect(await find()).toMatchObject({
+      accessKeyId: 'ROLE',
+      sessionToken: 'TO',
+      endsMs: Date.parse(ends),
+    });
+    expect(calls()).toEqual(expected);
+  });
+
+  test('yields to keys in the environment, unless they are its source', async () => {
+    const given = { AWS_ACCESS_KEY_ID: 'ENV', AWS_SECRET_ACCESS_KEY: 'S' };
+    write('.aws/config', `[default]\nrole_arn = r\n${own}`);
+    expect(await find(given)).toMatchObject({ accessKeyId: 'ENV' });
+    write('.aws/config', '[default]\nrole_arn = r\ncredential_source = Environment');
+    expect(await find(given)).toMatchObject({ accessKeyId: 'ROLE' });
+    expect(calls()).toEqual(['ENV r']);
+  });
+
+  test('passes its options to STS, and does not fall back to its keys on a refusal', async () => {
+    write(
+      '.aws/config',
+      `[default]\nrole_arn = r\n${own}external_id = a&b\nduration_seconds = 900\nrole_session_name = me`,
+    );
+    server.answers.set('POST /', { status: 403, body: '<E><Code>AccessDenied</Code></E>' });
+    await expect(find()).rejects.toThrow('the role r: the provider refused with AccessDenied');
+    expect(Object.fromEntries(new URLSearchParams(server.asked[0].body))).toMatchObject({
+      Action: 'AssumeRole',
+      ExternalId: 'a&b',
+      DurationSeconds: '900',
+      RoleSessionName: 'me',
+    });
+  });
+
+  test.each([
+    ['', 'no credentials with which to assume r'],
+    ['source_profile = none', '"none" of the profile "default" does not exist'],
+    [
+      'source_profile = b\n[profile b]\nrole_arn = x\nsource_profile = default',
+      'loop: default, b, default',
+    ],
+    [
+      'source_profile = b\ncredential_source = Environment',
+      'both source_profile and credential_source',
+    ],
+    ['credential_source = Ec2', 'use Environment, EcsContainer or Ec2InstanceMetadata'],
+    [`${own}mfa_serial = x`, 'needs an MFA code'],
+  ])('is rejected with %j', async (text, message) => {
+    write('.aws/config', `[default]\nrole_arn = r\n${text}`);
+    await expect(find()).rejects.toThrow(message);
+    expect(server.asked).toEqual([]);
+  });
+});

@@ -1,6 +1,10 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { utf8 } from '../../src/base/index.ts';
-import { openStore } from '../../src/store/index.ts';
+import { findCredentials } from '../../src/store/credentials.ts';
+import { openStore, verifyStore } from '../../src/store/index.ts';
 import { openBucket } from '../../src/store/open.ts';
 import { describeStore, namesOf } from '../contracts/store.contract.ts';
 import { s3Env } from './support/env.ts';
@@ -26,6 +30,23 @@ describe.skipIf(!hasMinio)('a real S3 server (left out without MinIO)', () => {
     for (const name of names) await store.create(name, utf8('x'));
     expect(await namesOf(store)).toEqual(names);
     expect(await namesOf(store, '1/', '1/1')).toEqual(names.slice(6));
+  });
+
+  test('accepts the signature of a request for a role, and the credentials that it returns', async () => {
+    const { accessKeyId, secretAccessKey } = minioKeys;
+    const home = mkdtempSync(join(tmpdir(), 'doozer-aws-'));
+    onTestFinished(() => rmSync(home, { recursive: true }));
+    writeFileSync(
+      join(home, 'config'),
+      `[default]\nrole_arn = arn:aws:iam::1:role/backup\naws_access_key_id = ${accessKeyId}\naws_secret_access_key = ${secretAccessKey}`,
+    );
+    const env = s3Env(server.endpoint, {
+      AWS_CONFIG_FILE: join(home, 'config'),
+      AWS_ACCESS_KEY_ID: '',
+      AWS_SECRET_ACCESS_KEY: '',
+    });
+    expect((await findCredentials(env, 'us-east-1')).sessionToken).toBeDefined();
+    await verifyStore(await openStore('s3://backups/role', env));
   });
 
   test('refuses a wrong secret and a bucket that is not there', async () => {

@@ -12,9 +12,10 @@ export const init: Action = {
     const vault = await vaultAt(url, context);
     const { store } = vault;
     const { clustersWithData, initStore } = await import('../../backup/index.ts');
-    const { holdsClaims } = await import('../../store/index.ts');
+    const { holdsClaims, verifyStore } = await import('../../store/index.ts');
     // One that is out of reach says so more plainly to a read than to a claim.
     await store.read('doozer-backup');
+    await verifyStore(store);
     const marker = await initStore(vault, await holdsClaims(store));
     const clusterIds = await clustersWithData(store);
     const lines = [

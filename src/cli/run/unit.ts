@@ -32,7 +32,7 @@ export const holdsSecret = ({ env, line }: Pick<UnitPlan, 'env' | 'line'>): bool
 
 /** Variables for a store that the unit does not have: most of them are secrets. */
 export const leftOut = ({ env }: Pick<UnitPlan, 'env'>): readonly string[] =>
-  Object.keys(env).filter((name) => name.startsWith('AWS_'));
+  Object.keys(env).filter((name) => /^(?:AWS_|DOOZER_S3_|(?:HTTPS?|NO)_PROXY$)/i.test(name));
 
 /**
  * A unit of systemd that does the same after each start of the machine. systemd's own defaults would signal all processes at

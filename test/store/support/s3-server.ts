@@ -30,6 +30,8 @@ export type S3Server = {
   page: string;
   /** As some servers do it: a claim overwrites. */
   ignoresConditions: boolean;
+  /** It confirms server-side encryption; otherwise it ignores the header. */
+  encrypts: boolean;
   /** How far its clock is ahead. */
   aheadMs: number;
   region: string;
@@ -102,7 +104,9 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
       if (headers['if-none-match'] === '*' && there !== undefined && !server.ignoresConditions)
         return failure(412, 'PreconditionFailed');
       objects.set(key, { bytes: body, storedMs: now });
-      return ok(200, Buffer.alloc(0), { etag: '"x"' });
+      const sse = 'x-amz-server-side-encryption';
+      const confirmed = server.encrypts && headers[sse] ? { [sse]: String(headers[sse]) } : {};
+      return ok(200, Buffer.alloc(0), { etag: '"x"', ...confirmed });
     }
     if (method === 'DELETE') {
       objects.delete(key);
@@ -156,7 +160,8 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
     request.on('data', (piece: Buffer) => pieces.push(piece));
     request.on('end', () => {
       const url = new URL(request.url ?? '', 'http://localhost');
-      const path = decodeURIComponent(url.pathname);
+      const isVirtualHosted = request.headers.host?.startsWith(`${bucket}.`);
+      const path = (isVirtualHosted ? `/${bucket}` : '') + decodeURIComponent(url.pathname);
       const asked: Asked = {
         method: request.method ?? '',
         key: path.slice(bucket.length + 2),
@@ -177,6 +182,7 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
     fault: () => undefined,
     page: '',
     ignoresConditions: false,
+    encrypts: true,
     aheadMs: 0,
     region: 'us-east-1',
     accessKeys: ['AKTEST'],

@@ -1,0 +1,33 @@
+import { encoded } from './bucket.ts';
+import { refused } from './failure.ts';
+
+/**
+ * Returns the URL at which to repeat a request for `key` that was redirected from `from`.
+ *
+ * @throws ERR_STORE_REFUSED if following the redirect would be unsafe
+ */
+export function redirectTarget(from: URL, location: string, key: string): URL {
+  const to = URL.canParse(location, from.href) ? new URL(location, from) : null;
+  if (to === null || !/^https?:$/.test(to.protocol) || to.username + to.password !== '')
+    throw refused('it redirects to an invalid location: correct AWS_ENDPOINT_URL');
+  if (from.protocol === 'https:' && to.protocol === 'http:')
+    throw refused(
+      `it redirects from HTTPS to unencrypted ${to.origin}: correct the server or AWS_ENDPOINT_URL`,
+    );
+  // Otherwise a PUT or DELETE could reach another object, or the bucket itself.
+  if (key !== '' && !decodedPath(to).endsWith(`/${key}`))
+    throw refused(`it redirects to another object at ${to.origin}: correct AWS_ENDPOINT_URL`);
+  // A listing without its parameters would return other objects.
+  const missing = [...from.searchParams].filter(([name]) => !to.searchParams.has(name));
+  const added = missing.map(([name, value]) => `${encoded(name)}=${encoded(value)}`);
+  to.search = [to.search.slice(1), ...added].filter((part) => part !== '').join('&');
+  return to;
+}
+
+function decodedPath({ pathname }: URL): string {
+  try {
+    return decodeURIComponent(pathname);
+  } catch {
+    return pathname;
+  }
+}

@@ -1,0 +1,15 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { doozer } from '../../src/cli/doozer.ts';
+import { s3Env } from '../store/support/env.ts';
+import { s3Server } from '../store/support/s3-server.ts';
+import { FakeTerminal } from './fake-terminal.ts';
+
+it('does not mark a bucket whose listing omits new objects', async () => {
+  const server = await s3Server();
+  onTestFinished(server.close);
+  server.page = '<ListBucketResult></ListBucketResult>';
+  const terminal = new FakeTerminal('', s3Env(server.endpoint));
+  expect(await doozer(['backup', 'init', 's3://backups/a'], terminal)).toBe(2);
+  expect(terminal.errors).toContain('its listing omits an object');
+  expect(server.objects.size).toBe(0);
+});
