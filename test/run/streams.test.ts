@@ -1,9 +1,18 @@
 // The output of `doozer run`, with real processes.
+
+import { execFile, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { promisify } from 'node:util';
+import { expect, it, onTestFinished } from 'vitest';
 import { lastLines } from '../../src/run/index.ts';
+import { readRecord } from '../../src/run/record.ts';
+import { launcher } from '../cli/program.ts';
 import { aRun, until } from './runs.ts';
+import { canHideProc, startWithoutProc } from './without-proc.ts';
 
 const numbers = (count) => Array.from({ length: count }, (_, i) => `${i + 1}\n`).join('');
 const withoutNotes = (text) => text.replaceAll(/^doozer: .*\n/gm, '');
@@ -54,3 +63,45 @@ it('does not block the program while nothing reads the output', async () => {
   await exit;
   expect(withoutNotes(said.output) === numbers(500_000)).toBe(true);
 });
+
+it.runIf(canHideProc)('delivers output and detects a taken port without /proc', async () => {
+  const other = createServer((socket) => socket.destroy()).listen(0, 'localhost');
+  await once(other, 'listening');
+  onTestFinished(() => void other.close());
+  const { folder, state } = aRun();
+  const options = ['-state', state, '-local', '-port', String(other.address().port)];
+  const program = ['sh', '-c', 'seq 300000; echo error >&2; exec sleep 1000'];
+  const { child, exit, said } = startWithoutProc([
+    'doozer',
+    'run',
+    ...options,
+    'web',
+    '--',
+    ...program,
+  ]);
+  await until(
+    () => said.errors !== '' && readRecord(folder)?.health?.state === 'failing',
+    'a check',
+  );
+  expect(readRecord(folder).health.reason).toContain('was in use before the program started');
+  child.kill();
+  await exit;
+  expect([withoutNotes(said.output) === numbers(300_000), said.errors]).toEqual([true, 'error\n']);
+});
+
+it.runIf(spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'none', tmpdir()]).status === 0)(
+  'keeps the program running on a full disk, and says that output may be lost',
+  async () => {
+    const { state } = aRun();
+    const script =
+      'cat /dev/zero >"$0/fill"; seq 900000 && sleep 0.3 && rm "$0/fill" && seq 3; exit 78';
+    const mount = 'mount -t tmpfs -o size=5m none "$0" && exec "$@"';
+    const doozer = [process.execPath, launcher, 'doozer', 'run', '-state', state, '-local', 'web'];
+    const line = ['-Urm', 'sh', '-c', mount, state, ...doozer, '--', 'sh', '-c', script, state];
+    const { stdout } = await promisify(execFile)('unshare', line, { maxBuffer: 2 ** 24 }).catch(
+      (error) => error,
+    );
+    expect(stdout.match(/^doozer: the disk of .* is full/gm)).toHaveLength(1);
+    expect(stdout).toMatch(/2\n3\ndoozer: web ended with status 78/);
+  },
+);
