@@ -24,11 +24,12 @@ export async function encryptObject(
   store: ObjectStore,
   name: string,
   key: BackupKey,
+  bodyBytesMax?: number,
 ): Promise<'encrypted' | 'damaged' | 'skipped'> {
   const bytes = await store.read(name);
   if (bytes === null || !isUnencrypted(bytes)) return 'skipped';
   try {
-    await store.create(name, seal(name, unseal(name, bytes, null), key));
+    await store.create(name, seal(name, unseal(name, bytes, null, bodyBytesMax), key));
     return 'encrypted';
   } catch (error) {
     if (isCorrupt(error)) return 'damaged';

@@ -37,7 +37,12 @@ export function seal(name: string, body: Uint8Array, key: BackupKey | null): Uin
 }
 
 /** What was sealed. @throws ERR_BACKUP_CORRUPT, also for what the store as a whole would tell: see `checkStore`. */
-export function unseal(name: string, bytes: Uint8Array, key: BackupKey | null): Uint8Array {
+export function unseal(
+  name: string,
+  bytes: Uint8Array,
+  key: BackupKey | null,
+  bodyBytesMax: number = limits.backupObjectBytesMax,
+): Uint8Array {
   const [head, body] = [bytes.subarray(0, headBytes), bytes.subarray(bodyAt)];
   if (bytes.length < bodyAt || !sameBytes(head.subarray(0, 8), magic)) {
     throw corrupt(name, `${bytes.length} bytes that are no object of a backup`);
@@ -50,7 +55,7 @@ export function unseal(name: string, bytes: Uint8Array, key: BackupKey | null): 
     if (!sameBytes(bytes.subarray(headBytes, bodyAt), sumOf(head, name, body))) {
       throw corrupt(name, 'its checksum is that of other bytes');
     }
-    return unpacked(name, body);
+    return unpacked(name, body, bodyBytesMax);
   }
   if (key === null) throw corrupt(name, 'it is encrypted (-backup-key names the key), or damaged');
   const { secret, nonce } = derived(key, bytes.subarray(headBytes, headBytes + 16));
@@ -59,7 +64,7 @@ export function unseal(name: string, bytes: Uint8Array, key: BackupKey | null): 
   cipher.setAuthTag(bytes.subarray(headBytes + 16, bodyAt));
   const packed = cipher.update(body);
   try {
-    return unpacked(name, joined([packed, cipher.final()]));
+    return unpacked(name, joined([packed, cipher.final()]), bodyBytesMax);
   } catch (error) {
     if (error instanceof ClusterError) throw error;
     throw corrupt(name, `key ${key.fingerprint} does not open it: other bytes, or another key`);
@@ -77,9 +82,9 @@ export const isUnencrypted = (bytes: Uint8Array): boolean =>
 export const isEncrypted = (bytes: Uint8Array): boolean =>
   sameBytes(bytes.subarray(0, 8), magic) && bytes[9] === 1;
 
-function unpacked(name: string, packed: Uint8Array): Uint8Array {
+function unpacked(name: string, packed: Uint8Array, bodyBytesMax: number): Uint8Array {
   try {
-    return gunzipSync(packed, { maxOutputLength: limits.backupObjectBytesMax });
+    return gunzipSync(packed, { maxOutputLength: bodyBytesMax });
   } catch (error) {
     throw corrupt(name, `it cannot be unpacked (${String(error)})`);
   }

@@ -607,6 +607,15 @@ export const limits = {
   runLineCharactersMax: 300,
   /** Files in a folder that travels with its program. Beyond: it is not saved. */
   keptFilesMax: 200_000,
+  /** The list of those files, before compression. It is held in memory. Beyond: the folder is not saved. */
+  keptListBytesMax: 128 * mib,
+  /** Changes that may be discarded to load a consistent save instead of the newest. Beyond: the operator chooses. */
+  keptRollbackMsMax: 300_000,
+  /** The operator's choice applies for this long. Beyond: the supervisor asks again. */
+  keptChoiceMs: 600_000,
+  /** A save is read back and verified this often, in steps of the shorter time after each save. */
+  keptVerifyMs: 86_400_000,
+  keptVerifyStepMs: 5000,
   /** Its files are stored in parts of this size, and those together in objects of that. */
   keptPartBytes: mib,
   keptPackBytes: 4 * mib,

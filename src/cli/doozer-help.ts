@@ -243,6 +243,18 @@ export const doozerFlagTable: readonly Flag[] = [
     verbs: ['run'],
   },
   {
+    name: 'exclude',
+    value: 'path',
+    text: 'a file or directory in the folder of -keep that is not saved; may be repeated',
+    verbs: ['run'],
+  },
+  {
+    name: 'choose',
+    value: 'choice',
+    text: 'select the data for a kept folder when the run asks: consistent, newest, local or store',
+    verbs: ['run'],
+  },
+  {
     name: 'before-save',
     value: 'command',
     text: 'prepares the folder of -keep for a copy while the program runs; without it the program is paused for a moment',

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Claim, claim, claimByFile, keeperName, programName } from './claim.ts';
 import type { RunFolder } from './folder.ts';
 import { forwardSignals } from './forward.ts';
-import { type KeptView, keptViews } from './keep/keeping.ts';
+import { type KeptView, keptViews } from './keep/views.ts';
 import { Keeper, type Order, type RunPlan } from './keeper.ts';
 import { isStopPending } from './process-one.ts';
 import {

@@ -223,7 +223,7 @@ export class Keeper {
       JSON.stringify([before?.program, before?.cwd]) === JSON.stringify([program, cwd]);
     if (shell !== null && (isSame || isSuccessor())) {
       this.#output.note(`process ${process.pid} watches over ${folder.name} now`);
-      this.#plan.kept?.resume(this.#turn);
+      this.#plan.kept?.resume(this.#turn, this.#note);
       return programIn(shell, folder);
     }
     const ranBefore = shell === null && (isSuccessor() || before?.state === 'running');

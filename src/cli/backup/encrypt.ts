@@ -11,10 +11,13 @@ export const encrypt: Action = {
     const { key, store } = vault;
     if (key === null) throw new Complaint('Error: encrypt needs -backup-key FILE', status.usage);
     const { encryptObject, unencryptedObjects } = await import('../../backup/index.ts');
+    const { keptObjectBytesMax } = await import('../../run/index.ts');
     const isConfirmed = isOn(context.flags, 'yes');
     let remaining = 0;
     for await (const name of unencryptedObjects(store, await dataPrefixes(vault))) {
-      const outcome = isConfirmed ? await encryptObject(store, name, key) : 'unencrypted';
+      const outcome = isConfirmed
+        ? await encryptObject(store, name, key, keptObjectBytesMax)
+        : 'unencrypted';
       if (outcome === 'skipped') continue;
       if (outcome !== 'encrypted') remaining++;
       await context.print(`${outcome} ${name}\n`, { name, outcome });

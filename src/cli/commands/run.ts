@@ -13,6 +13,7 @@ import { columns } from '../operators/table.ts';
 import { titled } from '../operators/wrapped.ts';
 import { withoutSecrets } from '../process-name.ts';
 import { checksOf, givenStartMs } from '../run/checks.ts';
+import { choose } from '../run/choose.ts';
 import { checkCluster, clusterOf } from '../run/cluster.ts';
 import { keptOf } from '../run/kept.ts';
 import { misused } from '../run/misused.ts';
@@ -77,12 +78,14 @@ A folder of the program goes where the program goes, by way of a store, which is
   doozer run -local -keep /srv/shop=s3://bucket/shop shop -- node shop.js
 
 It is loaded before the program starts, unless this machine has the newest, and saved every minute and after a stop. With -one your
-own commands can do both: -save CMD and -load CMD.
+own commands can do both: -save CMD and -load CMD. If every way to continue would discard data, the run prints the choices, and
+"doozer run -choose CHOICE NAME" selects one.
 
 The program has no terminal, and its input is empty. Its standard output and standard error are printed separately, and their end is
 kept in a file.
 
-"doozer run NAME" ends with 0 when it runs, else with 1. With -json it prints {"name", "record", "program", "keepers", "stopped", "isDiskFull",
+"doozer run NAME" ends with 0 when it runs, else with 1; also with 1 while its saves are inconsistent or a choice is needed.
+With -json it prints {"name", "record", "program", "keepers", "stopped", "isDiskFull",
 "kept", "folder", "host", "lines", "others"}; of a run that only other machines have {"name", "others"}.`,
   run: async (context, [name, ...words]) => {
     const { flags } = context;
@@ -100,6 +103,10 @@ kept in a file.
     if (folder.isOfAnother()) {
       const way = `try: sudo doozer run -state ${state} ${name}`;
       throw new Complaint(`Error: ${name} is another user's here; ${way}`, status.not);
+    }
+    if (wish === 'choose') {
+      if (words.length > 0) throw misused('-choose takes the name of a run, and no program');
+      return choose(context, folder, lastGiven(flags, 'choose') ?? '');
     }
     const order = wish === 'stop' || wish === 'restart' ? wish : undefined;
     if (order === undefined && (wish === 'start' || words.length > 0)) {
@@ -277,7 +284,7 @@ async function show(
   view: RunView,
   others: Others | string | null,
 ): Promise<number> {
-  const { lastLines } = await import('../../run/index.ts');
+  const { choicesOf, lastLines } = await import('../../run/index.ts');
   const shownNow = {
     ...view,
     folder: folder.path,
@@ -285,11 +292,12 @@ async function show(
     lines: lastLines(folder),
     others,
   };
-  await context.print(screenOf(shownNow), shownNow);
+  await context.print(screenOf(shownNow, choicesOf), shownNow);
   const isWell = view.program !== null && view.keepers.length > 0 && view.stopped.length === 0;
   if (view.record?.state === 'standby') {
     return typeof others === 'string' ? status.not : status.done;
   }
+  if (view.kept.some(({ isConsistent, question }) => !isConsistent || question)) return status.not;
   return isWell && view.record?.health?.state !== 'failing' ? status.done : status.not;
 }
 

@@ -1,6 +1,6 @@
 import { realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { dirname, join, resolve, sep } from 'node:path';
+import { dirname, isAbsolute, join, normalize, resolve, sep } from 'node:path';
 import { shown } from '../../base/index.ts';
 import type { Keeping, KeptPlace, RunFolder } from '../../run/index.ts';
 import { allGiven, isOn, lastGiven } from '../go-flags.ts';
@@ -8,7 +8,7 @@ import type { VerbContext } from '../verb.ts';
 import { lastStartOf } from './last-start.ts';
 import { misused } from './misused.ts';
 
-/** `-keep`, `-from`, `-before-save`, `-backup-key`, `-save` and `-load`. @throws Complaint, ERR_BAD_ARGUMENT */
+/** `-keep`, `-from`, `-exclude`, `-before-save`, `-backup-key`, `-save` and `-load`. @throws Complaint, ERR_BAD_ARGUMENT */
 export async function keptOf(
   context: VerbContext,
   folder: RunFolder,
@@ -23,7 +23,11 @@ export async function keptOf(
   const commands = commandsOf(flags, given.length > 0);
   const beforeSave = lastGiven(flags, 'before-save');
   const keyFile = lastGiven(flags, 'backup-key');
-  const { Keeping } = await import('../../run/index.ts');
+  const excluded = allGiven(flags, 'exclude').map(parseExcluded);
+  if (excluded.length > 0 && given.length === copied.length) {
+    throw misused(`-exclude needs -keep, as in: ${example}`);
+  }
+  const { Keeping, keptObjectBytesMax } = await import('../../run/index.ts');
   const cwd = terminal.env['DOOZER_RUN_CWD'] ?? process.cwd();
   const lastStart = isOn(flags, 'one') ? lastStartOf(context, folder.name) : null;
   const plan = { places: [], commands, beforeSave, cwd, env, lastStart };
@@ -40,7 +44,7 @@ export async function keptOf(
   const sealing = {
     keyFingerprint: key?.fingerprint ?? null,
     seal: (name: string, body: Uint8Array) => seal(name, body, key),
-    unseal: (name: string, bytes: Uint8Array) => unseal(name, bytes, key),
+    unseal: (name: string, bytes: Uint8Array) => unseal(name, bytes, key, keptObjectBytesMax),
   };
   const places = await Promise.all(
     given.map(async (text) => {
@@ -58,11 +62,29 @@ export async function keptOf(
         },
       );
       const isCopy = copied.length > 0;
-      return { root: realOf(resolve(cwd, path)), store, sealing, isCopy };
+      return {
+        root: realOf(resolve(cwd, path)),
+        excluded,
+        store,
+        isBucket: url.startsWith('s3:'),
+        sealing,
+        isCopy,
+      };
     }),
   );
   checkPlaces(places, folder);
   return new Keeping(folder, { ...plan, places });
+}
+
+/** Returns the path in the form that saves use: relative, with one character per byte. */
+function parseExcluded(text: string): string {
+  const path = normalize(text).replace(/\/+$/, '');
+  if (isAbsolute(text) || ['.', '..'].includes(path.split('/')[0] ?? '') || /[*?]/.test(path)) {
+    throw misused(
+      `-exclude ${shown(text)}: expected a relative path inside the kept folder, without wildcards`,
+    );
+  }
+  return Buffer.from(path).toString('latin1');
 }
 
 /** `-save` and `-load`; `null`: neither is given. @throws Complaint. */

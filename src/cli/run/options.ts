@@ -3,18 +3,38 @@ import { misused } from './misused.ts';
 
 /** Options that say how a program is started. */
 const ofStart = [
-  ...['advertise', 'alive', 'before-save', 'check', 'from', 'id', 'keep', 'length', 'local'],
+  ...[
+    'advertise',
+    'alive',
+    'before-save',
+    'check',
+    'exclude',
+    'from',
+    'id',
+    'keep',
+    'length',
+    'local',
+  ],
   ...['load', 'meta', 'one', 'port', 'save', 'start', 'stop-signal', 'tag', 'unit', 'watchdog'],
 ];
 /** Of these, what is for other machines. */
 const ofOthers = ['advertise', 'id', 'length', 'meta', 'tag'];
 
 /** What somebody wants of a run. @throws Complaint when the options contradict each other. */
-export function wishOf(flags: Pick<ParsedFlags, 'given'>): 'start' | 'stop' | 'restart' | 'look' {
+export function wishOf(
+  flags: Pick<ParsedFlags, 'given'>,
+): 'start' | 'stop' | 'restart' | 'choose' | 'look' {
   const given = new Set(flags.given.flatMap(([name, value]) => (value === 'false' ? [] : [name])));
   const [order, other] = (['stop', 'restart'] as const).filter((name) => isOn(flags, name));
   const start = ofStart.find((name) => given.has(name));
   if (other !== undefined) throw misused('-stop and -restart exclude each other');
+  if (flags.given.some(([name]) => name === 'choose')) {
+    const stray = order ?? start;
+    if (stray === undefined) return 'choose';
+    throw misused(
+      `-choose takes no -${stray}: use it while the run waits, as in: doozer run -choose newest shop`,
+    );
+  }
   if (order !== undefined && start !== undefined) {
     throw misused(
       `-${order} takes no -${start}: to change how it runs, stop it, and type the new line`,

@@ -5,6 +5,7 @@ import { spanText } from '../operators/table.ts';
 import { titled, wrapped } from '../operators/wrapped.ts';
 import { type Others, othersRows } from './others.ts';
 
+type ChoicesOf = typeof import('../../run/index.ts').choicesOf;
 type Death = NonNullable<NonNullable<RunView['record']>['lastDeath']>;
 
 export type Shown = RunView & {
@@ -17,8 +18,8 @@ export type Shown = RunView & {
 };
 
 /** What answers at night: does it run, where, since when, why did it die, what to type next. */
-export function screenOf(it: Shown): string {
-  const { folder, host, lines, name, others, record } = it;
+export function screenOf(it: Shown, choicesOf: ChoicesOf): string {
+  const { folder, host, keepers, lines, name, others, record } = it;
   const last = record?.lastDeath ?? null;
   const rows: (readonly [string, string])[] = [];
   if (record !== null) {
@@ -32,7 +33,11 @@ export function screenOf(it: Shown): string {
   if (it.isDiskFull) {
     rows.push(['disk', `FULL: what it says may be lost; make room for ${folder}`]);
   }
-  for (const one of it.kept) rows.push(['data', keptText(one)]);
+  for (const one of it.kept) {
+    rows.push(['data', keptText(one)]);
+    for (const { command, effect } of keepers.length > 0 ? choicesOf(folder, one) : [])
+      rows.push(['choice', `to ${effect}: \`${command}\``]);
+  }
   rows.push(['next', nextText(it)]);
   const program = record === null ? '' : `program      ${lineForShell(record.program)}\n`;
   const parts = [`${wrapped(`${name} on ${host} ${stateText(it)}`, 0)}\n`, program + titled(rows)];
@@ -65,11 +70,12 @@ export function stateText({ keepers, kept, program, record, stopped }: RunView):
   return record?.state === 'ended' ? 'was stopped' : 'DOES NOT RUN, and nobody watches over it';
 }
 
-function nextText({ keepers, name, others, program, record, stopped }: Shown): string {
+function nextText({ keepers, kept, name, others, program, record, stopped }: Shown): string {
   if (stopped.length > 0) {
     return `somebody has stopped ${stopped.length} of its processes: \`kill -CONT ${stopped.join(' ')}\``;
   }
   if (keepers.length > 0) {
+    if (kept.some(({ question }) => question)) return 'see the choices above';
     if (record?.state === 'standby') {
       return typeof others === 'string'
         ? `see why the cluster does not answer: without it no machine starts ${name}`
@@ -81,7 +87,11 @@ function nextText({ keepers, name, others, program, record, stopped }: Shown): s
     if (record?.health?.state === 'failing' || program === null) {
       return `see below why; after a change \`doozer run -restart ${name}\``;
     }
-    return 'nothing';
+    if (kept.some(({ isConsistent }) => !isConsistent))
+      return 'start it with -before-save, to get consistent saves';
+    return kept.some(({ problem }) => problem !== null)
+      ? 'fix the problem with its data'
+      : 'nothing';
   }
   const first = record?.state === 'misconfigured' ? 'mend its configuration, then ' : '';
   if (record?.unit) return `${first}start its unit: \`sudo systemctl start ${record.unit}\``;
@@ -104,6 +114,7 @@ const healthText = ({
 };
 
 function keptText({
+  consistentAt,
   isCommand = false,
   isCopy,
   folder,
@@ -113,9 +124,10 @@ function keptText({
   store,
 }: RunView['kept'][number]): string {
   const age = savedAt === null ? 'NOT SAVED yet' : `saved ${spanText(sinceMs(savedAt))} ago`;
-  const torn = isConsistent
-    ? ''
-    : ', NOT CONSISTENT: too much changes in it at once, see -before-save';
+  const fallback = consistentAt
+    ? `the last consistent save is ${spanText(sinceMs(consistentAt))} old`
+    : 'there is no consistent save';
+  const torn = isConsistent ? '' : `, NOT CONSISTENT: too much changes in it at once; ${fallback}`;
   const trouble = problem === null ? '' : `; PROBLEM: ${problem}`;
   if (isCopy) return `${folder}, a copy from ${store}; it is not saved`;
   if (isCommand) return `${age} by -save${trouble}`;

@@ -1,11 +1,23 @@
-import { mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { ClusterError } from '../../base/index.ts';
-import { checkStore, newestState } from './holders.ts';
+import type { Answers } from './choices.ts';
+import { newestState } from './holders.ts';
+import { readIdentity } from './identity.ts';
 import type { Kept } from './kept.ts';
-import { load, readList } from './load.ts';
-import { contentsOf, emptied, moveAll, newFolder, readMark, writeMark } from './own-files.ts';
+import { load } from './load.ts';
+import {
+  contentsOf,
+  emptied,
+  makeOwnFolder,
+  moveAll,
+  newFolder,
+  readMark,
+  removeContents,
+  writeMark,
+} from './own-files.ts';
+import { applyPermissions, finalPermissions, permissionsWarning } from './permissions.ts';
 import type { Place } from './saver.ts';
-import { at } from './scan.ts';
+import { selectSave } from './select-save.ts';
 
 const wrong = (message: string): ClusterError => new ClusterError('ERR_BAD_ARGUMENT', message);
 
@@ -20,23 +32,28 @@ export class CopiedFolder implements Kept {
   }
 
   /** May be repeated. Resolves with a word for people. @throws ERR_BAD_ARGUMENT when somebody has to change something. */
-  async prepare(signal: AbortSignal): Promise<string> {
+  async prepare(signal: AbortSignal, _isElsewhere: boolean, answers: Answers): Promise<string> {
     const { root, store } = this.#place;
     mkdirSync(root, { recursive: true });
     if (contentsOf(root).length > 0 && !isCopy(root)) {
       throw wrong(`"${root}" is not empty: -from needs a folder of its own`);
     }
-    const id = await checkStore(this.#place, null);
+    const identity = await readIdentity(this.#place, null);
+    if (identity === null) throw wrong(`${store.name} holds no folder of a run`);
     const { save, started } = await newestState(store);
     if (save === null) throw wrong(`${store.name} holds nothing yet`);
-    const list = await readList(this.#place, save);
+    const { list, warning } = await selectSave(this.#place, save, answers);
+    makeOwnFolder(root);
     await load(this.#place, list, emptied(newFolder(root)), signal);
-    const mark = { store: id, holder: started };
+    const mark = { store: identity.id, holder: started };
     writeMark(root, { ...mark, state: 'copying' });
-    for (const name of contentsOf(root)) rmSync(at(root, name), { recursive: true, force: true });
+    const permissions = finalPermissions(root, list);
+    removeContents(root);
+    applyPermissions(root, permissions);
     moveAll(newFolder(root), root);
+    applyPermissions(root, permissions);
     writeMark(root, { ...mark, state: 'copy' });
-    return `"${root}" is a copy of what ${store.name} had at ${list.savedAt}`;
+    return `"${root}" is a copy of what ${store.name} had at ${list.savedAt}${warning}${permissionsWarning(root, list)}`;
   }
 
   bears(): boolean {

@@ -26,6 +26,7 @@ export const copiesFolder = (root: string): string => join(root, ownFolder, 'cop
 /** Copies the files that `isWanted` while the program stands still. `null`: it would have stood for too long. */
 export function copyStill(
   root: string,
+  excluded: readonly string[],
   processes: () => readonly Process[],
   isWanted: (one: Found) => boolean,
 ): Copied | null {
@@ -34,7 +35,7 @@ export function copyStill(
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   return whileStill(processes, (endMs) => {
     const found: Found[] = [];
-    for (const one of filesIn(root)) {
+    for (const one of filesIn(root, excluded)) {
       if (found.push(one) % 256 === 0 && performance.now() >= endMs) return null;
     }
     const copies = new Map<string, string>();

@@ -5,28 +5,15 @@ import type { Turn } from '../cluster.ts';
 import { codeOf, type RunFolder } from '../folder.ts';
 import { processesOf } from '../processes.ts';
 import { shellOf } from '../program.ts';
+import { ChoiceNeeded, clearAnswers, readAnswers } from './choices.ts';
 import { runCommand } from './command.ts';
 import { CommandedData } from './commanded-data.ts';
 import { CopiedFolder } from './copied-folder.ts';
 import type { Kept, LastStart } from './kept.ts';
 import { KeptFolder } from './kept-folder.ts';
 import type { Place } from './saver.ts';
-
-/** How a folder that travels is, for people who ask. */
-export type KeptView = {
-  readonly folder: string;
-  readonly store: string;
-  /** It is a copy, which is never saved. */
-  readonly isCopy: boolean;
-  /** A command saves it: `store` is its line, and `folder` where it runs. */
-  readonly isCommand?: boolean;
-  /** When the store had all that was there; `null`: not yet. */
-  readonly savedAt: string | null;
-  /** `false`: files of that save may not fit together. */
-  readonly isConsistent: boolean;
-  /** Why it is not loaded or saved now. */
-  readonly problem: string | null;
-};
+import { StoreEmpty } from './store-check.ts';
+import { changeText, choicesOf, type KeptView, keptViews, writeViews } from './views.ts';
 
 /** A folder, and whether it only gets a copy, which is never saved. */
 export type KeptPlace = Place & { readonly isCopy: boolean };
@@ -50,7 +37,8 @@ type One = {
   view: KeptView;
 };
 
-const file = 'kept';
+/** How often a waiting supervisor checks for the operator's choice. */
+const answerPollMs = 200;
 /** The first pause before a store that is away is asked again. */
 const againMs = 1000;
 const messageOf = (error: unknown): string => {
@@ -73,6 +61,7 @@ export class Keeping {
   #work: Promise<unknown> = Promise.resolve();
   #pauseMs = againMs;
   #isStuck = false;
+  #log: (line: string) => void = () => undefined;
 
   constructor(run: RunFolder, plan: KeepPlan) {
     this.#run = run;
@@ -81,7 +70,7 @@ export class Keeping {
     const viewOf = (folder: string, store: string): KeptView => {
       const before = views.find((one) => one.folder === folder && one.store === store);
       const none = { savedAt: null, isConsistent: true, problem: null };
-      return { ...(before ?? none), folder, store, isCopy: false };
+      return { ...(before ?? none), folder, store, isCopy: false, question: null };
     };
     const { commands, cwd, places } = plan;
     this.#ones = places.map((place) => {
@@ -115,7 +104,8 @@ export class Keeping {
   }
 
   /** Goes on with the data of a program that runs already. */
-  resume(turn: Turn | null): void {
+  resume(turn: Turn | null, note: (line: string) => void): void {
+    this.#log = note;
     this.#take(turn);
     for (const one of this.#ones) {
       if (!one.kept.resume()) {
@@ -138,12 +128,13 @@ export class Keeping {
     note: (line: string) => void,
     signal: AbortSignal,
   ): Promise<boolean> {
+    this.#log = note;
     const isReady = this.#saving !== null && turn?.token === this.#turn?.token;
     this.#take(turn);
     if (isReady) return true;
     this.#saving?.abort();
     this.#saving = null;
-    const work = this.#work.then(() => this.#makeReady(note, signal));
+    const work = this.#work.then(() => this.#makeReady(signal));
     this.#work = work.catch(() => undefined);
     try {
       // Who wants to stop does not wait for a store that is away.
@@ -169,12 +160,15 @@ export class Keeping {
    * The cluster is told of this machine before any store is, and only once all data is here. So a machine whose note is still
    * there has the newest, whatever the stores say or do not say.
    */
-  async #makeReady(note: (line: string) => void, signal: AbortSignal): Promise<void> {
+  async #makeReady(signal: AbortSignal): Promise<void> {
     const cluster = this.#turn && (this.#plan.lastStart?.(this.#turn) ?? null);
     const all = this.#ones;
     for (const one of all) one.kept = this.#keptAt(one.place, one.kept);
-    const insist = <T>(ones: readonly One[], work: () => Promise<T>, orElse?: () => boolean) =>
-      this.#insist(ones, work, note, signal, orElse);
+    const insist = <T>(
+      ones: readonly One[],
+      work: () => Promise<T>,
+      orElse?: (error: unknown) => boolean,
+    ) => this.#insist(ones, work, signal, orElse);
     const last = (cluster && (await insist(all, cluster.read))) ?? null;
     const isHere = ({ kept }: One): boolean => last !== null && kept.bears(last);
     const isElsewhere = last !== null && !all.some(isHere);
@@ -182,50 +176,64 @@ export class Keeping {
       if (isHere(one) && one.kept.resume()) continue;
       const done = await insist(
         [one],
-        () => one.kept.prepare(signal, isElsewhere),
-        () => cluster === null && one.kept.resume(),
+        () => one.kept.prepare(signal, isElsewhere, readAnswers(this.#run)),
+        (error) => cluster === null && mayBeAway(error) && one.kept.resume(),
       );
-      if (typeof done === 'string') note(done);
+      if (typeof done === 'string') this.#log(done);
     }
     const isNoted = cluster === null || all.every(isHere);
     const now = isNoted ? last : ((await insist(all, cluster.write)) ?? null);
     for (const one of all) await insist([one], () => one.kept.start(now));
+    clearAnswers(this.#run);
   }
 
   /** Repeats `work` until it is done, or `orElse` makes it needless. */
   async #insist<T>(
     ones: readonly One[],
     work: () => Promise<T>,
-    note: (line: string) => void,
     signal: AbortSignal,
-    orElse: () => boolean = () => false,
+    orElse: (error: unknown) => boolean = () => false,
   ): Promise<T | undefined> {
-    const tell = (problem: string | null) => {
-      for (const one of ones) this.#tell(one, { problem });
-    };
+    let logged: string | null = null;
     for (;;) {
       signal.throwIfAborted();
       try {
         const done = await work();
-        tell(null);
+        for (const one of ones) this.#tell(one, { problem: null, question: null });
         return done;
       } catch (error) {
         signal.throwIfAborted();
         if (error instanceof ClusterError && error.code === 'ERR_BAD_ARGUMENT') throw error;
         const problem = messageOf(error);
-        const isDone = orElse();
+        const isDone = orElse(error);
         const what = ones.map(({ view }) => `"${view.folder}"`).join(', ');
-        if (problem !== ones[0]?.view.problem || isDone) {
-          note(
-            `${problem}; ${isDone ? `it starts with ${what} as it is` : `it waits for ${what}`}`,
-          );
-        }
-        tell(problem);
+        const next = isDone ? `it starts with ${what} as it is` : `it waits for ${what}`;
+        for (const one of ones) this.#tell(one, failureOf(error));
+        if (problem !== logged || isDone) this.#report(`${problem}; ${next}`, ones[0]);
+        logged = problem;
         if (isDone) return undefined;
       }
-      await sleep(this.#pauseMs, null, { signal }).catch(() => null);
-      this.#isStuck = true;
+      this.#isStuck = !(await this.#wait(this.#pauseMs, signal));
       this.#pauseMs = Math.min(this.#pauseMs * 2, limits.keptPauseMsMax);
+    }
+  }
+
+  /** Waits for `ms`. Returns true early if the operator answers an open question. */
+  async #wait(ms: number, signal: AbortSignal): Promise<boolean> {
+    const ids = this.#ones.flatMap(({ view }) => view.question?.id ?? []);
+    const stepMs = ids.length > 0 ? answerPollMs : ms;
+    for (let leftMs = ms; leftMs > 0 && !signal.aborted; leftMs -= stepMs) {
+      await sleep(stepMs, null, { signal }).catch(() => null);
+      if (ids.some((id) => id in readAnswers(this.#run))) return true;
+    }
+    return false;
+  }
+
+  /** Logs a problem, followed by the commands that resolve it. */
+  #report(line: string, one: One | undefined): void {
+    this.#log(line);
+    for (const { command, effect } of one ? choicesOf(this.#run.path, one.view) : []) {
+      this.#log(`to ${effect}: ${command}`);
     }
   }
 
@@ -259,55 +267,78 @@ export class Keeping {
       while (!signal.aborted) {
         this.#work = this.#saveAll(true, signal);
         await this.#work;
-        await sleep(limits.keptEveryMs, null, { signal }).catch(() => null);
+        await this.#wait(limits.keptEveryMs, signal);
       }
     };
     void saveOften();
   }
 
   async #saveAll(isRunning: boolean, signal: AbortSignal): Promise<void> {
+    const answers = readAnswers(this.#run);
     for (const one of this.#ones) {
-      const { kept, view } = one;
+      const { kept, view: before } = one;
       if (signal.aborted) return;
       if (kept instanceof CopiedFolder) continue;
       const savedAt = new Date().toISOString();
       try {
-        const isConsistent =
+        const { fallback, isConsistent } =
           kept instanceof KeptFolder
-            ? await this.#saveFolder(kept, view.folder, isRunning, signal)
+            ? await kept.save(await this.#beforeSave(one, isRunning, signal), {
+                answers,
+                log: this.#log,
+              })
             : await this.#saveByCommand(kept, signal);
-        this.#tell(one, { savedAt, isConsistent, problem: null });
+        const consistentAt = isConsistent ? savedAt : (fallback?.asOf ?? null);
+        this.#tell(one, { savedAt, isConsistent, consistentAt, problem: null, question: null });
       } catch (error) {
         // What a stop interrupts is done once more after it.
-        if (!(isRunning && signal.aborted)) this.#tell(one, { problem: messageOf(error) });
+        if (!(isRunning && signal.aborted)) this.#tell(one, failureOf(error));
       }
+      if (!isRunning) continue;
+      const change = changeText(before, one.view);
+      if (change !== null) this.#report(change, one);
+      if (kept instanceof KeptFolder && one.view.problem === null)
+        await this.#verify(one, kept, signal);
     }
+    // A save that failed for another reason still needs its answer for the retry.
+    if (this.#ones.every(({ view }) => view.problem === null)) clearAnswers(this.#run);
+  }
+
+  async #verify(one: One, kept: KeptFolder, signal: AbortSignal): Promise<void> {
+    const { folder, store } = one.view;
+    const problem = await kept.verify(signal).then(
+      ([name]) => name && `"${name}" in ${store} is damaged; the next save uploads the data again`,
+      (error: unknown) => `cannot verify the save of "${folder}": ${messageOf(error)}`,
+    );
+    if (!problem) return;
+    this.#tell(one, { problem });
+    this.#log(problem);
   }
 
   /** Only doozer's own store knows whose saves are void. */
-  async #saveByCommand(kept: CommandedData, signal: AbortSignal): Promise<true> {
+  async #saveByCommand(kept: CommandedData, signal: AbortSignal) {
     if (this.#turn?.over.aborted === true) throw new Error('not saved: the lock was lost');
     await kept.save(signal);
-    return true;
+    return { isConsistent: true, fallback: undefined };
   }
 
-  async #saveFolder(
-    kept: KeptFolder,
-    root: string,
-    isRunning: boolean,
-    signal: AbortSignal,
-  ): Promise<boolean> {
+  /** Runs `-before-save`. Returns a function that finds the processes to pause, or `null` if none must pause. */
+  async #beforeSave({ place, view }: One, isRunning: boolean, signal: AbortSignal) {
     const { beforeSave } = this.#plan;
     if (beforeSave !== null) {
-      const ready = this.#command('-before-save', beforeSave, root, limits.keptCommandMs, signal);
-      // After a stop there may be nobody left whom it could ask.
-      await ready.catch(unless(isRunning));
+      try {
+        await this.#command('-before-save', beforeSave, view.folder, limits.keptCommandMs, signal);
+      } catch (error) {
+        // After a stop the command may have no server to talk to, and the files at rest are good
+        // enough, unless they are excluded.
+        if (isRunning || (place?.excluded?.length ?? 0) > 0) throw error;
+        this.#log(`${messageOf(error)}; "${view.folder}" is saved as the program left it`);
+      }
     }
-    const isLive = isRunning && beforeSave === null;
+    if (!isRunning || beforeSave !== null) return null;
     const mark = this.#run.mark();
-    const shell = isLive ? shellOf(mark) : null;
-    const saved = await kept.save(isLive ? () => processesOf(mark, shell) : null);
-    return saved.isConsistent;
+    const shell = shellOf(mark);
+    return () => processesOf(mark, shell);
   }
 
   #command(option: string, line: string, cwd: string, msMax: number, signal: AbortSignal) {
@@ -317,20 +348,18 @@ export class Keeping {
 
   #tell(one: One, news: Partial<KeptView>): void {
     one.view = { ...one.view, ...news };
-    this.#run.write(file, JSON.stringify(this.#ones.map(({ view }) => view)));
+    writeViews(
+      this.#run,
+      this.#ones.map(({ view }) => view),
+    );
   }
 }
 
-const unless = (isFailure: boolean) => (error: unknown) => {
-  if (isFailure) throw error;
-};
+const failureOf = (error: unknown): Partial<KeptView> => ({
+  problem: messageOf(error),
+  question: error instanceof ChoiceNeeded ? error.question : null,
+});
 
-/** The folders of a run as they were noted last. */
-export function keptViews(run: RunFolder): readonly KeptView[] {
-  try {
-    return JSON.parse(run.read(file) || '[]') as readonly KeptView[];
-  } catch {
-    // It is being written.
-    return [];
-  }
-}
+/** Returns false if the store is reachable and its data conflicts with the folder's. */
+const mayBeAway = (error: unknown): boolean =>
+  !(error instanceof ChoiceNeeded) || error instanceof StoreEmpty;

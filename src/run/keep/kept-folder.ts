@@ -1,45 +1,43 @@
-import { mkdirSync, rmSync } from 'node:fs';
 import { assert, ClusterError, limits } from '../../base/index.ts';
 import type { Process } from '../processes.ts';
-import {
-  checkStore,
-  claimHolder,
-  countOf,
-  isClaimed,
-  isReplaced,
-  newestState,
-  noteStarted,
-  tidy,
-} from './holders.ts';
+import type { Answers } from './choices.ts';
+import { claimHolder, countOf, isClaimed, noteStarted } from './holders.ts';
 import type { Kept } from './kept.ts';
-import { load, readList } from './load.ts';
+import { load } from './load.ts';
 import { holderName, saveName } from './names.ts';
 import {
   changePlaces,
   contentsOf,
   emptied,
   type Mark,
+  makeOwnFolder,
   mountIn,
   newFolder,
   readMark,
-  readOwn,
-  removeOwn,
+  removeContents,
+  removeTree,
   replacedFolder,
   syncDisk,
   writeMark,
-  writeOwnSlowly,
 } from './own-files.ts';
-import { type Place, type Saved, save } from './saver.ts';
-import { at } from './scan.ts';
+import { finalPermissions, permissionsWarning } from './permissions.ts';
+import { readSaved, type Saved, writeSaved } from './saved.ts';
+import { type Place, type SaveRequest, save } from './saver.ts';
+import { type Selected, selectSave } from './select-save.ts';
+import { assertIdentity, confirmStore, inspectStore } from './store-check.ts';
+import { tidy } from './tidy.ts';
+import { Verifier } from './verify.ts';
 
-const wrong = (message: string): ClusterError => new ClusterError('ERR_BAD_ARGUMENT', message);
+type Holder = Omit<Mark, 'state'>;
+type SaveOptions = { readonly answers?: Answers; readonly log?: (line: string) => void };
 
 /** A folder that goes where its program goes, by way of a store. */
 export class KeptFolder implements Kept {
   readonly #place: Place;
   readonly #run: string;
-  /** Which number this machine has; `null`: the folder was not made ready yet. */
-  #holder: number | null = null;
+  readonly #verifier: Verifier;
+  /** `null` until the folder is ready. */
+  #holder: Holder | null = null;
   #saved: Saved | null = null;
   /** Saves of this holder; `null`: the store has to be asked. */
   #count: number | null = null;
@@ -48,8 +46,8 @@ export class KeptFolder implements Kept {
   /** One that never will. */
   #unused: number | null;
   /** As whose `start` will hold the folder. */
-  #next: { readonly mark: Omit<Mark, 'state'>; readonly isStarted: boolean } | null = null;
-  #isChecked = false;
+  #next: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
+  #isConfirmed = false;
   #needless: ReadonlySet<string> = new Set();
   #tidiedMs = performance.now();
 
@@ -57,6 +55,7 @@ export class KeptFolder implements Kept {
   constructor(place: Place, run: string, before: KeptFolder | null = null) {
     this.#place = place;
     this.#run = run;
+    this.#verifier = new Verifier(place, place.root);
     this.#unused = before && (before.#claim?.holder ?? before.#unused);
   }
 
@@ -69,64 +68,43 @@ export class KeptFolder implements Kept {
    * Gives the folder the newest state, unless it has it. May be repeated after a failure, and after the end of this process at
    * any moment.
    */
-  async prepare(signal: AbortSignal, isElsewhere: boolean): Promise<string | null> {
+  async prepare(
+    signal: AbortSignal,
+    isElsewhere: boolean,
+    answers: Answers = {},
+  ): Promise<string | null> {
     const { root, store } = this.#place;
-    mkdirSync(root, { recursive: true });
+    makeOwnFolder(root);
     const mark = this.#mark();
-    this.#count = null;
-    const id = await checkStore(this.#place, this.#run);
-    this.#isChecked = true;
-    const { save: from, started } = await newestState(store);
-    const isOwn = mark?.store === id && mark.state !== 'copy' && mark.state !== 'copying';
-    if (isOwn && mark.state === 'held' && mark.holder > started) {
-      const way = `take a new store, or, if its state is to count, remove "${root}/.doozer/mark"`;
-      throw wrong(`${store.name} has lost what was saved from "${root}": ${way}`);
-    }
-    const isNewest = isOwn && started > 0 && mark.holder === started;
-    const isTaken = await isClaimed(store, started);
-    if (isNewest && !isTaken) {
+    const state = await inspectStore(this.#place, this.#run, { mark, isElsewhere, answers });
+    const { from, id, isOwn, started } = state;
+    const isNewest = mark !== null && isOwn && started > 0 && mark.holder === started;
+    this.#isConfirmed = true;
+    if (isNewest && !(await isClaimed(store, started))) {
       this.#next = { mark, isStarted: true };
       return null;
     }
-    if (from === null && !isTaken && isElsewhere) {
-      const way = `if it is to begin with what is here, type: doozer del /run/${this.#run}/data -1`;
-      throw new Error(
-        `${store.name} is empty, though another machine ran ${this.#run} last; ${way}`,
-      );
-    }
-    if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
-    if (this.#claim === null || this.#claim.from !== from || this.#claim.holder < started) {
-      const unused = this.#claim?.holder ?? this.#unused;
-      this.#claim = { holder: await claimHolder(store, from), from };
-      // The save that it names would be kept for it.
-      if (unused !== null) await store.remove([holderName(unused)]).catch(() => undefined);
-    }
-    const { holder } = this.#claim;
     if (isNewest || from === null) {
+      if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
       // Whoever has claimed a number in between may come late, and would make the saves of the old one void.
-      if (isNewest) this.#saved ??= readOwn<Saved>(root, 'saved');
+      const next = { store: id, holder: await this.#claimHolder(from, started) };
+      if (isNewest) this.#saved ??= readSaved(root);
       // Else the next machine would begin with nothing, or with less.
-      await this.#note(await this.#save(holder, null));
+      await this.#save(next, { processes: null, isForced: true });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
-      this.#next = { mark: { store: id, holder }, isStarted: false };
-      return isNewest ? null : `${store.name} was empty: "${root}" begins as it is`;
+      this.#next = { mark: next, isStarted: false };
+      if (isNewest) return null;
+      return started === 0
+        ? `${store.name} was empty: "${root}" begins as it is`
+        : `"${root}" is now the newest save in ${store.name}`;
     }
-    const mount = mountIn(root);
-    if (mount !== null) {
-      const way = 'mount it elsewhere, and put a link there';
-      throw wrong(`"${root}" is to be replaced, but "${mount}" is a disk of its own: ${way}`);
-    }
-    const isWorthless = mark?.state === 'loaded';
-    await this.#load(from, signal);
-    signal.throwIfAborted();
-    if (isWorthless) {
-      for (const name of contentsOf(root)) rmSync(at(root, name), { recursive: true, force: true });
-    } else if (contentsOf(root).length > 0) emptied(replacedFolder(root));
-    const isReplacing = contentsOf(root).length > 0;
-    changePlaces(root, { store: id, holder, state: 'leaving' });
-    this.#next = { mark: { store: id, holder }, isStarted: false };
-    const aside = isReplacing ? `; what was there is in "${replacedFolder(root)}"` : '';
-    return `"${root}" was loaded from ${store.name}${aside}`;
+    const selected = await selectSave(this.#place, from, answers);
+    if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
+    const holder = await this.#claimHolder(selected.name, started);
+    const next = { store: id, holder, address: store.name };
+    const line = await this.#load(selected, next, isOwn && mark?.state === 'loaded', signal);
+    this.#next = { mark: next, isStarted: false };
+    return line;
   }
 
   async start(note: string | null): Promise<void> {
@@ -135,7 +113,7 @@ export class KeptFolder implements Kept {
     // Also when no answer comes it may have started.
     this.#claim = null;
     if (!isStarted) await noteStarted(this.#place.store, mark.holder);
-    this.#hold({ ...mark, note });
+    this.#hold({ ...mark, address: this.#place.store.name, note });
   }
 
   resume(): boolean {
@@ -146,40 +124,76 @@ export class KeptFolder implements Kept {
   }
 
   /** @param processes  finds those of the program; `null`: it does not run, or a command has made the folder ready. */
-  async save(processes: (() => readonly Process[]) | null): Promise<Saved> {
+  async save(
+    processes: (() => readonly Process[]) | null,
+    { answers = {}, log }: SaveOptions = {},
+  ): Promise<Saved> {
     const { root, store } = this.#place;
-    const holder = this.#holder;
-    if (holder === null) throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
-    if (!this.#isChecked) {
-      const id = await checkStore(this.#place, this.#run);
-      if (id !== readMark(root)?.store) {
-        const why = `${store.name} is not the store that "${root}" had; start the run anew`;
-        throw new ClusterError('ERR_BAD_ARGUMENT', why);
-      }
-      this.#isChecked = true;
+    const held = this.#holder;
+    if (held === null) throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
+    const fresh = await confirmStore(this.#place, this.#run, {
+      mark: { ...held, state: 'held' },
+      saved: this.#saved,
+      wasConfirmed: this.#isConfirmed,
+      answers,
+    });
+    if (fresh !== null) {
+      const next = { store: fresh.id, holder: await this.#claimHolder(null, 0) };
+      const saved = await this.#save(next, { processes, isForced: true });
+      this.#next = { mark: next, isStarted: false };
+      await this.start(held.note ?? null);
+      log?.(`"${root}" is now the newest save in ${store.name}`);
+      return saved;
     }
-    if (await isReplaced(store, holder)) {
-      const mark = readMark(root);
-      if (mark !== null) writeMark(root, { ...mark, state: 'left' });
-      const why = `another machine has gone on with the data of "${root}": what is done here is not saved any more`;
-      throw new ClusterError('ERR_SUPERSEDED', why);
-    }
-    const saved = await this.#save(holder, processes);
-    if (saved !== this.#saved) await this.#note(saved);
+    this.#isConfirmed = true;
+    if (held.address !== store.name) this.#hold({ ...held, address: store.name });
+    const saved = await this.#save(held, { processes, log });
     if (performance.now() - this.#tidiedMs > limits.keptTidyMs) {
       this.#tidiedMs = performance.now();
-      this.#needless = await tidy(this.#place, holder, saved, this.#needless);
+      this.#needless = await tidy(this.#place, held.holder, saved, this.#needless);
     }
     return saved;
   }
 
-  #save(holder: number, processes: (() => readonly Process[]) | null): Promise<Saved> {
-    return save(this.#place, this.#saved, processes, async () => {
-      // A process that was killed may have saved more than it could note.
-      this.#count ??= await countOf(this.#place.store, holder);
-      this.#count += 1;
-      return saveName(holder, this.#count);
+  /** Reads back a part of the latest save, if that is due. Returns the damaged objects it found. */
+  async verify(signal: AbortSignal): Promise<readonly string[]> {
+    return this.#saved === null ? [] : this.#verifier.step(this.#saved, signal);
+  }
+
+  async #claimHolder(from: string | null, started: number): Promise<number> {
+    const { store } = this.#place;
+    this.#count = null;
+    if (this.#claim === null || this.#claim.from !== from || this.#claim.holder <= started) {
+      const unused = this.#claim?.holder ?? this.#unused;
+      this.#claim = { holder: await claimHolder(store, from), from };
+      // The save that it names would be kept for it.
+      if (unused !== null && unused !== this.#claim.holder) {
+        await store.remove([holderName(unused)]).catch(() => undefined);
+      }
+    }
+    return this.#claim.holder;
+  }
+
+  async #save(
+    { holder, store: id }: Holder,
+    request: Pick<SaveRequest, 'processes' | 'isForced' | 'log'>,
+  ): Promise<Saved> {
+    const last = this.#saved;
+    const saved = await save(this.#place, {
+      ...request,
+      last,
+      damaged: this.#verifier.damaged,
+      checkStore: () => assertIdentity(this.#place, this.#run, id),
+      nextName: async () => {
+        // A process that was killed may have saved more than it could note.
+        this.#count ??= await countOf(this.#place.store, holder);
+        this.#count += 1;
+        return saveName(holder, this.#count);
+      },
     });
+    this.#saved = saved;
+    if (saved.known !== last?.known) await writeSaved(this.#place.root, saved);
+    return saved;
   }
 
   #mark(): Mark | null {
@@ -187,34 +201,46 @@ export class KeptFolder implements Kept {
     return mark && changePlaces(this.#place.root, mark);
   }
 
-  #hold(mark: Omit<Mark, 'state'>): void {
+  #hold(mark: Holder): void {
     const { root } = this.#place;
     writeMark(root, { ...mark, state: 'held' });
     this.#next = { mark, isStarted: true };
-    this.#holder = mark.holder;
-    this.#saved ??= readOwn<Saved>(root, 'saved');
+    this.#holder = mark;
+    this.#saved ??= readSaved(root);
   }
 
-  async #note(saved: Saved): Promise<void> {
-    this.#saved = saved;
-    try {
-      await writeOwnSlowly(this.#place.root, 'saved', saved);
-    } catch {
-      // What an old one names may be gone from the store one day: better none.
-      removeOwn(this.#place.root, 'saved');
+  /** Replaces the folder's contents, and returns a line for the log. `isUnused`: no program has changed them. */
+  async #load(
+    { fallback, list, name, warning }: Selected,
+    mark: Holder,
+    isUnused: boolean,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { root, store } = this.#place;
+    const mount = mountIn(root);
+    if (mount !== null) {
+      const way = 'mount it elsewhere, and put a link there';
+      const message = `"${root}" is to be replaced, but "${mount}" is a disk of its own: ${way}`;
+      throw new ClusterError('ERR_BAD_ARGUMENT', message);
     }
-  }
-
-  async #load(from: string, signal: AbortSignal): Promise<void> {
-    const { root } = this.#place;
-    const list = await readList(this.#place, from);
     const folder = emptied(newFolder(root));
     const known = await load(this.#place, list, folder, signal).catch((error: unknown) => {
       // A disk that is too small has room for others again.
-      rmSync(folder, { recursive: true, force: true });
+      removeTree(folder);
       throw error;
     });
     await syncDisk(root);
-    await this.#note({ name: from, isConsistent: list.isConsistent, known });
+    const asOf = new Date().toISOString();
+    this.#saved = { name, isConsistent: list.isConsistent, asOf, root: list.root, known, fallback };
+    await writeSaved(root, this.#saved);
+    this.#verifier.markVerified();
+    signal.throwIfAborted();
+    const permissions = finalPermissions(root, list);
+    if (isUnused) removeContents(root);
+    const isReplacing = contentsOf(root).length > 0;
+    if (isReplacing) emptied(replacedFolder(root));
+    changePlaces(root, { ...mark, state: 'leaving', permissions });
+    const aside = isReplacing ? `; what was there is in "${replacedFolder(root)}"` : '';
+    return `"${root}" was loaded from ${store.name}${aside}${warning}${permissionsWarning(root, list)}`;
   }
 }

@@ -1,3 +1,5 @@
+import type { Answers } from './choices.ts';
+
 /** Data that goes where a program goes. */
 export type Kept = {
   /** Whether it was here when the cluster got this note. */
@@ -6,9 +8,13 @@ export type Kept = {
    * Gets the newest. May be repeated. Resolves with a word for people, or `null`. `isElsewhere`: the cluster says that another
    * machine started last.
    *
-   * @throws ERR_BAD_ARGUMENT when that will never be.
+   * @throws ERR_BAD_ARGUMENT when that will never be, ChoiceNeeded if the operator has to decide.
    */
-  readonly prepare: (signal: AbortSignal, isElsewhere: boolean) => Promise<string | null>;
+  readonly prepare: (
+    signal: AbortSignal,
+    isElsewhere: boolean,
+    answers: Answers,
+  ) => Promise<string | null>;
   /** From here on this machine has the newest. `note`: what the cluster noted of it; `null`: there is none. May be repeated. */
   readonly start: (note: string | null) => Promise<void>;
   /** Goes on with what is here, without asking the store. `false`: it is not the newest, as far as is known here. */

@@ -1,5 +1,4 @@
 import {
-  chmodSync,
   closeSync,
   lchownSync,
   lutimesSync,
@@ -8,18 +7,22 @@ import {
   symlinkSync,
   writeSync,
 } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { ObjectStore } from '../../ports/index.ts';
 import { packsFolder } from './names.ts';
 import { type Part, type Sealing, sumOf } from './packs.ts';
+import { setPermissions } from './permissions.ts';
 import { decodeList, type Entry, type Known, type SaveList } from './save-list.ts';
 import { at, scan, stampStepMs } from './scan.ts';
 
 export type Source = { readonly store: ObjectStore; readonly sealing: Sealing };
 
+/** The second supervisor process kills this one if its event loop is blocked for a few seconds. */
+const filesPerTurn = 500;
+
 /** @throws ERR_BACKUP_CORRUPT also for one that is not there. */
-async function readObject({ sealing, store }: Source, name: string): Promise<Uint8Array> {
+export async function readObject({ sealing, store }: Source, name: string): Promise<Uint8Array> {
   const bytes = await store.read(name);
   if (bytes !== null) return sealing.unseal(name, bytes);
   throw new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" is missing in ${store.name}`);
@@ -40,6 +43,7 @@ export async function load(
   for (const [file, { kind, parts, path }] of entries.entries()) {
     if (kind === 'folder') mkdirSync(at(root, path), { mode: 0o700 });
     if (kind === 'file') closeSync(openSync(at(root, path), 'wx', 0o600));
+    if (file % filesPerTurn === 0) await turn();
     let place = 0;
     for (const [index, part] of parts.entries()) {
       const [pack, , bytes] = part;
@@ -55,7 +59,8 @@ export async function load(
       signal.throwIfAborted();
       const [pack, parts] = next;
       const contents = await readObject(source, packsFolder + pack);
-      for (const { file, index, part, place } of parts) {
+      for (const [i, { file, index, part, place }] of parts.entries()) {
+        if (i % filesPerTurn === 0) await turn();
         const [, from, length] = part;
         const bytes = contents.subarray(from, from + length);
         const path = entries[file]?.path ?? '';
@@ -64,11 +69,20 @@ export async function load(
       }
     }
   };
-  await Promise.all(Array.from({ length: limits.keptCallsMax }, worker));
+  const workers = Array.from({ length: limits.keptCallsMax }, worker);
+  await Promise.all(workers).catch(async (error: unknown) => {
+    // The caller removes the directory, so no worker may still be writing to it.
+    packs.length = 0;
+    await Promise.allSettled(workers);
+    throw error;
+  });
   // Last, so that nothing is written through a link; and folders when nothing more comes into them.
   for (const entry of entries)
     if (entry.kind === 'link') symlinkSync(latin1(entry.target), at(root, entry.path));
-  for (const entry of entries.toReversed()) dress(root, entry);
+  for (const [i, entry] of entries.toReversed().entries()) {
+    dress(root, entry);
+    if (i % filesPerTurn === 0) await turn();
+  }
   await sleep(stampStepMs + 10);
   const stamps = new Map((await scan(root)).map(({ path, stamp }) => [path, stamp]));
   return entries.map((entry, i) => ({
@@ -91,10 +105,10 @@ function writeAt(path: string | Buffer, bytes: Uint8Array, place: number): void 
   }
 }
 
-function dress(root: string, { changedMs, gid, kind, mode, path, uid }: Entry): void {
+function dress(root: string, entry: Entry): void {
+  const { changedMs, gid, kind, path, uid } = entry;
   const file = at(root, path);
-  // Others may not give their files away.
-  if (process.getuid?.() === 0) lchownSync(file, uid, gid);
-  if (kind !== 'link') chmodSync(file, mode);
+  if (kind !== 'link') setPermissions(file, entry);
+  else if (process.getuid?.() === 0) lchownSync(file, uid, gid);
   lutimesSync(file, changedMs / 1000, changedMs / 1000);
 }

@@ -1,7 +1,7 @@
 /*
  * Where things are in the store of a folder that travels. It cannot change: stores outlive releases.
  *
- *   doozer-run           whose folder it is
+ *   doozer-run           the store's identity: its id, run and key
  *   holders/NUMBER       who has claimed the folder, and from which save on
  *   started/NUMBER       this holder has the folder, and its program may run: older holders count no more
  *   saves/NUMBER-COUNT   a save by that holder: the list of its files, written last

@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import {
   closeSync,
+  existsSync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -8,6 +9,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -15,11 +17,14 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { codeOf } from '../folder.ts';
 import { hasProc } from '../processes.ts';
-import { at, ownFolder } from './scan.ts';
+import { applyPermissions, makeWritable, type PathPermissions } from './permissions.ts';
+import { at, isReserved, lostAndFound, ownFolder, permissionsOf } from './scan.ts';
 
 /** What a folder says of its contents. They change places in steps, each of which can be done again. */
 export type Mark = {
   readonly store: string;
+  /** The store's directory or URL. 0.2.0 did not record it. */
+  readonly address?: string;
   readonly holder: number;
   /**
    * `leaving`: what was there before is moved aside. `entering`: what was loaded takes its place. `loaded`: no program has
@@ -38,6 +43,8 @@ export type Mark = {
     | 'copy';
   /** What the cluster noted when a program last started with it here; not given: it noted nothing. */
   readonly note?: string | null;
+  /** Applied at the end of `entering`. */
+  readonly permissions?: readonly PathPermissions[];
 };
 
 const ownPath = (root: string, name: string): string => join(root, ownFolder, name);
@@ -75,19 +82,33 @@ export async function writeOwnSlowly(root: string, file: string, value: unknown)
   renameSync(draft, path);
 }
 
+/** Creates the kept folder if necessary, and `.doozer` in it, even if the folder is read-only. */
+export function makeOwnFolder(root: string): void {
+  const path = join(root, ownFolder);
+  if (existsSync(path)) return;
+  mkdirSync(root, { recursive: true });
+  const before = { path: '', ...permissionsOf(root) };
+  makeWritable(root);
+  mkdirSync(path, { recursive: true, mode: 0o700 });
+  if (permissionsOf(root).mode !== before.mode) applyPermissions(root, [before]);
+}
+
 function draftOf(root: string, file: string): readonly [path: string, draft: string] {
-  mkdirSync(join(root, ownFolder), { recursive: true, mode: 0o700 });
+  makeOwnFolder(root);
   return [ownPath(root, file), ownPath(root, `${file}.draft`)];
 }
 
 export const removeOwn = (root: string, file: string): void =>
   rmSync(ownPath(root, file), { force: true });
 
+export const modifiedAt = (root: string, file: string): string =>
+  statSync(ownPath(root, file)).mtime.toISOString();
+
 export const readMark = (root: string): Mark | null => readOwn<Mark>(root, 'mark');
 export const writeMark = (root: string, mark: Mark): void => writeOwn(root, 'mark', mark);
 
 export const contentsOf = (root: string): readonly string[] =>
-  readdirSync(root, 'latin1').filter((name) => name !== ownFolder);
+  readdirSync(root, 'latin1').filter((name) => !isReserved(root, name));
 
 /** Puts what was loaded in the place of what was there, or goes on with it: it may have been interrupted. */
 export function changePlaces(root: string, mark: Mark): Mark {
@@ -99,10 +120,13 @@ export function changePlaces(root: string, mark: Mark): Mark {
   if (now.state === 'leaving') {
     writeMark(root, now);
     moveAll(root, replacedFolder(root));
+    // Restrict the folder before private files enter it.
+    applyPermissions(root, now.permissions?.filter(({ path }) => path === '') ?? []);
     next('entering');
   }
   if (now.state === 'entering') {
     moveAll(newFolder(root), root);
+    applyPermissions(root, now.permissions ?? []);
     next('loaded');
   }
   return now;
@@ -121,11 +145,37 @@ export function mountIn(root: string): string | null {
 
 export function moveAll(from: string, to: string): void {
   mkdirSync(to, { recursive: true, mode: 0o700 });
-  for (const name of contentsOf(from)) renameSync(at(from, name), at(to, name));
+  for (const folder of [from, to]) makeWritable(folder);
+  for (const name of contentsOf(from)) {
+    const source = at(from, name);
+    const isFolder = makeWritable(source);
+    if (!isReserved(to, name)) renameSync(source, at(to, name));
+    // The save contains a lost+found, and the target file system has its own.
+    else if (!isFolder || readdirSync(source).length > 0) {
+      renameSync(source, at(to, `${lostAndFound}.saved`));
+    }
+  }
+}
+
+/** Removes `path` recursively, including read-only directories. */
+export function removeTree(path: string | Buffer): void {
+  const unlock = (folder: Buffer): void => {
+    if (!makeWritable(folder)) return;
+    for (const name of readdirSync(folder, 'buffer')) {
+      unlock(Buffer.concat([folder, Buffer.from('/'), name]));
+    }
+  };
+  if (process.getuid?.() !== 0) unlock(Buffer.from(path));
+  rmSync(path, { recursive: true, force: true });
+}
+
+export function removeContents(root: string): void {
+  makeWritable(root);
+  for (const name of contentsOf(root)) removeTree(at(root, name));
 }
 
 export function emptied(folder: string): string {
-  rmSync(folder, { recursive: true, force: true });
+  removeTree(folder);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   return folder;
 }

@@ -1,18 +1,25 @@
-import { lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  lstatSync,
+  readdirSync,
+  readlinkSync,
+  type Stats,
+  statSync,
+} from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
 import { codeOf } from '../folder.ts';
 
+export type Permissions = { readonly mode: number; readonly uid: number; readonly gid: number };
+
 /** What a folder holds under a name. Names have one character for each byte: not all are UTF-8. */
-export type Found = {
+export type Found = Permissions & {
   /** Without the folder's own. */
   readonly path: string;
   readonly kind: 'file' | 'folder' | 'link';
   /** Where a link leads. */
   readonly target?: string;
-  readonly mode: number;
-  readonly uid: number;
-  readonly gid: number;
   readonly changedMs: number;
   readonly bytes: number;
   /** Another one after each change; empty: it was changed just now, and the next change may not show. */
@@ -33,17 +40,39 @@ export const at = (root: string, path: string): string | Buffer =>
 /** For people. */
 export const shownPath = (path: string): string => Buffer.from(path, 'latin1').toString();
 
+export function permissionsOf(folder: string): Permissions {
+  const { gid, mode, uid } = statSync(folder);
+  return { mode: mode & 0o7777, uid, gid };
+}
+
+export const lostAndFound = 'lost+found';
+
+/** Returns true if `name`, an entry of `root`, belongs to doozer or to the file system. */
+export function isReserved(root: string, name: string): boolean {
+  if (name !== lostAndFound) return name === ownFolder;
+  try {
+    accessSync(at(root, name), constants.R_OK);
+    return statSync(root).dev !== statSync(`${root}/..`).dev;
+  } catch (error) {
+    return codeOf(error) === 'EACCES';
+  }
+}
+
 /** All that is in the folder, what holds others before them. Sockets and devices are no data. */
-export function* filesIn(root: string, folder = ''): Generator<Found> {
+export function* filesIn(
+  root: string,
+  excluded: readonly string[] = [],
+  folder = '',
+): Generator<Found> {
   const names = unlessGone(() => readdirSync(at(root, folder), 'latin1'), folder === '');
   for (const name of names ?? []) {
     const path = folder + name;
-    if (path === ownFolder) continue;
+    if (isReserved(root, path) || excluded.includes(path)) continue;
     const stats = unlessGone(() => lstatSync(at(root, path)));
     if (stats === null) continue;
     if (stats.isDirectory()) {
       yield foundAs(path, 'folder', stats);
-      yield* filesIn(root, `${path}/`);
+      yield* filesIn(root, excluded, `${path}/`);
     } else if (stats.isFile()) yield foundAs(path, 'file', stats);
     else if (stats.isSymbolicLink()) {
       const target = unlessGone(() => readlinkSync(at(root, path), 'latin1'));
@@ -77,9 +106,12 @@ function unlessGone<T>(look: () => T, isNeeded = false): T | null {
 }
 
 /** The same, without keeping others waiting. @throws ERR_TOO_LARGE */
-export async function scan(root: string): Promise<readonly Found[]> {
+export async function scan(
+  root: string,
+  excluded: readonly string[] = [],
+): Promise<readonly Found[]> {
   const all: Found[] = [];
-  for (const found of filesIn(root)) {
+  for (const found of filesIn(root, excluded)) {
     all.push(found);
     if (all.length > limits.keptFilesMax) {
       throw new ClusterError(

@@ -2,7 +2,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { Keeping, keptViews } from '../../../src/run/keep/keeping.ts';
+import { Keeping } from '../../../src/run/keep/keeping.ts';
+import { keptViews } from '../../../src/run/keep/views.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';
 import { aRun, until } from '../runs.ts';

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ClusterError, utf8 } from '../../../src/base/index.ts';
-import { checkStore, newestState } from '../../../src/run/keep/holders.ts';
+import { newestState } from '../../../src/run/keep/holders.ts';
+import { readIdentity } from '../../../src/run/keep/identity.ts';
 import { aboutName, holderName, startedName } from '../../../src/run/keep/names.ts';
 import { memoryStore } from '../../store/support/memory-store.ts';
 import { jsonLike } from '../../support/json-shapes.ts';
@@ -22,9 +23,9 @@ test('a holder file with arbitrary JSON is either usable or rejected with a code
       await store.claim(aboutName, utf8(one));
       await store.claim(holderName(1), utf8(claim));
       await store.claim(startedName(1), utf8(''));
-      const id = await checkStore({ sealing, store }, 'shop').catch(rejected);
+      const identity = await readIdentity({ sealing, store }, 'shop').catch(rejected);
       const state = await newestState(store).catch(rejected);
-      for (const text of [id, state?.save]) expect(text ?? '').toBeTypeOf('string');
+      for (const text of [identity?.id, state?.save]) expect(text ?? '').toBeTypeOf('string');
     },
   );
   await fc.assert(property, { numRuns: 200, examples: [['not JSON', 'null']] });

@@ -1,10 +1,12 @@
 import { existsSync, mkdtempSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { keyOf } from '../../../src/backup/key.ts';
 import { seal, unseal } from '../../../src/backup/seal.ts';
+import { ChoiceNeeded } from '../../../src/run/keep/choices.ts';
 import { KeptFolder } from '../../../src/run/keep/kept-folder.ts';
+import { keptObjectBytesMax } from '../../../src/run/keep/save-list.ts';
 import { at, filesIn } from '../../../src/run/keep/scan.ts';
 import { memoryStore } from '../../store/support/memory-store.ts';
 
@@ -12,11 +14,11 @@ const key = keyOf(Buffer.alloc(32, 'k'), 'key');
 export const sealing = {
   keyFingerprint: key.fingerprint,
   seal: (name: string, body: Uint8Array) => seal(name, body, key),
-  unseal: (name: string, bytes: Uint8Array) => unseal(name, bytes, key),
+  unseal: (name: string, bytes: Uint8Array) => unseal(name, bytes, key, keptObjectBytesMax),
 };
 
 /** A store, and machines with a folder each that goes round among them. */
-export function machines(store = memoryStore()) {
+export function machines(store = memoryStore(), options = {}) {
   // In memory, where there is such a place: a disk that is busy takes its time to sync.
   const top = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'doozer-keep-'));
   onTestFinished(() => rmSync(top, { recursive: true, force: true }));
@@ -25,10 +27,11 @@ export function machines(store = memoryStore()) {
     /** The folder on a machine, as a program that has just started there sees it. `before`: in the same process. */
     folder(machine: string, run = 'shop', before: KeptFolder | null = null) {
       const root = join(top, machine);
-      const kept = new KeptFolder({ root, store, sealing }, run, before);
-      const start = async () => {
-        await kept.prepare(never, false);
+      const kept = new KeptFolder({ root, store, sealing, ...options }, run, before);
+      const start = async (answers = {}) => {
+        const line = await kept.prepare(never, false, answers);
         await kept.start(null);
+        return line;
       };
       return { root, kept, start };
     },
@@ -36,6 +39,15 @@ export function machines(store = memoryStore()) {
 }
 
 export const never = new AbortController().signal;
+
+/** Returns the question with which `work` is rejected. */
+export async function questionOf(work: Promise<unknown>) {
+  const error = await work.catch((reason) => reason);
+  expect(error).toBeInstanceOf(ChoiceNeeded);
+  return error.question;
+}
+
+export const answer = ({ id }: { id: string }, choice: string) => ({ [id]: choice });
 
 /** All that a folder holds, as a save has to keep it. */
 export function picture(root: string): Readonly<Record<string, string>> {

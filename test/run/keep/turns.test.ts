@@ -7,7 +7,8 @@ import { ClusterError, type Prng, prng } from '../../../src/base/index.ts';
 import type { ObjectStore } from '../../../src/ports/index.ts';
 import type { Turn } from '../../../src/run/cluster.ts';
 import { RunFolder } from '../../../src/run/index.ts';
-import { Keeping, keptViews } from '../../../src/run/keep/keeping.ts';
+import { Keeping } from '../../../src/run/keep/keeping.ts';
+import { keptViews } from '../../../src/run/keep/views.ts';
 import { machines, never, sealing } from './machines.ts';
 
 /** What a process does at each call to the outside: it may stand still there, for good or for a while. */

@@ -1,0 +1,38 @@
+import { shown } from '../../base/index.ts';
+import type { RunFolder } from '../../run/index.ts';
+import { Complaint, status } from '../complaint.ts';
+import type { VerbContext } from '../verb.ts';
+import { misused } from './misused.ts';
+
+/** `-choose`: answers the supervisor's open question about a kept folder. */
+export async function choose(
+  context: VerbContext,
+  folder: RunFolder,
+  given: string,
+): Promise<number> {
+  const { choiceNames, isKept, viewOf, writeAnswer } = await import('../../run/index.ts');
+  const { name } = folder;
+  const choice = choiceNames.find((one) => one === given);
+  if (choice === undefined) {
+    throw misused(`-choose ${shown(given)}: expected one of ${choiceNames.join(', ')}`);
+  }
+  const views = isKept(folder) ? (viewOf(folder)?.kept ?? []) : [];
+  const questions = views.flatMap(({ question }) => question ?? []);
+  if (questions.length === 0) {
+    throw new Complaint(`Error: ${name} is not waiting for a choice on this machine`, status.not);
+  }
+  const effects = questions.flatMap((question) => {
+    const option = question.options.find((one) => one.choice === choice);
+    if (option === undefined) return [];
+    if (writeAnswer(folder, question, choice)) return [option.effect];
+    throw new Complaint(`Error: cannot write to ${folder.path}: is the disk full?`);
+  });
+  if (effects.length === 0) {
+    const offered = new Set(questions.flatMap(({ options }) => options.map((one) => one.choice)));
+    const message = `Error: "${choice}" is not a choice for ${name} now; use ${[...offered].join(' or ')}`;
+    throw new Complaint(message, status.not);
+  }
+  const lines = effects.map((effect) => `${name} will ${effect}\n`).join('');
+  await context.print(`${lines}"doozer run ${name}" shows the result\n`, { name, choice });
+  return status.done;
+}
