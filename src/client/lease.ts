@@ -85,7 +85,7 @@ export class HeldLease implements Lease, KeptLease {
 
   async release(options: CallOptions = {}): Promise<void> {
     // As an event listener or in `then`, it receives a value that is not meant as options.
-    const bounds = isRecord(options) ? captureOptions(options as CallOptions, callRules) : {};
+    const bounds = isRecord(options) ? captureOptions(options, callRules) : {};
     this.end('released');
     await this.#parts.release(this.id, bounds);
   }

@@ -29,11 +29,13 @@ it('does not time out a wait that was not sent before the event loop was blocked
   expect(outcome.of()).toMatchObject({ revision: 1 });
 });
 
-it('still times out a request without a response', async () => {
+it('times out a request without a response 250 ms after the event loop was blocked', async () => {
   const { client, world } = await opened();
   world.fates('get', 'mute');
-  const outcome = outcomeOf(client.get('/a', bounds));
+  const outcome = outcomeOf(client.get('/a', { timeoutMs: 300 }));
   await world.clock.stall(400);
-  await world.clock.advance(100);
+  await world.clock.advance(249);
+  expect(outcome.of()).toBe('pending');
+  await world.clock.advance(1);
   expect(outcome.of()).toMatchObject({ code: 'ERR_TIMEOUT' });
 });
