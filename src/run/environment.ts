@@ -10,7 +10,7 @@ const envProgram = '/usr/bin/env';
 const identifier = /^[A-Za-z_][A-Za-z0-9_]*$/;
 /** Variables that dash, BusyBox or bash set themselves, or that change how they behave. */
 const shellVariable =
-  /^(?:IFS|PS[124]|OPT(?:IND|ERR|ARG)|OLDPWD|PPID|E?UID|GROUPS|LINENO|S?RANDOM|SECONDS|SHELLOPTS|BASH.*)$/;
+  /^(?:IFS|PS[124]|OPT(?:IND|ERR|ARG)|PPID|E?UID|GROUPS|LINENO|S?RANDOM|SECONDS|SHELLOPTS|BASH.*)$/;
 
 const survivesShell = (name: string): boolean => identifier.test(name) && !shellVariable.test(name);
 

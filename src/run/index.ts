@@ -12,6 +12,6 @@ export { keptObjectBytesMax } from './keep/save-list.ts';
 export { choicesOf } from './keep/views.ts';
 export type { RunPlan } from './keeper.ts';
 export { isSuccessor } from './keeper.ts';
-export { lastLines } from './output.ts';
+export { lastLines } from './output/last-lines.ts';
 export { isWatched, leaveProcessOne, unitName } from './process-one.ts';
 export { hasProc } from './processes.ts';

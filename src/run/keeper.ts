@@ -10,7 +10,7 @@ import { type HangSigns, hanging } from './hang.ts';
 import { Health, type HealthPlan } from './health.ts';
 import type { Keeping } from './keep/keeping.ts';
 import { linesSinceStart, startNote } from './output/last-lines.ts';
-import { Output } from './output/output.ts';
+import { Output, type OutputFds } from './output/output.ts';
 import type { Print } from './output/printer.ts';
 import { Pace } from './pace.ts';
 import { ageMs, endRun, type Process, processAt, processesOf } from './processes.ts';
@@ -257,11 +257,17 @@ export class Keeper {
 
   /** `null`: an order came first. */
   async #start(): Promise<Program | null> {
-    const { cwd, folder, kept, program } = this.#plan;
+    const { kept } = this.#plan;
     this.#tell({ state: 'waiting' });
     const ends = this.#ends;
     if (kept !== null && !(await kept.prepare(this.#turn, this.#note, ends))) return null;
     await this.#health.beforeStart();
+    // The relays start first: while this process holds the claim, the status takes it for the program.
+    return this.#output.connect((fds) => this.#claimAndStart(fds, ends));
+  }
+
+  async #claimAndStart(fds: OutputFds, ends: AbortSignal): Promise<Program | null> {
+    const { cwd, folder, program } = this.#plan;
     const name = await this.#claimProgram(ends);
     if (name === null) return null;
     const env: Record<string, string | undefined> = {
@@ -275,7 +281,7 @@ export class Keeper {
     if (this.#plan.hangSigns.watchdogMs !== null) env['DOOZER_ALIVE'] = createAliveFile(folder);
     const plan = { folder, mark: this.#mark, words: program, cwd, env };
     this.#output.note(startNote(folder.name));
-    const started = this.#output.connect((fds) => startProgram(plan, name, fds));
+    const started = startProgram(plan, name, fds);
     name.release();
     return started;
   }

@@ -71,7 +71,7 @@ export class Output {
   }
 
   /** Starts the relays for one start of the program, which `start` performs. */
-  connect<T>(start: (fds: OutputFds) => T): T {
+  async connect<T>(start: (fds: OutputFds) => Promise<T>): Promise<T> {
     const exits: Promise<void>[] = [];
     const open = (stream: Stream): number | 'ignore' => {
       const { path } = this.#spools[stream];
@@ -87,8 +87,9 @@ export class Output {
     };
     const fds = { stdout: open('stdout'), stderr: open('stderr') };
     this.#relaysExited = Promise.all(exits);
+    this.#refresh();
     try {
-      return start(fds);
+      return await start(fds);
     } finally {
       for (const fd of Object.values(fds)) if (fd !== 'ignore') closeSync(fd);
     }

@@ -1,1 +1,0 @@
-export { lastLines } from './output/last-lines.ts';
