@@ -15,6 +15,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../src/base/index.ts';
 import { LineReader } from '../../src/run/output/line-reader.ts';
 import { Log } from '../../src/run/output/log.ts';
+import { Printer } from '../../src/run/output/printer.ts';
 import { relayBytesMax } from '../../src/run/output/relay.ts';
 import { Spool } from '../../src/run/output/spool.ts';
 
@@ -108,4 +109,17 @@ it('limits the log and keeps its end', () => {
     log.append({ stream: 'stdout', bytes: Buffer.from(text) });
   }
   expect([statSync(log.path).size, log.read().slice(-8)]).toEqual([4, 'old\nnew\n']);
+  expect(statSync(log.path).mode & 0o777).toBe(0o600);
+});
+
+it('gives up on a stalled reader at exit', async () => {
+  const { reader, write } = setUp();
+  const printer = new Printer(
+    reader,
+    () => new Promise(() => {}),
+    () => {},
+  );
+  write('stdout', 'never read\n');
+  await printer.close();
+  expect(printer.printed).toEqual({ stdout: 0, stderr: 0 });
 });
