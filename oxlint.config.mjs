@@ -44,6 +44,7 @@ export default {
     'typescript/no-unnecessary-type-assertion': 'error',
   },
   overrides: [
+    { files: ['src/**/*.ts'], rules: { 'max-lines': ['error', 800] } },
     { files: ['firedrills/**/*.ts'], rules: { 'no-console': 'off' } },
     {
       files: filesOfKind('pure', 'ported'),
