@@ -1,4 +1,4 @@
-// Configuration that follows each change, without a restart.
+// Configuration that follows each change, without a restart. During an outage of the cluster the last values apply.
 //
 //   doozer set /config/shop/currency -1 <<< '"EUR"'
 //   doozer set /config/shop/discount -1 <<< '0.1'
@@ -7,17 +7,17 @@ import { connect } from 'doozer';
 
 const client = await connect(process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046');
 
-/** What the program goes by. Read it where it is needed, do not copy it at the start. */
-const config = { currency: 'USD', discount: 0 };
+const defaults = { currency: 'USD', discount: 0 };
+/** Read this where it is needed; a copy would not be updated. */
+const config = { ...defaults };
 
 function take(files) {
   for (const name of Object.keys(config)) {
     const file = files.get(`/config/shop/${name}`);
-    if (file === undefined) continue;
     try {
-      config[name] = file.json();
+      config[name] = file === undefined ? defaults[name] : file.json();
     } catch (error) {
-      // Somebody mistyped: the last good value stays.
+      // After a typing error the last valid value stays.
       console.error(`${name} stays ${JSON.stringify(config[name])}: ${error.message}`);
     }
   }
@@ -27,8 +27,8 @@ function take(files) {
 const changes = client.follow('/config/shop/*');
 take((await changes.next()).value);
 
-// The configuration is there: here a server would begin to listen.
+// The configuration is loaded: a server would start to listen here.
 process.once('SIGTERM', () => client.close());
 
-// Goes on beside whatever else the program does, until the client is closed.
+// Runs alongside the rest of the program, until the client is closed.
 for await (const files of changes) take(files);

@@ -1,30 +1,59 @@
-// A job that all machines start at the same time, and one does. Put the same line into each crontab:
+// A daily job that every machine starts and only one runs. Put the same line into each crontab:
 //
 //   0 3 * * *  node cron.mjs
-import { connect, put } from 'doozer';
+//
+// During an outage of the cluster it retries for an hour. A job that loses its lock is run again, so it must be idempotent.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterError, connect, put } from 'doozer';
 
-const client = await connect(process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046');
 const today = new Date().toISOString().slice(0, 10);
+const patienceMs = 3_600_000;
+const deadline = AbortSignal.timeout(patienceMs);
+const client = await connect({
+  uri: process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046',
+  openTimeoutMs: patienceMs,
+});
 
-// Who comes later waits until the first one is done, and then sees it.
-const lock = await client.lock('/locks/clean-up', { timeoutMs: 3_600_000 });
 try {
-  if ((await client.get('/done/clean-up'))?.text() === today) {
-    console.log(`done already, ${today}`);
-  } else {
+  while (!(await attempt())) await sleep(1000);
+} finally {
+  await client.close();
+}
+
+/** Returns true once the job is done, by this machine or another. */
+async function attempt() {
+  let lock;
+  try {
+    // The other machines wait here, and then find the job done.
+    lock = await client.lock('/locks/clean-up', { signal: deadline });
+    if ((await client.get('/done/clean-up'))?.text() >= today) {
+      console.log(`done already, ${today}`);
+      return true;
+    }
     await cleanUp(lock.lost);
-    const noted = await client.transact({
+    const { succeeded } = await client.transact({
       compares: [lock.guard],
       ifTrue: [put('/done/clean-up', today)],
     });
-    if (!noted.succeeded)
-      throw new Error('the lock was lost meanwhile: somebody may have begun too');
-    console.log(`done, ${today}`);
+    if (succeeded) console.log(`done, ${today}`);
+    else console.error('retrying: the lock was lost during the job');
+    return succeeded;
+  } catch (error) {
+    if (deadline.aborted || !(isTemporary(error) || lock?.isLost)) throw error;
+    console.error(`retrying: ${error.message}`);
+    return false;
+  } finally {
+    // The client retries this by itself if the cluster is unreachable.
+    await lock?.release().catch(() => {});
   }
-} finally {
-  await lock.release();
-  await client.close();
 }
 
 /** The job itself. It should stop when the signal is aborted. */
 async function cleanUp(_signal) {}
+
+/** True for an outage and its consequences; false for errors that need a correction, such as missing permissions. */
+function isTemporary(error) {
+  if (!(error instanceof ClusterError)) return false;
+  const isLoss = error.code === 'ERR_LOCK_LOST' || error.code === 'ERR_NO_LEASE';
+  return isLoss || error.retry !== 'never' || error.effect === 'unknown';
+}

@@ -1,5 +1,5 @@
-// Feature flags: a share of the users, in percent, gets something new. The same user always gets the same answer, and
-// keeps it when the share rises.
+// Feature flags: a percentage of the users gets a new feature. A user always gets the same result, and keeps the feature
+// when the percentage rises. During an outage of the cluster the last known flags apply.
 //
 //   doozer set /flags/new-cart -1 <<< 25
 //   node flags.mjs new-cart ada
@@ -9,16 +9,19 @@ import { connect } from 'doozer';
 const client = await connect(process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046');
 const [flag = 'new-cart', user = 'ada'] = process.argv.slice(2);
 
-/** In percent, by the names of the flags. Up to date without a question to the cluster. */
-let shares = new Map();
+/** A local copy of the flags, so that a check needs no request. */
+let files = new Map();
 
-/** Whether `user` gets it. What is not there, or no number, is off. */
-function isOn(name, of) {
-  const place = createHash('sha256').update(`${name}/${of}`).digest().readUInt32BE(0) / 2 ** 32;
-  return place * 100 < (shares.get(name) ?? 0);
+/** A flag that is missing or is not a number is off. */
+function isOn(name, userId) {
+  const hash = createHash('sha256').update(`${name}/${userId}`).digest();
+  const percent = Number(files.get(`/flags/${name}`)?.text() ?? 0);
+  return (hash.readUInt32BE(0) / 2 ** 32) * 100 < percent;
 }
 
-for await (const files of client.follow('/flags/*')) {
-  shares = new Map([...files].map(([path, file]) => [path.slice(7), Number(file.text())]));
-  console.log(`${flag} for ${user}: ${isOn(flag, user) ? 'on' : 'off'}`);
+let printed;
+for await (files of client.follow('/flags/*')) {
+  const state = isOn(flag, user) ? 'on' : 'off';
+  if (state !== printed) console.log(`${flag} for ${user}: ${state}`);
+  printed = state;
 }

@@ -1,44 +1,31 @@
-// The programs of docs/recipes, run as they stand.
-import { type ChildProcess, spawn } from 'node:child_process';
+// The programs of docs/recipes, in real processes.
 import { readdirSync, readFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../src/connect/index.ts';
 import { Town, until } from '../daemon/support/town.ts';
+import { addJobs, folder, startRecipe } from './run.ts';
 
-const folder = new URL('../../docs/recipes/', import.meta.url);
 const town = new Town();
-const children: ChildProcess[] = [];
 let client: Client;
-let uri = '';
+let address = '';
 
 beforeAll(async () => {
-  const [node] = await town.voters(1);
+  const [node] = await town.voters(1, { pulseMs: 3_600_000 });
   client = await town.client(node);
-  uri = `doozer:?ca=${node?.address}`;
+  address = node?.address ?? '';
 });
 
-afterAll(async () => {
-  for (const child of children) child.kill('SIGKILL');
-  await town.end();
-});
+afterAll(() => town.end());
 
-/** A recipe that runs: what it has printed, and its end. */
-function run(name: string, ...args: string[]) {
-  const program = new URL(`${name}.mjs`, folder);
-  const env = { ...process.env, DOOZER_URI: uri };
-  const child = spawn(process.execPath, [program.pathname, ...args], { env });
-  children.push(child);
-  let output = '';
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding('utf8').on('data', (text: string) => {
-      output += text;
-    });
-  }
-  const ended = new Promise<string>((resolve) => {
-    child.once('close', (status) => resolve(`${output}${status}`));
-  });
-  const prints = (text: string) => until(`${name} prints "${text}"`, () => output.includes(text));
-  return { ended, prints, kill: () => child.kill('SIGKILL') };
+const run = (name: string, ...args: string[]) => startRecipe(address, name, ...args);
+const logLength = async () => (await client.admin.status()).appliedIndex;
+
+/** Writes while the program is suspended, so that it finds a backlog of changes. */
+async function withBacklog(program: ReturnType<typeof run>, path: string, last: string) {
+  program.kill('SIGSTOP');
+  await Promise.all(Array.from({ length: 300 }, () => client.set(path, '0')));
+  await client.set(path, last);
+  program.kill('SIGCONT');
 }
 
 test('all are on their page', () => {
@@ -54,13 +41,18 @@ test('configuration follows changes, and survives a typing error', async () => {
   await config.prints('discount stays 0: The body is no JSON');
   await client.set('/config/shop/discount', '0.1');
   await config.prints('{"currency":"EUR","discount":0.1}');
+  await withBacklog(config, '/config/shop/discount', '0.2');
+  await config.prints('{"currency":"EUR","discount":0.2}');
+  await client.delete('/config/shop/currency');
+  await config.prints('{"currency":"USD","discount":0.2}');
 });
 
 test('a flag is on for a share of the users', async () => {
   const flags = run('flags', 'new-cart', 'ada');
   await flags.prints('off');
-  await client.set('/flags/new-cart', '100\n');
+  await withBacklog(flags, '/flags/new-cart', '100\n');
   await flags.prints('on');
+  expect(flags.lines()).toEqual(['new-cart for ada: off', 'new-cart for ada: on']);
 });
 
 test('the second leader works when the first is gone', async () => {
@@ -71,6 +63,11 @@ test('the second leader works when the first is gone', async () => {
     const places = await client.list('/leader/report').toArray();
     return places.length === 2;
   });
+  // A backlog of candidates behind it does not delay the takeover.
+  const lease = await client.grant(60_000);
+  await Promise.all(
+    Array.from({ length: 200 }, () => client.createNumbered('/leader/report/', '', { lease })),
+  );
   one.kill();
   // Its lease would end by itself, after ten seconds.
   const [held] = await client.walk('/leader/report/*').toArray();
@@ -81,8 +78,15 @@ test('the second leader works when the first is gone', async () => {
 
 test('a job of all machines is done once', async () => {
   const today = new Date().toISOString().slice(0, 10);
-  const both = await Promise.all([run('cron').ended, run('cron').ended]);
-  expect(both.sort()).toEqual([`done already, ${today}\n0`, `done, ${today}\n0`]);
+  const lock = await client.lock('/locks/clean-up');
+  const machines = Array.from({ length: 4 }, () => run('cron').ended);
+  await until(
+    'all wait',
+    async () => (await client.list('/locks/clean-up').toArray()).length === 5,
+  );
+  await lock.release();
+  const results = (await Promise.all(machines)).sort();
+  expect(results).toEqual([...Array(3).fill(`done already, ${today}\n0`), `done, ${today}\n0`]);
 });
 
 test('each job is done, by one worker or another', async () => {
@@ -94,10 +98,45 @@ test('each job is done, by one worker or another', async () => {
   await until('none is left', async () => (await client.stat('/jobs/todo')) === null);
 });
 
-test('a user who asks too often has to wait', async () => {
-  const minute = Math.floor(Date.now() / 60_000);
-  // Of this minute and the next, so that the test may last.
-  await client.set('/limits/eve', JSON.stringify({ minute, used: 0 }));
-  expect(await run('limit', 'eve', '1').ended).toBe('allowed\n0');
-  expect(await run('limit', 'eve', '0').ended).toBe('too many\n0');
+test.each([
+  [1, 2.5],
+  [3, 4.5],
+])(
+  '%i workers run a backlog of jobs once each, in at most %f log entries per job',
+  async (count, entriesPerJob) => {
+    const jobs = await addJobs(client, 61);
+    const before = await logLength();
+    const workers = Array.from({ length: count }, () => run('queue', 'work'));
+    await until('no job is left', async () => (await client.stat('/jobs')) === null);
+    expect((await logLength()) - before).toBeLessThanOrEqual(jobs.length * entriesPerJob);
+    const lines = () => workers.flatMap((worker) => worker.lines());
+    await until('all output has arrived', () => lines().length >= jobs.length);
+    expect(lines().sort()).toEqual(jobs.map((job) => `does ${job}`).sort());
+  },
+);
+
+test('a job whose worker died is run by another one', async () => {
+  const lease = await client.grant(60_000);
+  const { path } = await client.createNumbered('/jobs/todo/', 'orphan');
+  await client.set(path.replace('todo', 'taken'), '', { lease });
+  await client.createNumbered('/jobs/todo/', 'free');
+  const worker = run('queue', 'work');
+  await worker.prints('does free');
+  await lease.release();
+  await worker.prints('does orphan');
+  expect(worker.lines()).toEqual(['does free', 'does orphan']);
+});
+
+test('of a burst of requests, only the limit is allowed, and old counters are deleted', async () => {
+  const atMinute = (minute: number) =>
+    vi.stubEnv('NODE_OPTIONS', `--import=data:text/javascript,Date.now=()=>${minute * 60_000}`);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const request = () => run('limit', 'Eve <eve@example.com>', '3').ended;
+  atMinute(100);
+  const results = await Promise.all(Array.from({ length: 5 }, request));
+  expect(results.sort()).toEqual([...Array(3).fill('allowed\n0'), ...Array(2).fill('too many\n0')]);
+  atMinute(102);
+  expect(await request()).toBe('allowed\n0');
+  const counters = await client.walk('/rate/**').toArray();
+  expect(counters.map(({ path }) => path.split('/').at(-1))).toEqual(['102']);
 });
