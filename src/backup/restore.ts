@@ -2,7 +2,7 @@
 import { ClusterError, type Lineage, type LogIndex, noTerm, type Revision } from '../base/index.ts';
 import { changeOf } from '../node/index.ts';
 import type { Clock } from '../ports/index.ts';
-import { type ClockPair, decodeEntry, decodeIncrement, type Increment } from '../protocol/index.ts';
+import { decodeEntry, decodeIncrement, type Increment } from '../protocol/index.ts';
 import { apply, digestText, emptyTree, type TreeState } from '../tree/index.ts';
 import {
   type FullObject,
@@ -12,6 +12,7 @@ import {
   readObject,
   type Vault,
 } from './catalogue.ts';
+import { ClockSteps } from './clock-steps.ts';
 import { wallMsAt } from './clocks.ts';
 import { hashOf, isSame, noHash, type Place, placeIn } from './entries.ts';
 import { type Progress, readFullCopy, readFullState } from './full-copy.ts';
@@ -32,6 +33,8 @@ export type Restored = {
   readonly provenIndex: number;
   /** What was wrong on the way, and was gone around. */
   readonly damage: readonly string[];
+  /** Why the wanted time may also mean another state; `null` if it is unambiguous. */
+  readonly clockWarning: string | null;
 };
 
 export type RestoreParts = Vault &
@@ -60,6 +63,29 @@ export async function restore(
     fullsOf(parts.store, lineage),
     logsOf(parts.store, lineage),
   ]);
+  const found = await restoreFrom(parts, lineage, fulls, logs, wanted);
+  if (wanted.kind !== 'time') return found;
+  const { index } = found.place;
+  const isFullCopy = fulls.some((full) => full.index === index && full.wallMs <= wanted.wallMs);
+  if (!isFullCopy || !logs.some(({ first, last }) => first <= index && index <= last)) return found;
+  // The time of a full copy may come from a clock that was set back. Only the log before it shows that.
+  const earlierFulls = fulls.filter((full) => full.index < index);
+  try {
+    const replayed = await restoreFrom(parts, lineage, earlierFulls, logs, wanted);
+    return replayed.clockWarning === null ? found : replayed;
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.code === 'ERR_STORE_UNREACHABLE') throw error;
+    return found;
+  }
+}
+
+async function restoreFrom(
+  parts: RestoreParts,
+  lineage: Lineage,
+  fulls: readonly FullObject[],
+  logs: readonly LogObject[],
+  wanted: Wanted,
+): Promise<Restored> {
   const damage: string[] = [];
   for (const full of fulls.toReversed()) {
     if (wanted.kind === 'time' && full.wallMs > wanted.wallMs) continue;
@@ -146,6 +172,7 @@ class Chain {
   readonly #ahead = new Map<string, Promise<Increment>>();
   /** The state of the wanted moment, unless what follows it only seems later: a clock may have run ahead. */
   #earlier: Restored | null = null;
+  #steps: ClockSteps<Restored> | null = null;
   /** Those before it end before the place: a day of a busy cluster has a hundred thousand. */
   #from = 0;
 
@@ -172,6 +199,10 @@ class Chain {
     // Of older days only a full copy is left, without the log that followed it.
     let found = isThere(this.#state.revision, wanted) ? this.#found() : null;
     const { index } = this.#place;
+    if (wanted.kind === 'time') {
+      const offsetMs = index === 0 ? null : this.#wallMs - this.#state.clusterTime;
+      this.#steps = new ClockSteps(wanted.wallMs, offsetMs);
+    }
     const isAlone = index > 0 && index < this.#last && this.#with(index + 1).length === 0;
     if (found === null && isAlone && wanted.kind !== 'newest') throw this.#thinned(wanted);
     while (this.#place.index < this.#last && found === null) {
@@ -179,6 +210,8 @@ class Chain {
       found = next === null ? this.#earlier : await this.#take(next, wanted);
     }
     found ??= this.#earlier ?? this.#found();
+    const choice = this.#steps?.choose(found);
+    if (choice !== undefined) found = { ...choice.chosen, clockWarning: choice.warning };
     if (found.place.index === 0) throw tooEarly(this.#logs, wanted);
     await this.#proveFound(found);
     const { revision } = found.state;
@@ -200,7 +233,8 @@ class Chain {
 
   #found(): Restored {
     const [state, place, wallMs] = [this.#state, this.#place, this.#wallMs];
-    return { state, place, wallMs, provenIndex: this.#provenIndex, damage: this.#damage };
+    const [provenIndex, damage] = [this.#provenIndex, this.#damage];
+    return { state, place, wallMs, provenIndex, damage, clockWarning: null };
   }
 
   /** The increment that holds the next entry and reaches furthest; another one of them where that one is damaged. */
@@ -321,7 +355,10 @@ class Chain {
     for (let at = this.#place.index - before.index; at < entries.length; at++) {
       const bytes = entries[at] as Uint8Array;
       const entry = decodeEntry(bytes);
-      const wallMs = this.#wallMsOf(entry.time, clocks);
+      const shownMs = wallMsAt(clocks, entry.time);
+      if (shownMs !== null) this.#steps?.observe(entry.time, shownMs, () => this.#found());
+      // Never falls: clocks of machines differ a little.
+      const wallMs = Math.max(this.#wallMs, shownMs ?? 0);
       if (wanted.kind === 'time' && wallMs > wanted.wallMs) {
         this.#earlier ??= this.#found();
         if (isAfter(this.#earlier, entry.time, wanted.wallMs)) return this.#earlier;
@@ -338,11 +375,6 @@ class Chain {
     const last = entries.at(-1);
     if (last !== undefined) this.#place = { ...this.#place, hash: hashOf(last) };
     return isThere(this.#state.revision, wanted) ? this.#found() : null;
-  }
-
-  /** Never falls: clocks of machines differ a little. */
-  #wallMsOf(time: number, clocks: readonly ClockPair[]): number {
-    return Math.max(this.#wallMs, wallMsAt(clocks, time) ?? this.#wallMs);
   }
 
   #prove(index: number): void {

@@ -59,6 +59,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
       tls: tls.caFile === undefined ? null : tls,
       progress: progressTold(tell),
     });
+    if (done.clockWarning !== null) tell(`warning: ${done.clockWarning}`);
     await terminal.write(textOf(folder, done, replaces));
     return 0;
   } catch (error) {

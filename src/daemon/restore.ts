@@ -39,7 +39,7 @@ export type RestoreAsked = StateAsked & {
 };
 
 /** What a folder holds now. */
-export type RestoredFolder = Pick<Restored, 'wallMs' | 'damage'> & {
+export type RestoredFolder = Pick<Restored, 'wallMs' | 'damage' | 'clockWarning'> & {
   readonly clusterName: string;
   readonly clusterId: string;
   readonly epoch: number;
@@ -100,6 +100,7 @@ export async function restoreInto(folder: string, asked: RestoreAsked): Promise<
       heldSpaces: heldSpaces(state),
       wallMs: restored.wallMs,
       damage: restored.damage,
+      clockWarning: restored.clockWarning,
     };
   } catch (error) {
     if (!isDiskFull(error)) throw error;

@@ -48,6 +48,7 @@ async function restored(context: VerbContext, url: string): Promise<Restored> {
   const asked = { url, keyFile, cluster, wanted, progress: progressTold(note) };
   const { restored: found } = await readState(asked, terminal.env);
   for (const what of found.damage) note(`${what}; gone around`);
+  if (found.clockWarning !== null) note(`warning: ${found.clockWarning}`);
   return found;
 }
 

@@ -1,0 +1,77 @@
+import { expect, test } from 'vitest';
+import { fullsIn, hourMs, stage } from './stage.ts';
+
+/** Writes once a second, and records a true time shortly after each write. */
+async function clockStage() {
+  const staged = await stage();
+  const { clock, living, copier } = staged;
+  const trueFromMs = living.wallFrom;
+  const { one } = copier();
+  const write = async (count) => {
+    const moments = [];
+    for (let i = 0; i < count; i++) {
+      living.set('/a', String(living.index));
+      moments.push({ wallMs: trueFromMs + clock.now() + 500, revision: living.state.revision });
+      await clock.advance(1000);
+    }
+    return moments;
+  };
+  const stepClock = async (ms) => {
+    living.wallFrom += ms;
+    // The copier reads the clock with its next response.
+    await clock.advance(1100);
+  };
+  const at = async ({ wallMs }) => {
+    const { state, clockWarning } = await staged.restored({ kind: 'time', wallMs });
+    return { revision: state.revision, clockWarning };
+  };
+  return { ...staged, one, write, stepClock, at };
+}
+
+test.each([3000, 3_600_000])(
+  'a clock that was set back by %i ms for 8 s never selects a later state',
+  async (backMs) => {
+    const { write, stepClock, at } = await clockStage();
+    const before = await write(5);
+    await stepClock(-backMs);
+    const during = await write(8);
+    await stepClock(backMs);
+    const after = await write(5);
+    for (const moment of [...before, ...during, ...after]) {
+      expect((await at(moment)).revision).toBe(moment.revision);
+    }
+    const { revision } = during[1];
+    expect((await at(during[1])).clockWarning).toMatch(
+      new RegExp(`set back by ${backMs / 1000} s.*revision ${revision};.*-at \\d+`),
+    );
+    for (const moment of [before[0], ...after]) expect((await at(moment)).clockWarning).toBe(null);
+  },
+);
+
+test('a full copy of a state with a wrong time does not hide the step', async () => {
+  const { clock, store, one, upkeep, write, stepClock, at } = await clockStage();
+  const before = await write(3);
+  await stepClock(-60_000);
+  await write(3);
+  await stepClock(60_000);
+  await one.stop();
+  upkeep();
+  await clock.advance(26 * hourMs);
+  expect(fullsIn(store)).toHaveLength(1);
+  expect(await at(before[2])).toEqual({
+    revision: before[2].revision,
+    clockWarning: expect.stringContaining('set back by 60 s'),
+  });
+});
+
+test('after a clock that ran ahead is corrected, only the repeated times cause a warning', async () => {
+  const { write, stepClock, at } = await clockStage();
+  await write(2);
+  await stepClock(5000);
+  await write(2);
+  await stepClock(-5000);
+  const after = await write(8);
+  const [first, last] = [after[0], after[7]];
+  expect(await at(first)).toEqual({ revision: first.revision, clockWarning: expect.any(String) });
+  expect(await at(last)).toEqual({ revision: last.revision, clockWarning: null });
+});
