@@ -5,6 +5,7 @@
  *   CLUSTER/epochs/EPOCH/claim, outcome                who began it, and whether it counts
  *   CLUSTER/EPOCH-ID/log/FIRST-LAST-TIME-SUM[-final]   entries; `final`: they are not merged with others any more
  *   CLUSTER/EPOCH-ID/full/INDEX-TIME-DIGEST/PIECE, end  a state
+ *   CLUSTER/EPOCH-ID/verified/TIME                     a test restore succeeded, and the full copy was still current
  *
  * Numbers have leading zeros, so that names stand in the order of the log. TIME: when the last entry was committed, in
  * ms since 1970.
@@ -29,6 +30,10 @@ const dataFolder = ({ clusterId, epoch, epochId }: Lineage): string =>
   `${clusterId}/${padded(epoch, epochDigits)}-${epochId || 'first'}`;
 export const logFolder = (lineage: Lineage): string => `${dataFolder(lineage)}/log`;
 export const fullFolder = (lineage: Lineage): string => `${dataFolder(lineage)}/full`;
+
+export const verifiedFolder = (lineage: Lineage): string => `${dataFolder(lineage)}/verified`;
+export const verifiedName = (lineage: Lineage, wallMs: number): string =>
+  `${verifiedFolder(lineage)}/${padded(wallMs, timeDigits)}`;
 
 /** Sorts after every name in the data folder of `lineage`, and before the next folder. */
 export const namesAfterData = (lineage: Lineage): string => `${dataFolder(lineage)}0`;

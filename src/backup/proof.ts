@@ -1,25 +1,30 @@
 // Full copies made by restoring: each proves all before it, back to the last one.
-import { ClusterError, type Lineage, limits } from '../base/index.ts';
+import { ClusterError, type Lineage, limits, noBytes } from '../base/index.ts';
 import { changeOf } from '../node/index.ts';
+import type { StoredObject } from '../ports/index.ts';
 import { decodeEntry } from '../protocol/index.ts';
 import { apply, type TreeState } from '../tree/index.ts';
-import type { FullObject, Vault } from './catalogue.ts';
+import { type FullObject, fullsOf, type Vault } from './catalogue.ts';
 import { hashOf, noHash } from './entries.ts';
 import { readFullCopy, storeFull } from './full-copy.ts';
 import { unmerged } from './merge.ts';
+import { verifiedFolder, verifiedName } from './names.ts';
 import type { NodeView } from './node-view.ts';
 import { type RestoreParts, restore } from './restore.ts';
 import { finalsOf, type Holdings } from './retention.ts';
-import { isCorrupt } from './seal.ts';
+import { isCorrupt, seal } from './seal.ts';
 
-/** Since when a full copy is due, by the store's clock; `null`: there is nothing new, or not enough. */
-export function fullDueMs({ logs, fulls }: Holdings): number | null {
+/** When the next test restore is due, by the store's clock; `null` if nothing is stored. */
+export function proofDueMs({ logs, fulls }: Holdings, verifiedMs: number | null): number | null {
   const newest = fulls.findLast(({ isWhole }) => isWhole);
   const since = [...finalsOf(logs), ...unmerged(logs)]
     .filter(({ last }) => last > (newest?.index ?? 0))
     .sort((a, b) => a.storedMs - b.storedMs);
   const [first] = since;
-  if (first === undefined) return null;
+  if (first === undefined) {
+    // Stored objects can be damaged while the cluster is idle, too.
+    return newest ? Math.max(newest.storedMs, verifiedMs ?? 0) + limits.backupFullMs : null;
+  }
   const bytesMax = Math.max(limits.backupFullBytesMin, newest?.bytes ?? 0);
   let bytes = 0;
   const beyond = since.find((log) => {
@@ -50,14 +55,31 @@ async function isProved(vault: Vault, { full }: FullObject): Promise<boolean> {
   }
 }
 
-/** Restores what is stored, and makes a full copy of it. @throws ERR_BACKUP_CORRUPT when it cannot be restored. */
+/** The records of test restores that made no full copy. */
+export async function verificationsOf({ store }: Vault, lineage: Lineage): Promise<StoredObject[]> {
+  const records: StoredObject[] = [];
+  for await (const record of store.list(`${verifiedFolder(lineage)}/`)) records.push(record);
+  return records;
+}
+
+/**
+ * Restores the latest state and stores it as a full copy. If an intact copy of it exists, only records the success.
+ *
+ * @throws ERR_BACKUP_CORRUPT if it cannot be restored.
+ */
 export async function prove(
   parts: RestoreParts,
   lineage: Lineage,
 ): Promise<{ readonly index: number; readonly damage: readonly string[] }> {
   const restored = await restore(parts, lineage, { kind: 'newest' });
   const { state, wallMs, place, damage } = restored;
-  await storeFull(parts, lineage, state, { wallMs, entryHash: place.hash, isRestored: true });
+  const { store, key } = parts;
+  if (damage.length === 0 && (await fullsOf(store, lineage)).at(-1)?.index === place.index) {
+    const name = verifiedName(lineage, Math.floor(await store.nowMs()));
+    await store.create(name, seal(name, noBytes, key));
+  } else {
+    await storeFull(parts, lineage, state, { wallMs, entryHash: place.hash, isRestored: true });
+  }
   return { index: place.index, damage };
 }
 

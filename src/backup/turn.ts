@@ -1,11 +1,11 @@
 // Looks after a store once: merges increments, makes a full copy, removes what is old.
 import { ClusterError, type Lineage, limits, sameLineage } from '../base/index.ts';
-import type { Clock, Logger } from '../ports/index.ts';
+import type { Clock, Logger, StoredObject } from '../ports/index.ts';
 import { allFullsOf, logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
 import { checkStore } from './marker.ts';
 import { merge, unmerged } from './merge.ts';
 import { NodeView } from './node-view.ts';
-import { beginAnew, fullDueMs, prove, provedFull } from './proof.ts';
+import { beginAnew, proofDueMs, prove, provedFull, verificationsOf } from './proof.ts';
 import { textOfMs } from './restore.ts';
 import type { Holdings, KeepRule } from './retention.ts';
 import { isCorrupt } from './seal.ts';
@@ -49,6 +49,7 @@ type Seen = {
   readonly lineage: Lineage;
   readonly epochs: readonly StoredEpoch[];
   readonly held: Holdings;
+  readonly verifications: readonly StoredObject[];
 };
 
 class TurnTaken {
@@ -86,10 +87,13 @@ class TurnTaken {
     if (isDue((small[0]?.storedMs ?? nowMs) + limits.backupUpkeepMs)) {
       await this.attempt(() => merge(this.#parts, seen.lineage, small));
     }
-    if (!isDue(fullDueMs(held))) return this.#judged(seen, proof);
+    if (!isDue(proofDueMs(held, seen.verifications.at(-1)?.storedMs ?? null)))
+      return this.#judged(seen, proof);
     const made = await this.attempt(() => this.#prove(seen));
     const fulls = await allFullsOf(this.#parts.store, seen.lineage);
-    return this.#judged({ ...seen, held: { ...held, fulls } }, { ...proof, ...made });
+    const verifications = await verificationsOf(this.#parts, seen.lineage);
+    const after = { ...seen, held: { ...held, fulls }, verifications };
+    return this.#judged(after, { ...proof, ...made });
   }
 
   async #look(): Promise<Seen | null> {
@@ -102,7 +106,8 @@ class TurnTaken {
     // The copier has not entered its epoch yet, or the cluster has a successor, to whom all of it belongs now.
     if (newest === undefined || !sameLineage(newest.claim.lineage, lineage)) return null;
     const nowMs = await this.#parts.store.nowMs();
-    return { nowMs, lineage, epochs, held: await this.#holdings(lineage) };
+    const verifications = await verificationsOf(this.#parts, lineage);
+    return { nowMs, lineage, epochs, held: await this.#holdings(lineage), verifications };
   }
 
   async #holdings(lineage: Lineage): Promise<Holdings> {
@@ -118,7 +123,7 @@ class TurnTaken {
       const { damage, index } = await prove(this.#parts, lineage);
       const tookMs = Math.round(clock.now() - beganMs);
       for (const what of damage) logger.error({ what }, 'damaged in the backup, and gone around');
-      logger.info({ index, tookMs }, 'the backup was restored, and a full copy made of it');
+      logger.info({ index, tookMs }, 'the backup was verified by a test restore');
       return { atMs: null, tookMs };
     } catch (error) {
       if (!isCorrupt(error)) throw error;
@@ -130,15 +135,15 @@ class TurnTaken {
   }
 
   /** What the store says of it, too: another node may have done it. */
-  async #judged({ held: { fulls, logs }, nowMs }: Seen, known: ProofReport): Promise<ProofReport> {
-    const proved = await provedFull(this.#parts, fulls);
-    const atMs = proved?.storedMs ?? null;
+  async #judged({ held, nowMs, verifications }: Seen, known: ProofReport): Promise<ProofReport> {
+    const { fulls, logs } = held;
+    const proofs = [await provedFull(this.#parts, fulls), verifications.at(-1)];
+    const atMs = Math.max(...proofs.map((proof) => proof?.storedMs ?? 0)) || null;
     const isOwn = known.atMs === null || known.atMs === atMs;
     const about = { atMs, tookMs: isOwn ? known.tookMs : null };
     if (known.failedMs !== null && known.failedMs >= (atMs ?? 0)) return { ...known, ...about };
-    const isNew = logs.some(({ last }) => last > (proved?.index ?? 0));
-    const sinceMs = (proved ?? logs[0])?.storedMs ?? nowMs;
-    const isLate = isNew && nowMs - sinceMs >= limits.backupUnprovedMs;
+    const sinceMs = atMs ?? (logs[0] ?? fulls[0])?.storedMs ?? nowMs;
+    const isLate = nowMs - sinceMs >= limits.backupUnprovedMs;
     const trouble = isLate ? `nothing was restored from it since ${textOfMs(sinceMs)}` : null;
     return { ...about, failedMs: null, trouble };
   }
@@ -149,7 +154,7 @@ class TurnTaken {
     this.#parts.logger.debug({ why: error.message }, 'what is old stays in the backup');
   };
 
-  async #tidy({ epochs, held, lineage, nowMs }: Seen): Promise<void> {
+  async #tidy({ epochs, held, lineage, nowMs, verifications }: Seen): Promise<void> {
     const { keep, logger, wallMs } = this.#parts;
     let endMs: number | null = null;
     let isProved = false;
@@ -170,6 +175,7 @@ class TurnTaken {
       removed += done.removed;
       if (state === 'begun') endMs = storedMs;
     }
+    await this.#parts.store.remove(verifications.slice(0, -1).map(({ name }) => name));
     if (removed > 0) logger.debug({ removed }, 'what is old was removed from the backup');
   }
 }

@@ -60,6 +60,36 @@ test('every day a full copy is made by restoring, if anything was written', asyn
   expect(fullsIn(store)).toHaveLength(1);
 });
 
+test('an idle cluster is verified every day, and a restarted node knows when', async () => {
+  const { clock, living, store, copied, upkeep } = await stage();
+  await copied(3);
+  const keeper = upkeep();
+  await clock.advance(6 * dayMs);
+  const { atMs, trouble } = keeper.proof;
+  expect(living.wallFrom + clock.now() - atMs).toBeLessThan(25 * hourMs);
+  expect(trouble).toBe(null);
+  keeper.stop();
+  const restarted = upkeep();
+  await clock.advance(2 * 60_000);
+  expect(restarted.proof).toMatchObject({ atMs, trouble: null });
+  const records = [...store.objects.keys()].filter((name) => name.includes('/verified/'));
+  expect(records.length).toBeLessThanOrEqual(2);
+});
+
+test('damage to the backup of an idle cluster is reported and repaired', async () => {
+  const { clock, living, store, copied, upkeep, restored } = await stage();
+  await copied(3);
+  const keeper = upkeep();
+  await clock.advance(26 * hourMs);
+  for (const name of store.objects.keys()) if (/\/(log|full)\//.test(name)) flip(store, name);
+  await expect(restored()).rejects.toThrow('checksum');
+  await clock.advance(25 * hourMs);
+  expect(keeper.proof.trouble).toContain('checksum');
+  expect(digestText((await restored()).state)).toBe(digestText(living.state));
+  await clock.advance(25 * hourMs);
+  expect(keeper.proof.trouble).toBe(null);
+});
+
 test('what cannot be restored is told, and the state of a node begins anew', async () => {
   const { clock, living, store, copier, copied, upkeep, restored, busy } = await stage();
   await copied(20);
