@@ -151,9 +151,9 @@ function furthest(known: KeySpace, other: KeySpace): KeySpace {
   if (known.form === 'number' && other.form === 'number') {
     return other.epoch > known.epoch ? other : known;
   }
-  return known.form === 'short' && other.form === 'short' && other.next > known.next
-    ? other
-    : known;
+  if (known.form !== 'short' || other.form !== 'short') return known;
+  // An operator can raise the skip without moving `next`, and keys were then issued up to the new skip.
+  return (other.next - known.next || other.skip - known.skip) > 0 ? other : known;
 }
 
 function inEpoch(epoch: number, space: KeySpace): KeySpace {

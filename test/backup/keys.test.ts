@@ -70,3 +70,18 @@ test('while a part of the store is damaged nobody knows what was given, and noth
   bytes[40] ^= 1;
   expect(heldSpaces(await begin(early))).toEqual(['invoices', 'tickets']);
 });
+
+test('a skip that was raised after the restored moment counts', async () => {
+  const { clock, living, vault, copier, beginEpoch, busy } = await stage();
+  living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
+  living.write(take('invoices', 'short', { skip: 100 }));
+  const state = living.state;
+  living.write(take('invoices', 'short', { count: 0, begin: 11, skip: 5000 }));
+  copier();
+  await busy(2);
+  const heir = { epochId: 'E', isForced: true };
+  const begun = beginEpoch(await findCluster(vault, 'prod'), heir, { state }, firstFrom(state));
+  await clock.quiet();
+  const { body } = (await begun).files.get(pathOf('/ctl/keys/invoices'));
+  expect(JSON.parse(textOf(body)).next).toBe(5011);
+});
