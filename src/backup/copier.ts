@@ -2,18 +2,20 @@
 import { ClusterError, type Lineage, limits, logIndex, sameLineage } from '../base/index.ts';
 import { pause } from '../client/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
-import { decodeEntry, encodeIncrement } from '../protocol/index.ts';
-import type { Position } from '../raft/index.ts';
+import { type BackupProgress, decodeEntry } from '../protocol/index.ts';
+import { Backlog } from './backlog.ts';
 import { stateOf, type Vault } from './catalogue.ts';
-import { wallMsAt } from './clocks.ts';
-import { bytesOf, hashOf, isSame, noHash, placeOf } from './entries.ts';
-import { enterEpoch, type Past, replacedBy, restoreCommand, successorOf } from './epochs.ts';
+import { noHash } from './entries.ts';
+import { enterEpoch, type Past, replacedBy, successorOf } from './epochs.ts';
+import { checkNoFork, forkError } from './fork.ts';
 import { storeFull } from './full-copy.ts';
+import { hasOnlyCheckpoints, storeIncrement } from './increment.ts';
 import { checkStore } from './marker.ts';
-import { endName, logName } from './names.ts';
+import { endName } from './names.ts';
 import { type NodeAnswer, NodeView } from './node-view.ts';
-import { seal } from './seal.ts';
+import { PeerCopiers } from './peer-copiers.ts';
 import { newestLog, type StoredEnd, storedEnd } from './stored-end.ts';
+import { TakeoverWatch } from './takeover-watch.ts';
 import type { CopyReport, NodeLog } from './types.ts';
 
 export type CopierParts = Vault & {
@@ -30,6 +32,9 @@ export type CopierParts = Vault & {
   readonly told: (report: CopyReport) => void;
 };
 
+const overdue =
+  'the store has not confirmed recent writes in time; check the store and the network';
+
 /**
  * One of several, a copier beside each node. That beside the leader copies; another one steps in when nobody does. Two at
  * once store the same.
@@ -39,11 +44,16 @@ export type CopierParts = Vault & {
 export class Copier {
   readonly #parts: CopierParts;
   readonly #node: NodeView;
+  readonly #backlog: Backlog;
+  readonly #peers: PeerCopiers;
+  readonly #takeovers: TakeoverWatch;
   #running: Promise<void> | null = null;
   #isStopped = false;
   readonly #over = new AbortController();
   /** Ends what is waited for: there is something to do at once. */
   #hurry = new AbortController();
+  /** Ends only the pause between two rounds. */
+  #wake = new AbortController();
   /** The epoch that this one copies; `null`: none yet. */
   #lineage: Lineage | null = null;
   #past: Past = { epoch: 0 };
@@ -54,8 +64,11 @@ export class Copier {
   #knownFrom = 0;
   #othersAtMs = 0;
   #checkAtMs = 0;
-  /** Committed since then, and not known to be stored. */
-  #due: { readonly index: number; readonly sinceMs: number } | null = null;
+  #listedAtIndex = -1;
+  #leads = false;
+  /** The store is verified to contain every entry through this one that a restore needs. */
+  #storedIndex = 0;
+  #uploadedAtMs = 0;
   #digestIndex = 0;
   #failures = 0;
   /** Since then it is not known what is missing in the store. */
@@ -67,10 +80,40 @@ export class Copier {
   constructor(parts: CopierParts) {
     this.#parts = parts;
     this.#node = new NodeView(parts.node);
+    this.#backlog = new Backlog(parts.clock);
+    this.#peers = new PeerCopiers(parts.clock);
+    this.#takeovers = new TakeoverWatch({
+      clock: parts.clock,
+      check: () => this.#checkTakeover(),
+      peerCheckedAtMs: () => (this.#isCopying ? Number.NEGATIVE_INFINITY : this.#peers.checkedAtMs),
+      checked: (hasFailed) => {
+        // A round finds the same error, and reports it.
+        if (hasFailed) this.#checkStoreNow();
+        if (this.#isCopying) parts.told(this.report());
+      },
+    });
   }
 
   start(): void {
-    this.#running ??= Promise.all([this.#run(), this.#answerClaims()]).then(() => {});
+    this.#running ??= Promise.all([
+      this.#run(),
+      this.#monitor(),
+      this.#takeovers.run(this.#over.signal),
+    ]).then(() => {});
+  }
+
+  /** The copier of another member reported. */
+  peerReported(progress: BackupProgress): void {
+    if (this.#lineage === null || !sameLineage(this.#lineage, progress.lineage)) return;
+    this.#peers.reported(progress);
+    if (!this.#isCopying) this.#followPeers();
+  }
+
+  /** Uploads now instead of at the next interval, unless another copier is active. */
+  expedite(): void {
+    if (!this.#isCopying && this.#peers.active.length > 0) return;
+    this.#isCopying = true;
+    this.#wake.abort();
   }
 
   /** Resolves when all that the node knows as committed is stored. It takes no writes any more. */
@@ -100,9 +143,10 @@ export class Copier {
       state: this.#state(),
       index: this.#end?.place.index ?? 0,
       wallMs: wallMs === 0 ? null : wallMs,
-      behindMs: Math.max(this.#behindMs, this.#failingMs),
-      trouble: this.#trouble,
+      behindMs: Math.max(this.#backlog.ageMs, this.#failingMs),
+      trouble: this.#trouble ?? (this.#isOverdue ? overdue : null),
       successor: this.#successor,
+      progress: this.#progress(),
     };
   }
 
@@ -113,8 +157,21 @@ export class Copier {
     return this.#isCopying ? 'copying' : 'standby';
   }
 
-  get #behindMs(): number {
-    return this.#due === null ? 0 : Math.round(this.#parts.clock.now() - this.#due.sinceMs);
+  #progress(): BackupProgress | null {
+    const { address, clock } = this.#parts;
+    const [lineage, lastObject] = [this.#lineage, this.#end?.name ?? null];
+    if (lineage === null) return null;
+    const { checkedAtMs } = this.#takeovers;
+    const isActive = this.#state() === 'copying' && checkedAtMs !== null && lastObject !== null;
+    const active = isActive
+      ? { leads: this.#leads, checkedAgoMs: Math.ceil(clock.now() - checkedAtMs), lastObject }
+      : null;
+    return { lineage, address, storedIndex: this.#storedIndex, active };
+  }
+
+  /** Committed entries have waited much longer than the interval allows. */
+  get #isOverdue(): boolean {
+    return this.#backlog.ageMs >= limits.backupTakeoverMs + this.#parts.everyMs / 2;
   }
 
   get #failingMs(): number {
@@ -125,9 +182,28 @@ export class Copier {
   async #run(): Promise<void> {
     while (!this.#isStopped) {
       this.#hurry = new AbortController();
+      this.#wake = new AbortController();
       const pauseMs = await this.#round();
       this.#parts.told(this.report());
       await this.#pause(pauseMs);
+    }
+  }
+
+  /** Reports independently of the rounds, which block while the store hangs. */
+  async #monitor(): Promise<void> {
+    const { clock, node, told } = this.#parts;
+    const { signal } = this.#over;
+    const view = new NodeView(node);
+    while (!this.#isStopped) {
+      await pause(clock, limits.backupCheckMs, signal);
+      try {
+        const answer = await view.look(signal);
+        if (answer !== null) this.#backlog.committed(answer.committed.index);
+      } catch (error) {
+        // The rounds report an unreachable node.
+        if (!(error instanceof ClusterError)) throw error;
+      }
+      if (!this.#isStopped) told(this.report());
     }
   }
 
@@ -164,73 +240,76 @@ export class Copier {
     if (answer === null) return this.#parts.everyMs / 2;
     await this.#enter(answer);
     if (!answer.leads) {
-      await this.#lookAtStore(answer);
-      this.#noteCommitted(answer.committed);
-      if (this.#behindMs < limits.backupTakeoverMs) return limits.backupLookMs;
-      this.#parts.logger.info({ behindMs: this.#behindMs }, 'nobody else copies: this node does');
+      this.#backlog.committed(answer.committed.index);
+      await this.#lookAtStore(answer.lineage);
+      if (this.#isCopying) return 0;
+      if (!this.#isOverdue) return limits.backupLookMs;
+      const behindMs = this.#backlog.ageMs;
+      this.#parts.logger.info({ behindMs }, 'nobody else copies: this node does');
     }
     this.#isCopying = true;
     return 0;
   }
 
-  /** What others store. Nothing new is looked for while nothing is missing. */
-  async #lookAtStore({ lineage, committed }: NodeAnswer): Promise<void> {
-    if (this.#due === null && committed.index <= (this.#end?.place.index ?? -1)) return;
+  /** Finds out what others have stored. A listing costs as much as an upload, so their reports are preferred. */
+  async #lookAtStore(lineage: Lineage): Promise<void> {
+    await this.#peers.verify(this.#parts.store);
+    if (this.#followPeers() || this.#backlog.isEmpty) return;
     const newest = await newestLog(this.#parts, lineage, this.#knownFrom);
     if (newest === null) return;
     this.#knownFrom = newest.first;
-    this.#noteStored(newest.last);
+    this.#backlog.stored(newest.last);
+  }
+
+  /** Takes over the progress of active peers. Returns false if there are none. */
+  #followPeers(): boolean {
+    const { active } = this.#peers;
+    for (const { storedIndex } of active) this.#backlog.stored(storedIndex);
+    return active.length > 0;
   }
 
   /** Beside a node that does not lead, a copier is needed only while nobody else is at work. */
   async #isNeeded({ lineage, leads }: NodeAnswer): Promise<boolean> {
-    const { clock, everyMs } = this.#parts;
+    const { clock, everyMs, store } = this.#parts;
     if (leads || this.#flushed !== null || clock.now() < this.#othersAtMs) return true;
     this.#othersAtMs = clock.now() + limits.backupTakeoverMs;
     // By then others have stored more than this one, if there are any.
     await this.#pause(everyMs);
+    await this.#peers.verify(store);
+    const leader = this.#peers.active.find((peer) => peer.leads);
+    if (leader !== undefined) return leader.storedIndex < this.#storedIndex;
+    const index = this.#end?.place.index ?? 0;
+    if (index === this.#listedAtIndex) return true;
+    this.#listedAtIndex = index;
     const newest = await newestLog(this.#parts, lineage, this.#knownFrom);
-    return newest === null || newest.last <= (this.#end?.place.index ?? 0);
+    return newest === null || newest.last <= index;
   }
 
-  #noteCommitted({ index }: Position): void {
-    if (index > (this.#end?.place.index ?? 0)) {
-      this.#due ??= { index, sinceMs: this.#parts.clock.now() };
-    }
-  }
-
-  #noteStored(last: number): void {
-    if (this.#due !== null && last >= this.#due.index) this.#due = null;
-  }
-
-  #standAt(end: StoredEnd): void {
+  /** `committed`: stored entries beyond it are not verified yet, and may belong to a forked history. */
+  #standAt(end: StoredEnd, committed: number = end.place.index): void {
     this.#end = end;
-    this.#noteStored(end.place.index);
+    this.#storedIndex = Math.min(end.place.index, committed);
+    this.#backlog.endsAt(end.place.index);
   }
 
   // --- epochs -----------------------------------------------------------------------------------
 
-  /**
-   * Whoever takes this cluster for dead claims its next epoch, and waits for a word for `backupWordMs`: it comes in time
-   * also while much is stored, or nothing is to be.
-   */
-  async #answerClaims(): Promise<void> {
-    const { clock } = this.#parts;
-    while (!this.#isStopped) {
-      await pause(clock, limits.backupCheckMs, this.#over.signal);
-      if (this.#lineage === null || this.#successor !== null) continue;
-      try {
-        // What it finds is told by `#enter`.
-        await successorOf(this.#parts, this.#lineage, this.#past);
-      } catch (error) {
-        // The same trouble comes where something is copied, and is told there.
-        if (!(error instanceof ClusterError)) throw error;
-      }
-    }
+  async #checkTakeover(): Promise<boolean> {
+    const lineage = this.#lineage;
+    if (lineage === null || this.#successor !== null) return false;
+    // `#enter` reports the successor.
+    if ((await successorOf(this.#parts, lineage, this.#past)) !== null) this.#checkStoreNow();
+    return true;
+  }
+
+  #checkStoreNow(): void {
+    this.#checkAtMs = 0;
+    if (this.#trouble === null) this.#wake.abort();
   }
 
   /** The store is to know of the epoch in which the node is. */
-  async #enter({ clusterName, lineage }: NodeAnswer): Promise<void> {
+  async #enter({ clusterName, leads, lineage }: NodeAnswer): Promise<void> {
+    this.#leads = leads;
     const nowMs = this.#parts.clock.now();
     const isKnown = this.#lineage !== null && sameLineage(this.#lineage, lineage);
     if (isKnown && nowMs < this.#checkAtMs) return;
@@ -249,13 +328,17 @@ export class Copier {
         // It runs: somebody has decided so.
         isForced: true,
       });
+      if (!isKnown && this.#lineage !== null) this.#backlog.clear();
+      this.#peers.clear();
+      this.#storedIndex = 0;
       this.#lineage = lineage;
       this.#past = { epoch: lineage.epoch };
       this.#end = null;
       this.#knownFrom = 0;
       this.#digestIndex = 0;
     }
-    this.#checkAtMs = nowMs + limits.backupCheckMs;
+    if (this.#end !== null && (await this.#isGone(this.#end))) this.#end = null;
+    this.#checkAtMs = nowMs + limits.backupStoreCheckMs;
     this.#successor = await replacedBy(this.#parts, clusterName, lineage, this.#past);
     if (this.#successor === null) return;
     throw new ClusterError('ERR_STORE_REFUSED', this.#successor.why);
@@ -278,25 +361,34 @@ export class Copier {
     // It is another store.
     if (this.#end === null) return 0;
     const gatheredMs = clock.now();
-    if (answer.outcome === 'diverged') throw this.#forked(end.place, answer);
+    if (answer.outcome === 'diverged') throw forkError(this.#parts, end.place, answer);
     if (answer.outcome === 'compacted') {
       await this.#takeState(answer.lineage);
       return 0;
     }
     // It is behind, or all folders were put back: a node does not judge what it does not have.
     if (answer.committed.index < end.place.index) await this.#compare(answer, end);
-    if (answer.entries.length > 0) {
+    this.#backlog.committed(answer.committed.index);
+    const mayDefer = !isFlushing && gatheredMs - this.#uploadedAtMs < limits.backupCheckpointsMs;
+    if (mayDefer && hasOnlyCheckpoints(answer)) {
+      this.#storedIndex = answer.committed.index;
+      this.#backlog.stored(answer.committed.index);
+    } else if (answer.entries.length > 0) {
       if (await this.#isGone(end)) {
         this.#end = null;
+        this.#checkAtMs = 0;
         return 0;
       }
       await this.#store(end, await this.#node.gathered(answer, signal));
-    }
+    } else this.#standAt(end, answer.committed.index);
     if (isFlushing) {
       if (answer.committed.index > (this.#end?.place.index ?? 0)) return 0;
       this.#endFlush();
     }
-    this.#isCopying = await this.#isNeeded(answer);
+    if (!(await this.#isNeeded(answer)) && this.#flushed === null) {
+      this.#isCopying = false;
+      this.#end = null;
+    }
     return Math.max(0, gatheredMs + everyMs / 2 - clock.now());
   }
 
@@ -314,61 +406,23 @@ export class Copier {
     await this.#enter(about);
     const end = await storedEnd(this.#parts, about.lineage, about.committed.index);
     await this.#compare(about, end);
-    this.#standAt(end);
+    this.#standAt(end, about.committed.index);
     return end;
   }
 
-  /** Reads the last entry that both have once more: a history that forked has another one at that place. */
   async #compare(about: NodeAnswer, end: StoredEnd): Promise<void> {
-    const { committed, lineage } = about;
-    const { index } = committed;
-    const isLess = index < end.place.index;
     // Then a node that is about to end has nothing to copy, and no time for a whole listing.
-    if (isLess && this.#flushed !== null) return;
-    const both = isLess ? await storedEnd(this.#parts, lineage, 0, index) : end;
-    const { place, before } = both;
-    if (place === before) return;
-    const answer = await this.#node.after(before, 0, this.#hurry.signal);
-    const [first] = answer?.entries ?? [];
-    const isOther = first !== undefined && !isSame(placeOf(first), place);
-    if (answer?.outcome === 'diverged' || isOther) throw this.#forked(place, about);
+    if (about.committed.index < end.place.index && this.#flushed !== null) return;
+    await checkNoFork(this.#parts, this.#node, about, end, this.#hurry.signal);
   }
 
-  #forked(stored: Position, { clusterName, committed }: NodeAnswer): ClusterError {
-    // With the store the command refuses a folder that ends before it, as one that was put back may.
-    const command = restoreCommand(this.#parts, clusterName);
-    return new ClusterError(
-      'ERR_BACKUP_CORRUPT',
-      `the backup and the cluster went different ways: the store has index ${stored.index} of term ${stored.term}, and here, where index ${committed.index} is committed, another entry stands there, since folders were put back from old copies; stop all nodes, and go on with the cluster's history: \`doozerd new-epoch DIR\`, or with that of the store: \`${command}\``,
-    );
-  }
-
-  async #store(end: StoredEnd, { lineage, entries, committed, ...answer }: NodeAnswer) {
-    const { store, key, wallMs } = this.#parts;
-    const [first, last] = [entries[0], entries.at(-1)] as [Uint8Array, Uint8Array];
-    const place = placeOf(last);
-    const { index, term, hash: beforeHash } = end.place;
-    const clocks = this.#node.clocksFrom(decodeEntry(first).time);
+  async #store(end: StoredEnd, answer: NodeAnswer): Promise<void> {
+    const clocks = this.#node.clocksFrom(decodeEntry(answer.entries[0] as Uint8Array).time);
     const digests = answer.digests.filter((digest) => digest.index > this.#digestIndex);
-    const body = encodeIncrement({ before: { index, term }, beforeHash, clocks, digests, entries });
-    const committedMs = wallMsAt(clocks, decodeEntry(last).time) ?? wallMs();
-    const range = {
-      first: index + 1,
-      last: place.index,
-      wallMs: Math.max(end.wallMs, Math.round(committedMs)),
-      isFinal: bytesOf(entries) >= limits.backupIncrementBytesMax / 2,
-    };
-    const name = logName(lineage, range, hashOf(body));
-    this.#noteCommitted(committed);
-    await store.create(name, seal(name, body, key));
-    const previous = entries.at(-2);
-    this.#standAt({
-      place,
-      before: previous === undefined ? end.place : placeOf(previous),
-      wallMs: range.wallMs,
-      name,
-    });
-    this.#knownFrom = range.first;
+    this.#backlog.committed(answer.committed.index);
+    this.#standAt(await storeIncrement(this.#parts, end, { ...answer, digests }, clocks));
+    this.#uploadedAtMs = this.#parts.clock.now();
+    this.#knownFrom = end.place.index + 1;
     this.#digestIndex = Math.max(this.#digestIndex, ...digests.map((digest) => digest.index));
   }
 
@@ -387,6 +441,6 @@ export class Copier {
   }
 
   async #pause(ms: number): Promise<void> {
-    if (ms > 0) await pause(this.#parts.clock, ms, this.#hurry.signal);
+    if (ms > 0) await pause(this.#parts.clock, ms, this.#hurry.signal, this.#wake.signal);
   }
 }

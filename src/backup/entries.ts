@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { noBytes, sameBytes } from '../base/index.ts';
-import { decodeEntry, type Increment } from '../protocol/index.ts';
+import { decodeEntry, decodeEnvelope, type Increment } from '../protocol/index.ts';
 import type { Position } from '../raft/index.ts';
 
 /** Tells an entry from another one that stands at the same place in a history that forked. */
@@ -27,6 +27,12 @@ export function placeIn({ before, beforeHash, entries }: Increment, index: numbe
   if (index === before.index) return { ...before, hash: beforeHash };
   const bytes = entries[index - before.index - 1];
   return bytes === undefined ? null : placeOf(bytes);
+}
+
+/** Whether the entry only records lease deadlines and the cluster time. A restore discards deadlines. */
+export function isCheckpoint(bytes: Uint8Array): boolean {
+  const entry = decodeEntry(bytes);
+  return entry.kind === 'command' && decodeEnvelope(entry.bytes).command.kind === 'checkpoint';
 }
 
 export const bytesOf = (entries: readonly Uint8Array[]): number =>

@@ -1,5 +1,5 @@
 import type { Lineage } from '../base/index.ts';
-import type { ClockPair, Increment } from '../protocol/index.ts';
+import type { BackupProgress, ClockPair, Increment } from '../protocol/index.ts';
 import type { Position } from '../raft/index.ts';
 
 /** What a node tells of its log; see the client library's `entries`. */
@@ -44,6 +44,8 @@ export type CopyReport = {
     readonly address: string;
     readonly why: string;
   } | null;
+  /** For the node's key guard and for the other members; `null` before the first contact with the store. */
+  readonly progress: BackupProgress | null;
 };
 
 /** A copier that has just been started, or cannot ask, does not know whether the cluster has a successor. */

@@ -1,10 +1,10 @@
 // The process that copies beside a node. It has nothing to lose: what it did not store it asks of its node again.
 import { writeFileSync } from 'node:fs';
-import { Copier, type CopierReport, noProof, Upkeep } from '../backup/index.ts';
+import { Copier, Upkeep } from '../backup/index.ts';
 import { ClusterError, limits } from '../base/index.ts';
 import type { TlsTexts } from '../ports/index.ts';
 import { copierWorld } from './copier-parts.ts';
-import type { CopierOrders, FromCopier, ToCopier } from './copier-process.ts';
+import { type CopierOrders, type FromCopier, noReport, type ToCopier } from './copier-process.ts';
 import { turnElsewhere, turnHere } from './turn-process.ts';
 
 /** Copies until the node that started it is gone. */
@@ -51,6 +51,12 @@ export function runCopier(): void {
           })
           .then(() => tell({ kind: 'flushed' }));
         return;
+      case 'peer':
+        void begun?.then((it) => it?.copier.peerReported(message.progress));
+        return;
+      case 'expedite':
+        void begun?.then((it) => it?.copier.expedite());
+        return;
       case 'turn':
         void turnHere(message);
     }
@@ -62,15 +68,6 @@ const tell = (message: FromCopier): void => {
 };
 
 type Begun = { readonly copier: Copier; readonly upkeep: Upkeep };
-
-/** Of one that could not even begin. */
-const noReport: Omit<CopierReport, 'behindMs' | 'trouble'> = {
-  state: 'failing',
-  index: 0,
-  wallMs: null,
-  successor: null,
-  proof: noProof,
-};
 
 /** @throws ERR_BAD_ARGUMENT about the store's name or the key file. */
 async function startCopier(orders: CopierOrders, tls: () => TlsTexts | null): Promise<Begun> {

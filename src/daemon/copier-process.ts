@@ -1,8 +1,15 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { type CopierReport, knowsSuccessor, type ProofReport, type Turn } from '../backup/index.ts';
+import {
+  type CopierReport,
+  knowsSuccessor,
+  noProof,
+  type ProofReport,
+  type Turn,
+} from '../backup/index.ts';
 import { type Alarms, limits } from '../base/index.ts';
-import type { Clock, Logger, TlsTexts } from '../ports/index.ts';
+import type { Clock, Logger, Timer, TlsTexts } from '../ports/index.ts';
+import type { BackupProgress } from '../protocol/index.ts';
 import type { BackupOptions } from './options.ts';
 
 /** What a copier has to know of its node. */
@@ -22,6 +29,8 @@ export type ToCopier =
   | { readonly kind: 'begin'; readonly orders: CopierOrders }
   | { readonly kind: 'tls'; readonly tls: TlsTexts }
   | { readonly kind: 'flush' }
+  | { readonly kind: 'peer'; readonly progress: BackupProgress }
+  | { readonly kind: 'expedite' }
   /** To another process, that only does this. */
   | { readonly kind: 'turn'; readonly orders: CopierOrders; readonly turn: Turn };
 export type FromCopier =
@@ -48,6 +57,19 @@ export type CopierProcessParts = {
   readonly takeLine?: (line: string) => void;
 };
 
+/** The report of a copier that could not start. */
+export const noReport: CopierReport = {
+  state: 'failing',
+  index: 0,
+  wallMs: null,
+  behindMs: 0,
+  trouble: null,
+  successor: null,
+  progress: null,
+  proof: noProof,
+};
+
+const unresponsive = "the copier process does not respond; see the node's log, or restart the node";
 const againMsMin = 1000;
 const againMsMax = 60_000;
 
@@ -62,6 +84,10 @@ export class CopierProcess {
   #againMs = againMsMin;
   #flushed: () => void = () => {};
   #successor: CopierReport['successor'] = null;
+  #latest: CopierNews = { kind: 'report', report: noReport, store: '', keyFingerprint: null };
+  #watchdog: Timer | null = null;
+  /** The copier has not read an earlier message yet. */
+  #isSending = false;
 
   constructor(parts: CopierProcessParts) {
     this.#parts = parts;
@@ -76,6 +102,8 @@ export class CopierProcess {
       createInterface(child.stderr).on('line', (line) => takeLine(`${line}\n`));
     }
     this.#child = child;
+    this.#isSending = false;
+    if (this.#watchdog === null) this.#expectReport();
     this.send({ kind: 'begin', orders: orders() });
     child.on('message', (message: FromCopier) => this.#received(message));
     // A process that cannot be started has no exit.
@@ -103,6 +131,23 @@ export class CopierProcess {
     this.#child?.send(message, () => {});
   }
 
+  peerReported(progress: BackupProgress): void {
+    this.#sendHint({ kind: 'peer', progress });
+  }
+
+  expedite(): void {
+    this.#sendHint({ kind: 'expedite' });
+  }
+
+  /** Hints are repeated, so they are dropped instead of queued while the copier hangs. */
+  #sendHint(message: ToCopier): void {
+    if (this.#isSending || this.#child === null) return;
+    const hasRoom = this.#child.send(message, () => {
+      this.#isSending = false;
+    });
+    this.#isSending = !hasRoom;
+  }
+
   /** Resolves when all that this node has committed is stored, or it takes too long. */
   flush(): Promise<void> {
     return new Promise((resolve) => {
@@ -121,6 +166,7 @@ export class CopierProcess {
 
   stop(): void {
     this.#isStopped = true;
+    this.#watchdog?.cancel();
     // It ends when nobody listens any more.
     if (this.#child?.connected === true) this.#child.disconnect();
   }
@@ -129,6 +175,30 @@ export class CopierProcess {
     if (message.kind === 'flushed') return this.#flushed();
     if (message.kind !== 'report') return;
     if (message.report.trouble === null) this.#againMs = againMsMin;
+    this.#latest = message;
+    this.#expectReport();
+    this.#publish(message);
+  }
+
+  /** The last report of a copier that hangs or keeps crashing must not pass for the current state. */
+  #expectReport(silentMs: number = limits.backupSilentMs, delayMs = silentMs): void {
+    this.#watchdog?.cancel();
+    if (this.#isStopped) return;
+    this.#watchdog = this.#parts.clock.after(delayMs, () => {
+      const { report: last } = this.#latest;
+      const report: CopierReport = {
+        ...last,
+        state: last.successor === null ? 'failing' : last.state,
+        behindMs: last.behindMs + silentMs,
+        trouble: last.trouble ?? unresponsive,
+        progress: null,
+      };
+      this.#publish({ ...this.#latest, report });
+      this.#expectReport(silentMs + limits.backupCheckMs, limits.backupCheckMs);
+    });
+  }
+
+  #publish(message: CopierNews): void {
     if (knowsSuccessor(message.report)) this.#successor = message.report.successor;
     const report = { ...message.report, successor: this.#successor };
     this.#watch(report);

@@ -228,6 +228,7 @@ class RunningDaemon implements Daemon {
       told: (news) => {
         const { report } = news;
         if (knowsSuccessor(report)) this.#life?.node.superseded(report.successor?.why ?? null);
+        this.#life?.node.copierReported(report.progress);
         this.#host.backupHealth = backupHealthOf(news, this.#host.backupHealth);
       },
     });
@@ -279,6 +280,7 @@ class RunningDaemon implements Daemon {
           backup: {
             vault: () => openVault(backup.url, backup.keyFile, process.env),
             lastCopy: () => copier.flush(),
+            copier,
           },
         }),
     };

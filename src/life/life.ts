@@ -200,6 +200,7 @@ export class Life {
         ...(options.dataFolder !== null && { starts }),
         links: this.#links,
         ...(world.host && { wallMs: world.host.clockMs }),
+        ...(world.backup && { copier: world.backup.copier }),
         recovered,
         state,
         events: {

@@ -2,7 +2,7 @@ import type { Restored, StoredCluster, Vault } from '../backup/index.ts';
 import type { BootNumber, Lineage, NodeId } from '../base/index.ts';
 import type { Client, ClientOptions, Lease } from '../client/index.ts';
 import type { ControllerOptions } from '../members/index.ts';
-import type { NodeOptions } from '../node/index.ts';
+import type { LocalCopier, NodeOptions } from '../node/index.ts';
 import type {
   Clock,
   Disk,
@@ -106,6 +106,7 @@ export type LifeBackup = {
   readonly vault: () => Promise<Vault>;
   /** Resolves when all that the node has committed is copied, or it takes too long. */
   readonly lastCopy: () => Promise<void>;
+  readonly copier: LocalCopier;
 };
 
 /** A cluster that is gone, as its backup has it: instead of a new one it comes back. */

@@ -15,6 +15,7 @@ import { changeOf } from './change.ts';
 import type { Common } from './common.ts';
 import { digestEveryEntries } from './digest-points.ts';
 import type { Digests } from './digests.ts';
+import type { KeyGuard } from './key-guard.ts';
 import type { Leases } from './leases.ts';
 import type { Writes } from './writes.ts';
 
@@ -22,6 +23,7 @@ export type ApplierParts = Common & {
   readonly writes: Writes;
   readonly leases: Leases;
   readonly digests: Digests;
+  readonly keyGuard: KeyGuard;
 };
 
 /** Holds the tree, its history and who waits for it; takes committed entries in, in order. */
@@ -153,6 +155,7 @@ export class Applier {
     this.#applied = { index: meta.index, term: meta.term };
     this.#history.start(state);
     this.#setMembership(meta.membership, meta.membershipAt);
+    this.#parts.keyGuard.load(state, meta.index);
     this.hub.restart();
   }
 
@@ -195,6 +198,9 @@ export class Applier {
       if (reply.kind === 'granted') this.#parts.leases.granted(reply.lease);
       const { command, origin } = change.body.envelope;
       if (command.kind === 'revoke') this.#parts.leases.revoked(command.lease);
+      if (command.kind === 'takeKeys' && reply.kind === 'keys' && reply.form === 'short') {
+        this.#parts.keyGuard.changed(command.space, state, entry.index);
+      }
       if (origin.node === this.#parts.id && origin.boot === this.#parts.boot) {
         this.#parts.writes.applied(origin.n, reply);
       }

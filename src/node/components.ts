@@ -14,12 +14,14 @@ import type { Clock, Logger, LogStore, PeerLinks, SnapshotStore } from '../ports
 import { Raft } from '../raft/index.ts';
 import { StateAge } from './age.ts';
 import { Applier } from './applier.ts';
+import { BackupRelay, type LocalCopier } from './backup-relay.ts';
 import type { Common, Owner } from './common.ts';
 import { Counters } from './counts.ts';
 import { Digests } from './digests.ts';
 import { DiskRoom } from './disk-room.ts';
 import { Feed } from './feed.ts';
 import { KeepAlives } from './keep-alives.ts';
+import { KeyGuard } from './key-guard.ts';
 import { Lag } from './lag.ts';
 import { LeaderClock } from './leader-clock.ts';
 import { Leases } from './leases.ts';
@@ -80,6 +82,9 @@ export class Components implements Common {
   readonly openStates: OpenStates = new OpenStates(this);
   readonly diskRoom: DiskRoom;
   readonly quota: Quota;
+  readonly copier: LocalCopier | null;
+  readonly keyGuard: KeyGuard;
+  readonly backup: BackupRelay = new BackupRelay(this);
 
   /** Does not keep `parts` whole: what is forgotten or written over later would stay in memory. */
   constructor(options: NodeOptions, parts: NodeParts, owner: Owner) {
@@ -111,6 +116,14 @@ export class Components implements Common {
     this.revisions = new RevisionWaiters((revision) => this.applier.viewAt(revision));
     this.diskRoom = new DiskRoom(this);
     this.quota = new Quota(this);
+    this.copier = parts.copier ?? null;
+    this.keyGuard = new KeyGuard({
+      clock,
+      appliedIndex: () => this.applier.applied.index,
+      heldMax: this.memory.pendingRequests,
+      expedite: () => this.backup.expedite(),
+    });
+    this.keyGuard.load(parts.state, snapshot.index);
   }
 
   /** The term in which this node leads, once it has applied something of its own in it. */

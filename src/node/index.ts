@@ -1,4 +1,5 @@
 export type { EventWatcher, PastEvent, PinStep } from '../watch/index.ts';
+export type { LocalCopier } from './backup-relay.ts';
 export { changeOf } from './change.ts';
 export type { ClientNode } from './client-node.ts';
 export type { NodeCounts } from './counts.ts';

@@ -309,6 +309,8 @@ export class Loop {
         return keepAlives.answered(message);
       case 'beat':
         return starts.beatOf(from, message.start);
+      case 'backup':
+        return this.#parts.backup.arrived(message);
     }
   }
 }

@@ -1,7 +1,7 @@
 import { ClusterError, type LeaseId, limits, type NodeId, type Revision } from '../base/index.ts';
 import type { Glob } from '../paths/index.ts';
 import type { Timer } from '../ports/index.ts';
-import { peerVersionFor } from '../protocol/index.ts';
+import { type BackupProgress, peerVersionFor } from '../protocol/index.ts';
 import type { Input, MembershipChange, Position } from '../raft/index.ts';
 import {
   type Author,
@@ -21,7 +21,7 @@ import type { OlderCopyPlan } from './older-copy-plan.ts';
 import type { OpenStates } from './open-states.ts';
 import type { NodeEvents, NodeOptions, NodeParts } from './options.ts';
 import type { Peers } from './peers.ts';
-import { diverged, overloaded, unserved } from './refusals.ts';
+import { diverged, outcomeError, overloaded, unserved } from './refusals.ts';
 import { statusOf } from './status.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
@@ -31,10 +31,8 @@ const sweepEveryMs = 1000;
 const expireEveryMs = 50;
 
 /** What clients and the web view may ask of a node: all but what belongs to its start and end. */
-export type NodeHandle = Omit<
-  Node,
-  'start' | 'stop' | 'drain' | 'superseded' | 'olderCopyPlan' | 'otherAddresses' | 'toldMembers'
->;
+export type NodeHandle = Omit<Node, Lifecycle | 'superseded' | 'copierReported'>;
+type Lifecycle = 'start' | 'stop' | 'drain' | 'olderCopyPlan' | 'otherAddresses' | 'toldMembers';
 
 /**
  * One node, as the rest of the program holds it: what is asked of it, and what it does as time passes. All of it
@@ -132,6 +130,11 @@ export class Node {
     this.#superseded = why === null ? null : new ClusterError('ERR_SUPERSEDED', why);
   }
 
+  /** Passes a report of this node's copier to the key guard and to the other members. */
+  copierReported(progress: BackupProgress | null): void {
+    if (this.#end !== 'stopped') this.#parts.backup.reported(progress);
+  }
+
   /**
    * Puts `command` into the log, through whichever node leads, and answers from this node's tree.
    * Fails with ERR_OVERLOADED or ERR_NO_LEADER (effect none), or after
@@ -141,14 +144,17 @@ export class Node {
    * @param author  the client that asks; none: the cluster itself does.
    */
   propose(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
-    const { counters, writes } = this.#parts;
+    const { backup, counters, keyGuard, writes } = this.#parts;
     counters.proposals += 1;
-    const refusal = this.#takesWrites ? this.#refusal() : unserved('stopped');
+    const isGuarded = command.kind === 'takeKeys' && backup.hasBackup;
+    let refusal = this.#takesWrites ? this.#refusal() : unserved('stopped');
+    if (isGuarded) refusal ??= keyGuard.refusal(command);
     if (refusal !== null) {
       counters.proposalsFailed += 1;
       return waiter.failed(refusal);
     }
-    writes.propose(command, waiter, this.#parts.clock.now(), inSession, author);
+    const guarded = isGuarded ? keyGuard.guard(command, waiter) : waiter;
+    writes.propose(command, guarded, this.#parts.clock.now(), inSession, author);
     this.#loop.wake();
   }
 
@@ -376,6 +382,7 @@ export class Node {
     changes.expire(nowMs);
     parts.peers.expire(nowMs, parts.starts.asksAgain(nowMs));
     parts.keepAlives.expire(nowMs);
+    parts.keyGuard.expire(nowMs);
     if (this.serves()) parts.leases.expire();
     parts.snapshotReceiver.expire(nowMs);
   }
@@ -399,6 +406,7 @@ export class Node {
     await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);
     await starts.stop();
     writes.endAll();
+    this.#parts.keyGuard.failAll(outcomeError(true, limits.backupKeysWaitMs));
     reads.failAll(unserved('stopped'));
     keepAlives.failAll();
     changes.failAll(unserved('stopped'));

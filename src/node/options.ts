@@ -11,6 +11,7 @@ import type {
 } from '../ports/index.ts';
 import type { Position } from '../raft/index.ts';
 import type { TreeState } from '../tree/index.ts';
+import type { LocalCopier } from './backup-relay.ts';
 
 /** How a node keeps time. All members of a cluster keep it alike. */
 export type Timing = {
@@ -76,6 +77,8 @@ export type NodeParts = {
   readonly links: PeerLinks;
   /** What the machine's clock shows, since 1970; only told to others, nothing is decided by it. */
   readonly wallMs?: () => number;
+  /** Absent: this node was started without a backup. */
+  readonly copier?: LocalCopier;
   readonly recovered: Recovered;
   /** What `recovered.snapshot` stands for; the empty tree at index 0. */
   readonly state: TreeState;

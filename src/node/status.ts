@@ -39,6 +39,7 @@ export function statusOf(life: NodeLife, parts: Components): NodeStatus {
     digests: { diverged: parts.quarantine.divergence, outvoted, dispute },
     diskFull: parts.diskRoom.isFull,
     memory: parts.quota.status(),
+    keysAtRisk: parts.backup.hasBackup ? parts.keyGuard.atRisk : null,
     isSnapshotTooLarge: parts.snapshotReceiver.isTooLarge,
     isLogFull: parts.snapshotWriter.isLogFull,
     waitsFor: starts.waitsFor,

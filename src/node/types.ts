@@ -89,6 +89,8 @@ export type NodeStatus = {
   readonly diskFull: boolean;
   /** `null`: no quota applies. */
   readonly memory: MemoryStatus | null;
+  /** `null` unless a stalled backup is about to block `short` keys, or does. */
+  readonly keysAtRisk: KeysAtRisk | null;
   /** It rejected the latest snapshot, which does not fit into its memory. */
   readonly isSnapshotTooLarge: boolean;
   /** It takes no large writes until the snapshot that it is writing is done. */
@@ -100,6 +102,8 @@ export type NodeStatus = {
   /** `null`: it is a member, or wants to be one. */
   readonly replica: ReplicaStatus | null;
 };
+
+export type KeysAtRisk = { readonly space: string; readonly isExhausted: boolean };
 
 export type MemoryStatus = {
   /** The estimated size of the tree. */

@@ -47,7 +47,12 @@ export {
   peerProtocol,
   peerVersionFor,
 } from './peer/hello.ts';
-export type { DigestClaim, DigestPoint, NodeMessage } from './peer/node-messages.ts';
+export type {
+  BackupProgress,
+  DigestClaim,
+  DigestPoint,
+  NodeMessage,
+} from './peer/node-messages.ts';
 export { decodePeerProof, encodePeerProof, proofBytes } from './peer/proof.ts';
 export {
   decodeKnownStarts,

@@ -17,6 +17,7 @@ export const nodeAlarmNames = [
   'condemned',
   'disk-full',
   'disk-slow',
+  'keys-not-backed-up',
   'older-copy',
   'start-unconfirmed',
   'state-differs',
@@ -70,6 +71,7 @@ export class AlarmWatch {
     const concerns = [
       ...digestConcerns(status),
       ...memoryAlarms(status).map((alarm): Concern => ({ ...alarm, patienceMs: 0 })),
+      ...keyConcerns(status),
       ...ownConcerns(status, host),
       ...(judgementOf(node, host)?.alarms ?? []).map(
         ({ name, cause, next }): Concern => ({
@@ -130,6 +132,18 @@ function digestConcerns({ digests }: NodeStatus): readonly Concern[] {
           'start the voters that are missing; else docs/troubleshooting.md, "Nodes that differ"',
         )),
   ];
+}
+
+function keyConcerns({ keysAtRisk }: NodeStatus): readonly Concern[] {
+  if (keysAtRisk === null) return [];
+  const { isExhausted, space } = keysAtRisk;
+  return concern(
+    'keys-not-backed-up',
+    isExhausted
+      ? `keys of "${space}" are refused until the backup catches up, because a restore would issue them again`
+      : `the backup is stalled and "${space}" has used half of its -skip; its keys are refused when the rest is used`,
+    'repair the backup: `doozer backup status`',
+  );
 }
 
 /** Why this node is not linked with others: mostly the cause of what it misses. */

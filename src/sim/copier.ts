@@ -54,6 +54,7 @@ export function copierBeside(parts: SimCopierParts): {
     backup: {
       vault: () => Promise.resolve(vault),
       lastCopy: () => Promise.race([copier.flush(), process.sleep(limits.backupFlushMs)]),
+      copier,
     },
   };
 }

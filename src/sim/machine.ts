@@ -295,6 +295,7 @@ export class Machine {
       logger: this.#logger(process),
       told: (report) => {
         if (knowsSuccessor(report)) this.#life?.node.superseded(report.successor?.why ?? null);
+        this.#life?.node.copierReported(report.progress);
         copied(report);
       },
     });

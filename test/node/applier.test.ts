@@ -43,6 +43,7 @@ function applierThat(commitIndex: LogIndex): Applier {
     writes: { applied: () => {} },
     digests: { passed: () => {} },
     owner: { termApplied: () => {} },
+    keyGuard: { load: () => {} },
   });
   const meta = { ...origin, time: noTime, membership: emptyMembership, membershipAt: origin };
   return new Applier(parts, { ...emptyTree(), limits: usualLimits }, meta);

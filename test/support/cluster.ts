@@ -17,6 +17,7 @@ import {
 } from '../../src/base/index.ts';
 import { type ControllerOptions, MembershipController } from '../../src/members/index.ts';
 import {
+  type LocalCopier,
   Node,
   type NodeEvents,
   type NodeOptions,
@@ -43,6 +44,8 @@ import { Switchboard } from './switchboard.ts';
 
 export type ClusterOptions = {
   readonly node?: Partial<NodeOptions>;
+  /** By letter, for the nodes that have a backup. */
+  readonly copiers?: Readonly<Record<string, LocalCopier>>;
   /** `null`: nobody moves the membership but the test. */
   readonly controller?: Partial<ControllerOptions> | null;
 };
@@ -96,6 +99,7 @@ class Life {
         snapshots: store.snapshots,
         links: board.links(id, recovered.boot),
         wallMs: () => cluster.wallAtZeroMs + clock.now(),
+        ...(options.copiers?.[letter] && { copier: options.copiers[letter] }),
         recovered,
         state,
         events,

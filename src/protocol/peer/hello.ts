@@ -21,7 +21,7 @@ import { proofBytes } from './proof.ts';
  * 2: the first that was released.
  * 3: after hellos and proofs each end says what it knows of starts (`starts.ts`), and from time to time that it runs.
  * 4: as 3; who speaks it knows behaviour version 3.
- * 5: as 4; a node that speaks it knows behaviour version 4.
+ * 5: adds the message `backup`; a node that speaks it knows behaviour version 4.
  */
 export const peerProtocol = { newest: 5, oldest: 2 } as const;
 

@@ -5,14 +5,17 @@ import {
   flag,
   kind,
   leaseId,
+  lineage,
   list,
   logIndex,
   longBytes,
   nodeId,
   oneOf,
+  orNull,
   type Part,
   record,
   term,
+  text,
   u32,
   whole,
   word,
@@ -66,6 +69,26 @@ const digestClaim = record({
   points: list(digestPoint, limits.digestPointsMax),
 });
 export type DigestClaim = ReturnType<typeof digestClaim.read>;
+
+/** What a copier knows about the backup. */
+const backupProgress = record({
+  lineage,
+  /** Of the copier's node. */
+  address: text,
+  /** The store contains every entry through this one that a restore needs. */
+  storedIndex: whole,
+  /** `null` unless it is copying and reaches the store. */
+  active: orNull(
+    record({
+      leads: flag,
+      /** Since its latest successful check for a takeover began. */
+      checkedAgoMs: whole,
+      /** The name of the object with the last stored entry. */
+      lastObject: text,
+    }),
+  ),
+});
+export type BackupProgress = ReturnType<typeof backupProgress.read>;
 
 const meta: Part<SnapshotMeta | null> = {
   write: (to, value) => to.long(value === null ? noBytes : encodeSnapshotMeta(value)),
@@ -124,6 +147,8 @@ const nodeMessages = {
   keptAlive: kind(8, { term, n: whole, leftMs: list(whole, limits.keepAliveLeasesMax) }),
   /** The sender's present start still runs. Only for who speaks version 3 or later. */
   beat: kind(9, { term, start }),
+  /** A report of the sender's copier, or with `isUrgent` a request to upload now. Since version 5. */
+  backup: kind(10, { term, hasCopier: flag, isUrgent: flag, progress: orNull(backupProgress) }),
 };
 
 export type NodeMessage = OneOf<typeof nodeMessages>;

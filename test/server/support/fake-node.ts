@@ -297,6 +297,7 @@ export class FakeNode implements NodeHandle {
       waitsFor: null,
       isOlderCopy: false,
       replica: null,
+      keysAtRisk: null,
       memory: { usedBytes: 2048, quotaBytes: 1024 * 1024, limitedBy: this.id },
       digests: { diverged: null, outvoted: [], dispute: null },
     };

@@ -1,0 +1,85 @@
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, test } from 'vitest';
+import { initStore } from '../../src/backup/index.ts';
+import { Alarms, limits } from '../../src/base/index.ts';
+import { CopierProcess } from '../../src/daemon/copier-process.ts';
+import { restoreInto } from '../../src/daemon/index.ts';
+import { openStore } from '../../src/store/index.ts';
+import { silentLogger } from '../server/support/silent.ts';
+import { FakeClock } from '../support/fake-clock.ts';
+import { Town, until } from './support/town.ts';
+
+const town = new Town();
+afterEach(() => town.end());
+
+test('K2: keys taken through a follower and a replica while the store is gone are not issued again', async () => {
+  const url = town.data('store');
+  mkdirSync(url);
+  await initStore({ store: await openStore(url, {}), key: null }, true);
+  const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
+  const program = join(import.meta.dirname, '../../bin/doozerd.js');
+  const backup = { url, keyFile: null, everyMs: 100, keep, program };
+  const leader = await town.start('a', { backup, minVoters: 1 });
+  const follower = await town.start('b', { attach: [leader.address] });
+  const replica = await town.start('r', { attach: [leader.address], isReplica: true });
+  const client = await town.client(leader);
+  const post = ({ address }, count) =>
+    fetch(`http://${address}/v1/keys/invoices?form=short&skip=10&n=${count}`, { method: 'POST' });
+  const invoices = client.keys('invoices', { form: 'short', skip: 10 });
+  await until('it is copied', async () => (await client.health()).backup.newestMs !== null);
+  expect(await invoices.next()).toBe(1);
+
+  renameSync(url, `${url}.away`);
+  expect(await (await post(follower, 5)).text()).toBe('2\n3\n4\n5\n6\n');
+  await until('the alarm is raised', async () =>
+    (await client.health()).alarms.some(({ name }) => name === 'keys-not-backed-up'),
+  );
+  expect(await (await post(replica, 5)).text()).toBe('7\n8\n9\n10\n11\n');
+  const cancel = new AbortController();
+  const relayed = (await town.client(replica))
+    .keys('invoices')
+    .next({ signal: cancel.signal })
+    .catch(({ code }) => code);
+  const refused = await post(follower, 1);
+  expect([refused.status, (await refused.json()).code]).toEqual([503, 'ERR_STORE_UNREACHABLE']);
+  cancel.abort();
+  expect(await relayed).toBe('ERR_CANCELLED');
+
+  // Under its new name the store stays out of the old nodes' reach.
+  await restoreInto(town.data('restored'), {
+    ...{ url: `${url}.away`, keyFile: null, cluster: 'test', wanted: { kind: 'newest' } },
+    ...{ address: '127.0.0.1:1', replaces: true, isForced: true, secret: '', tls: null },
+    progress: () => {},
+  });
+  const restored = await town.client(await town.start('restored', { minVoters: 1 }));
+  expect(await restored.keys('invoices').next()).toBe(12);
+  // Lets the leader stop without waiting for the store.
+  renameSync(`${url}.away`, url);
+});
+
+test('a copier process that stops reporting counts as failing', async () => {
+  const program = join(town.folder, 'copier.mjs');
+  writeFileSync(
+    program,
+    `const report = { state: 'copying', behindMs: 0, trouble: null, successor: null, proof: { trouble: null } };
+    process.on('message', () => process.send({ kind: 'report', report }));
+    process.on('disconnect', () => process.exit());`,
+  );
+  const [alarms, clock, told] = [new Alarms(), new FakeClock(), []];
+  const copier = new CopierProcess({
+    orders: () => ({ backup: { program } }),
+    alarms,
+    clock,
+    logger: silentLogger,
+    told: ({ report }) => told.push(report),
+  });
+  copier.start();
+  await until('it has reported', async () => told.length > 0);
+  clock.pass(limits.backupBehindMs);
+  copier.stop();
+  expect(told[1]).toMatchObject({ state: 'failing', behindMs: limits.backupSilentMs });
+  expect(alarms.standing).toMatchObject([
+    { name: 'backup-behind', cause: expect.stringContaining('does not respond') },
+  ]);
+});
