@@ -67,7 +67,7 @@ export type { ErrorBoundary, ErrorSource } from './internal-errors.ts';
 export { InternalErrors, internalError, passTo } from './internal-errors.ts';
 export { isRecord, isTooDeep, parseRecord, tooDeep } from './json.ts';
 export type { ClusterView, Judged, JudgedMember, Judgement } from './judgement.ts';
-export { bringBack, judge, judgedNames } from './judgement.ts';
+export { bringBack, judge, judgedNames, votersNamedBy } from './judgement.ts';
 export type { KeyForm, KeySet } from './keys.ts';
 export { keyForms, keyRandomBits, keysIn } from './keys.ts';
 export { limits } from './limits.ts';
@@ -94,6 +94,12 @@ export { memoryBudget, unlimitedBudget } from './memory-budget.ts';
 export { intendedOption, optionHint } from './option-names.ts';
 export type { Prng } from './prng.ts';
 export { prng } from './prng.ts';
+export {
+  formatMembershipRefusal,
+  formatRevisionMismatch,
+  parseMembershipRefusal,
+  parseRevisionMismatch,
+} from './refusal-details.ts';
 export { Ring } from './ring.ts';
 export { lineForShell } from './shell-line.ts';
 export { bytesText } from './sizes.ts';

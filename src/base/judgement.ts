@@ -92,6 +92,18 @@ export function judge(view: ClusterView): Judgement {
   };
 }
 
+/** Returns the ids of the voters that the alarm `name` reports as unresponsive or lagging. */
+export function votersNamedBy(name: string, { members }: ClusterView): readonly string[] {
+  const isNamed = (voter: JudgedMember): boolean => {
+    if (name === 'voter-silent') return isSilent(voter);
+    if (name === 'voter-behind') return isHeard(voter) && isBehind(voter);
+    return (name === 'no-leader' || name === 'no-commit') && (!isHeard(voter) || isBehind(voter));
+  };
+  return members.filter((member) => member.part === 'voter' && isNamed(member)).map(({ id }) => id);
+}
+
+const isSilent = ({ silentMs }: JudgedMember): boolean => (silentMs ?? 0) >= limits.memberQuietMs;
+
 const isHeard = ({ silentMs }: JudgedMember): boolean =>
   silentMs !== null && silentMs < limits.memberThereMs;
 
@@ -165,7 +177,7 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
 }
 
 function silentVoters(view: ClusterView, voters: readonly JudgedMember[]): readonly Judged[] {
-  const silent = voters.filter(({ silentMs }) => (silentMs ?? 0) >= limits.memberQuietMs);
+  const silent = voters.filter(isSilent);
   if (silent.length === 0) return [];
   return [
     {

@@ -1,4 +1,4 @@
-import { ClusterError, type ErrorCode } from '../base/index.ts';
+import { ClusterError, type ErrorCode, parseRevisionMismatch } from '../base/index.ts';
 import { oldestRevision } from '../client/index.ts';
 import { Complaint, status } from './complaint.ts';
 import type { Json } from './output.ts';
@@ -119,8 +119,10 @@ function sentenceOf({ code, message: given }: ClusterError): string {
       ? `${reason}: -a or DOOZER_URI needs the secret, as "&sk=SECRET"`
       : reason;
   }
-  const [, path, revision] = /^(".*") is at revision (\d+), newer than 0$/s.exec(message) ?? [];
-  if (path !== undefined) return `${path} is there already, written at revision ${revision}`;
+  const mismatch = parseRevisionMismatch(message);
+  if (mismatch?.guard === 0 && mismatch.current > 0) {
+    return `"${mismatch.path}" is there already, written at revision ${mismatch.current}`;
+  }
   const next = advice[code];
   // A question is advice already.
   return next === undefined || message.endsWith('?') ? message : `${message}; ${next}`;

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { ClusterError, prng } from '../base/index.ts';
 import { aTime, Client, type ClientOptions } from '../client/index.ts';
-import { locate, parseAddress, parseUri } from '../naming/index.ts';
+import { locate, NotAnnouncedError, parseAddress, parseUri } from '../naming/index.ts';
 import type { TlsFiles, TlsTexts } from '../ports/index.ts';
 import { clientTls } from '../tls/index.ts';
 import { processClock } from './clock.ts';
@@ -94,7 +94,7 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
   const { clusterName } = uri;
   const bounds = signal && { signal };
   const ofBootCluster = (error: unknown): never => {
-    if (error instanceof ClusterError && !error.message.includes('boot cluster')) {
+    if (error instanceof ClusterError && !(error instanceof NotAnnouncedError)) {
       error.message += `; that is the boot cluster, in which "${clusterName}" is looked up`;
     }
     throw error;

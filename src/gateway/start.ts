@@ -126,8 +126,11 @@ async function listenAdmin(
   try {
     return await admin.listen(options.admin);
   } catch (error) {
-    const isInUse = error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE';
-    if (!isInUse || options.adminFallback !== true) throw error;
+    if (!(error instanceof ClusterError)) throw error;
+    if (error.code !== 'ERR_ADDRESS_IN_USE' || options.adminFallback !== true) {
+      const message = `${error.message}; -admin takes another address for the admin port`;
+      throw new ClusterError(error.code, message, { cause: error });
+    }
     const address = await admin.listen(options.admin.replace(/\d+$/, '0'));
     logger.info(
       { default: options.admin, admin: address },

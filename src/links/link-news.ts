@@ -28,7 +28,7 @@ export class LinkNews {
   }
 
   /** `peer` is `null` for a caller that did not say who it is; `from` is then all there is. */
-  down(peer: NodeId | null, reason: string, from: string | null): void {
+  down(peer: NodeId | null, reason: string, from: string | null, isUnreachable = false): void {
     const key = peer ?? from ?? '';
     const before = this.#said.get(key);
     if (before === reason) return;
@@ -37,7 +37,7 @@ export class LinkNews {
     if (peer !== null) this.#linked.delete(peer);
     const fields = { peer, from, reason };
     // That nobody listens where a peer has just gone needs no second line.
-    if (before !== undefined && reason.startsWith('connect ')) {
+    if (before !== undefined && isUnreachable) {
       this.#logger.debug(fields, 'link down');
     } else {
       this.#logger.info(fields, 'link down');

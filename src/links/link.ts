@@ -21,6 +21,8 @@ export type Link = {
   readonly peer: PeerHello | null;
   /** Frames may be sent. */
   readonly isUp: boolean;
+  /** The connection could not be established at all. */
+  readonly isUnreachable: boolean;
   readonly unsentBytes: number;
   /** The other end knows a secret that another has replaced, and that is all it has shown. */
   readonly usesOldSecret: boolean;

@@ -405,7 +405,7 @@ export class Links implements PeerLinks {
     }
     // That a peer is no longer where it was is no news while it is linked where it is.
     const isElsewhere = link.peer === null && peer !== null && this.#dialledOf.has(peer);
-    if (!expected && !isElsewhere) this.news.down(peer, reason, from);
+    if (!expected && !isElsewhere) this.news.down(peer, reason, from, link.isUnreachable);
     if (peer === null || expected) return;
     // A link that was up is a sign in any case: of a killed peer both close, and the first counts.
     // One that could not be opened is a sign only when there is no other.

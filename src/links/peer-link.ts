@@ -76,6 +76,7 @@ export class PeerLink implements Link {
   #heard = true;
   #quietTimes = 0;
   #closed = false;
+  #isUnreachable = false;
 
   constructor(parts: PeerLinkParts) {
     const { clock, dialled, helloTimeoutMs = limits.peerHelloTimeoutMs } = parts;
@@ -153,8 +154,13 @@ export class PeerLink implements Link {
   }
 
   /** Why it is about to close, if nothing else was the reason. */
-  failed(reason: string): void {
+  failed(reason: string, isUnreachable = false): void {
+    this.#isUnreachable ||= isUnreachable;
     this.#reason ??= reason;
+  }
+
+  get isUnreachable(): boolean {
+    return this.#isUnreachable;
   }
 
   /** A sign of life. */

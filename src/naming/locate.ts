@@ -24,8 +24,12 @@ export async function locate(
     if (address !== null) addresses.add(address);
   }
   if (addresses.size > 0) return [...addresses];
-  throw new ClusterError(
-    'ERR_UNREACHABLE',
-    `No cluster "${name}" is announced in the boot cluster`,
-  );
+  throw new NotAnnouncedError(name);
+}
+
+/** The boot cluster responded, but lists no node of the requested cluster. */
+export class NotAnnouncedError extends ClusterError {
+  constructor(clusterName: string) {
+    super('ERR_UNREACHABLE', `No cluster "${clusterName}" is announced in the boot cluster`);
+  }
 }

@@ -1,4 +1,4 @@
-import { ClusterError } from '../base/index.ts';
+import { ClusterError, formatMembershipRefusal } from '../base/index.ts';
 import { isSlot } from '../paths/index.ts';
 import type { RaftView, RefusalReason } from '../raft/index.ts';
 import type { Command } from '../tree/index.ts';
@@ -89,6 +89,5 @@ export function refusalError(
       ? new ClusterError('ERR_NO_LEADER', 'No leader is known')
       : new ClusterError('ERR_NOT_LEADER', address);
   }
-  const text = detail === '' ? reason : `${reason}: ${detail}`;
-  return new ClusterError('ERR_MEMBERSHIP_REFUSED', `The change was refused: ${text}`);
+  return new ClusterError('ERR_MEMBERSHIP_REFUSED', formatMembershipRefusal(reason, detail));
 }

@@ -11,7 +11,9 @@ export type Check =
   | { readonly kind: 'tcp' }
   | { readonly kind: 'http' | 'https'; readonly path: string };
 
-const refused = networkReasons['ECONNREFUSED'] ?? '';
+/** `code` is the system's error code, if a socket error caused the failure. */
+type CheckFailure = { readonly reason: string; readonly code: string | undefined };
+
 const kinds = 'a check is tcp, http:/path, https:/path or none';
 
 /** @throws TypeError saying what is wrong with `text`; `null`: `none`. */
@@ -53,8 +55,10 @@ export async function runCheck(
   address: string,
   options: CheckOptions = {},
 ): Promise<string | null> {
-  const why = await whyNotWell(check, address, options);
-  if (why === null || !why.endsWith(refused) || !isOwn(address)) return why;
+  const failure = await whyNotWell(check, address, options);
+  if (failure === null) return null;
+  const { code, reason: why } = failure;
+  if (code !== 'ECONNREFUSED' || !isOwn(address)) return why;
   // Whoever tries it by hand on this machine finds it well.
   const here = await whyNotWell({ kind: 'tcp' }, `localhost:${portOf(address)}`, options);
   return here === null ? `${why}; only 127.0.0.1 answers: let it listen on 0.0.0.0` : why;
@@ -64,13 +68,13 @@ async function whyNotWell(
   check: Check,
   address: string,
   { name = address, signal }: CheckOptions,
-): Promise<string | null> {
+): Promise<CheckFailure | null> {
   const { checkTimeoutMs } = limits;
   const what = check.kind === 'tcp' ? address : `GET ${check.path}`;
   return new Promise((resolve) => {
     const started = check.kind === 'tcp' ? connecting(address) : asking(check, address, name);
-    const end = (why: string | null): void => {
-      resolve(why === null ? null : `${what}: ${why}`);
+    const end = (why: string | null, code?: string): void => {
+      resolve(why === null ? null : { reason: `${what}: ${why}`, code });
     };
     const stop = (): void => void started.destroy();
     const timer = setTimeout(() => {
@@ -79,7 +83,7 @@ async function whyNotWell(
     }, checkTimeoutMs);
     if (signal?.aborted === true) stop();
     signal?.addEventListener('abort', stop, { once: true });
-    started.on('error', (error) => end(reasonOf(error)));
+    started.on('error', (error: NodeJS.ErrnoException) => end(reasonOf(error), error.code));
     started.once('close', () => {
       clearTimeout(timer);
       signal?.removeEventListener('abort', stop);

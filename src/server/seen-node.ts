@@ -3,6 +3,7 @@ import {
   type ErrorBoundary,
   type LeaseId,
   limits,
+  parseRevisionMismatch,
   passTo,
   type Revision,
   revision,
@@ -252,7 +253,7 @@ function showsDirectory(view: View, paths: readonly Path[]): boolean {
 
 /** A guard was compared to what stands for a directory. */
 const isAtDirectory = ({ code, detail }: { code: string; detail: string }): boolean =>
-  code === 'ERR_REV_MISMATCH' && detail.includes(' at revision -2,');
+  code === 'ERR_REV_MISMATCH' && parseRevisionMismatch(detail)?.current === -2;
 
 function writtenPaths(command: Command): readonly Path[] {
   switch (command.kind) {

@@ -38,7 +38,11 @@ export function linkOver(
   });
   socket.on('ping', () => link.sign());
   socket.on('pong', () => link.sign());
-  socket.on('error', (error) => link.failed(handshakeReason(error) ?? systemReason(error)));
+  socket.on('error', (error: NodeJS.ErrnoException) => {
+    // A host with several addresses fails with one error for each.
+    const isUnreachable = error.syscall === 'connect' || error instanceof AggregateError;
+    link.failed(handshakeReason(error) ?? systemReason(error), isUnreachable);
+  });
   socket.on('unexpected-response', (_request, { statusCode, statusMessage }) => {
     link.end(`refused: ${statusCode} ${statusMessage}`);
   });

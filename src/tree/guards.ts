@@ -1,4 +1,5 @@
 import type { ErrorCode } from '../base/index.ts';
+import { formatRevisionMismatch } from '../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import { isBelowFile, type Places } from './places.ts';
 import type { File, GuardRevision, TreeLimits } from './types.ts';
@@ -65,7 +66,7 @@ const isDirectoryRefusal = (path: Path): Refusal => ({
 const mismatch = (path: Path, current: number, guard: number): Refusal => ({
   code: 'ERR_REV_MISMATCH',
   note: 'rev mismatch',
-  detail: `"${path}" is at revision ${current}, newer than ${guard}`,
+  detail: formatRevisionMismatch({ path, current, guard }),
 });
 
 const tooLarge = (what: string, bytes: number, bytesMax: number): Refusal => ({

@@ -35,9 +35,7 @@ TCP load balancer or NAT, where all clients look private, use -implicit none.`,
     }).catch((error: unknown) => {
       // An address, a certificate: what is wrong with the line is told as every mistake is.
       if (!(error instanceof ClusterError)) throw error;
-      const isAdmin = error.message.includes(`"${admin}"`);
-      const way = isAdmin ? '; -admin takes another one for its own port' : '';
-      throw new Complaint(`Error: ${error.message}${way}`);
+      throw new Complaint(`Error: ${error.message}`);
     });
     await new Promise<void>((resolve) => {
       terminal.takeSignals((signal) => {

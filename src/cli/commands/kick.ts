@@ -1,4 +1,4 @@
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, parseMembershipRefusal } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import { Complaint } from '../complaint.ts';
 import {
@@ -66,7 +66,10 @@ async function remove(context: VerbContext, { id }: Member): Promise<void> {
     await client.changeMembership({ kind: 'remove', id }, null);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    if (error.code === 'ERR_MEMBERSHIP_REFUSED' && error.message.includes('changePending')) {
+    if (
+      error.code === 'ERR_MEMBERSHIP_REFUSED' &&
+      parseMembershipRefusal(error.message) === 'changePending'
+    ) {
       throw new Complaint(underWay);
     }
     if (error.effect === 'none') throw error;

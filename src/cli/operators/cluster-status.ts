@@ -1,10 +1,12 @@
 import {
   type Alarm,
   bringBack,
+  type ClusterView,
   type Judged,
   judge,
   judgedNames,
   limits,
+  votersNamedBy,
 } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import { type OldSecretStatus, oldSecretsOfNodes } from './old-secrets.ts';
@@ -82,7 +84,7 @@ export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
   const members = best.members
     .map((member) => memberStatus(member, { best, answers, commitIndex }))
     .sort(bySlot);
-  const judgement = judge({
+  const view: ClusterView = {
     ...best,
     leaderAddress: leads ? best.address : null,
     // Without a leader no node hears of all others, but those that answer are there.
@@ -92,15 +94,20 @@ export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
       if (leads) return { ...member, trouble };
       return { ...member, trouble, silentMs: trouble === null ? 0 : null, behindMs: null };
     }),
-  });
+  };
+  const judgement = judge(view);
+  const reported = judgement.alarms.flatMap(({ name }) => votersNamedBy(name, view));
   const { writes, failureTolerance } = judgement;
-  const alarms = judgement.alarms.map((alarm) => ({ ...alarm, next: nextAfter(alarm, members) }));
+  const alarms = judgement.alarms.map((alarm) => ({
+    ...alarm,
+    next: nextAfter(alarm, members, view),
+  }));
   const replicas = replicasIn(answers, commitIndex);
   const problems = [
     ...twoClusters(best, others),
     ...alarms.map((alarm): Problem => ({ ...alarm, at: null })),
-    ...unanswered(members, alarms),
-    ...returning(leads, members, alarms),
+    ...unanswered(members, reported),
+    ...returning(leads, members, reported),
     ...members.flatMap((one) =>
       alarmsAt(
         one.address,
@@ -114,7 +121,7 @@ export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
   const why = [
     ...(others.length === 0 ? [] : ['there are two clusters of this name']),
     ...reasons(leads, members, best.emptySlots, alarms),
-    ...returning(leads, members, alarms).map(({ cause }) => cause),
+    ...returning(leads, members, reported).map(({ cause }) => cause),
   ];
   return {
     cluster: best.clusterName,
@@ -219,9 +226,14 @@ const isReplaced = (one: MemberStatus, members: readonly MemberStatus[]): boolea
 const kickOf = ({ node }: MemberStatus): string =>
   `if it is gone for good: \`doozer kick ${node}\``;
 
-function nextAfter({ cause, name, next }: Judged, members: readonly MemberStatus[]): string {
+function nextAfter(
+  { name, next }: Judged,
+  members: readonly MemberStatus[],
+  view: ClusterView,
+): string {
   if (name !== 'voter-silent') return next;
-  const silent = members.filter(({ node, reason }) => reason !== null && cause.includes(node));
+  const named = votersNamedBy(name, view);
+  const silent = members.filter(({ node, reason }) => reason !== null && named.includes(node));
   const replaced = silent.filter((one) => isReplaced(one, members));
   // One that only its leader does not hear answers here.
   const others = replaced.length === 0 || replaced.length < silent.length ? [next] : [];
@@ -231,11 +243,9 @@ function nextAfter({ cause, name, next }: Judged, members: readonly MemberStatus
 /** Members that do not answer here, though their leader hears them or has not missed them yet. */
 function unanswered(
   members: readonly MemberStatus[],
-  alarms: readonly Judged[],
+  reported: readonly string[],
 ): readonly Problem[] {
-  const silent = members.filter(
-    ({ node, reason }) => reason !== null && !alarms.some(({ cause }) => cause.includes(node)),
-  );
+  const silent = members.filter(({ node, reason }) => reason !== null && !reported.includes(node));
   return silent.map((one) => ({
     name: 'no-answer',
     cause: `${one.node} at ${one.address} does not answer: ${one.reason}`,
@@ -258,7 +268,7 @@ function nextFor(one: MemberStatus): string {
 const returning = (
   leads: boolean,
   members: readonly MemberStatus[],
-  alarms: readonly Judged[],
+  reported: readonly string[],
 ): readonly Problem[] =>
   members
     .filter(
@@ -267,7 +277,7 @@ const returning = (
         part === 'voter' &&
         reason === null &&
         Math.max(silentMs ?? limits.memberThereMs, behindMs ?? 0) >= limits.memberThereMs &&
-        !alarms.some(({ cause }) => cause.includes(node)),
+        !reported.includes(node),
     )
     .map(({ address, node }) => ({
       name: 'voter-returns',

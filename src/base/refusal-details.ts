@@ -1,0 +1,25 @@
+// Refusals whose only machine-readable form on the wire is their text. Released clients match these texts, and the
+// revision mismatch is part of the state digest, so the wording is fixed. All other code uses the parsed fields.
+
+export type RevisionMismatch = {
+  readonly path: string;
+  /** The file's revision; -2 for a directory. */
+  readonly current: number;
+  readonly guard: number;
+};
+
+export const formatRevisionMismatch = ({ path, current, guard }: RevisionMismatch): string =>
+  `"${path}" is at revision ${current}, newer than ${guard}`;
+
+export function parseRevisionMismatch(text: string): RevisionMismatch | null {
+  const [, path, current, guard] =
+    /^"(.*)" is at revision (-?\d+), newer than (-?\d+)$/s.exec(text) ?? [];
+  return path === undefined ? null : { path, current: Number(current), guard: Number(guard) };
+}
+
+export const formatMembershipRefusal = (reason: string, detail: string): string =>
+  `The change was refused: ${reason}${detail === '' ? '' : `: ${detail}`}`;
+
+/** Returns the reason of a refused membership change, such as `changePending`. */
+export const parseMembershipRefusal = (text: string): string | null =>
+  /The change was refused: (\w+)/.exec(text)?.[1] ?? null;
