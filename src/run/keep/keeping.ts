@@ -174,9 +174,11 @@ export class Keeping {
     const isElsewhere = last !== null && !all.some(isHere);
     for (const one of all) {
       if (isHere(one) && one.kept.resume()) continue;
+      const kept: Kept = one.kept;
+      const beforeSave = () => this.#beforeFirstSave(one, signal);
       const done = await insist(
         [one],
-        () => one.kept.prepare(signal, isElsewhere, readAnswers(this.#run)),
+        () => kept.prepare(signal, isElsewhere, readAnswers(this.#run), beforeSave),
         (error) => cluster === null && mayBeAway(error) && one.kept.resume(),
       );
       if (typeof done === 'string') this.#log(done);
@@ -339,6 +341,16 @@ export class Keeping {
     const mark = this.#run.mark();
     const shell = shellOf(mark);
     return () => processesOf(mark, shell);
+  }
+
+  /** Without the command's copy, the first save would lack the excluded data. */
+  async #beforeFirstSave(one: One, signal: AbortSignal): Promise<void> {
+    if (!one.place?.excluded?.length) return;
+    // The command may need the program, so its failure must not prevent the start.
+    await this.#beforeSave(one, false, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      this.#log(`${messageOf(error)}; the first save of "${one.view.folder}" lacks its result`);
+    });
   }
 
   #command(option: string, line: string, cwd: string, msMax: number, signal: AbortSignal) {

@@ -72,6 +72,7 @@ export class KeptFolder implements Kept {
     signal: AbortSignal,
     isElsewhere: boolean,
     answers: Answers = {},
+    beforeSave?: () => Promise<void>,
   ): Promise<string | null> {
     const { root, store } = this.#place;
     makeOwnFolder(root);
@@ -89,6 +90,7 @@ export class KeptFolder implements Kept {
       // Whoever has claimed a number in between may come late, and would make the saves of the old one void.
       const next = { store: id, holder: await this.#claimHolder(from, started) };
       if (isNewest) this.#saved ??= readSaved(root);
+      await beforeSave?.();
       // Else the next machine would begin with nothing, or with less.
       await this.#save(next, { processes: null, isForced: true });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });

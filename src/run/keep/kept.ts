@@ -6,7 +6,7 @@ export type Kept = {
   readonly bears: (note: string) => boolean;
   /**
    * Gets the newest. May be repeated. Resolves with a word for people, or `null`. `isElsewhere`: the cluster says that another
-   * machine started last.
+   * machine started last. `beforeSave` is called if the data has to be saved before the program starts.
    *
    * @throws ERR_BAD_ARGUMENT when that will never be, ChoiceNeeded if the operator has to decide.
    */
@@ -14,6 +14,7 @@ export type Kept = {
     signal: AbortSignal,
     isElsewhere: boolean,
     answers: Answers,
+    beforeSave: () => Promise<void>,
   ) => Promise<string | null>;
   /** From here on this machine has the newest. `note`: what the cluster noted of it; `null`: there is none. May be repeated. */
   readonly start: (note: string | null) => Promise<void>;

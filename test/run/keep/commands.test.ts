@@ -7,7 +7,7 @@ import { keptViews } from '../../../src/run/keep/views.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';
 import { aRun, until } from '../runs.ts';
-import { never } from './machines.ts';
+import { machines, never, sealing } from './machines.ts';
 
 /** Lines that copy `data` to and from `store`, and log it there. */
 function commandsOf(data: string, store: string) {
@@ -61,4 +61,26 @@ it('load nothing where the program ran last, and say why they fail', async () =>
   expect(readFileSync(join(state, 'log'), 'utf8')).toBe('load\nload\n');
   expect(keptViews(folder)[0]?.problem).toBe('-save failed: no room (status 3)');
   expect(said.at(-1)).toContain('NOT SAVED: -save failed: no room');
+});
+
+it('-before-save copies excluded data into the first save, and its failure after a stop is reported', async () => {
+  const { folder: run } = aRun('shop');
+  run.make();
+  const { folder, store } = machines();
+  const { root } = folder('here');
+  mkdirSync(root);
+  writeFileSync(join(root, 'live'), 'data');
+  const places = [{ root, excluded: ['live'], store, sealing, isCopy: false }];
+  // It succeeds only once.
+  const beforeSave = 'mv live copy';
+  const plan = { places, commands: null, beforeSave, cwd: root, env: {}, lastStart: null };
+  const keeping = new Keeping(run, plan);
+  const said: string[] = [];
+  const log = (line: string) => said.push(line);
+  await keeping.prepare(null, log, never);
+  await keeping.leave(log, never);
+  expect(said.at(-1)).toContain('NOT SAVED: -before-save failed');
+  const there = folder('there');
+  await there.start();
+  expect(readFileSync(join(there.root, 'copy'), 'utf8')).toBe('data');
 });
