@@ -1,11 +1,10 @@
 import { join } from 'node:path';
 import { lineForShell } from '../../base/index.ts';
-import type { RunView } from '../../run/index.ts';
+import type { choicesOf, RunView } from '../../run/index.ts';
 import { spanText } from '../operators/table.ts';
 import { titled, wrapped } from '../operators/wrapped.ts';
 import { type Others, othersRows } from './others.ts';
 
-type ChoicesOf = typeof import('../../run/index.ts').choicesOf;
 type Death = NonNullable<NonNullable<RunView['record']>['lastDeath']>;
 
 export type Shown = RunView & {
@@ -18,7 +17,7 @@ export type Shown = RunView & {
 };
 
 /** What answers at night: does it run, where, since when, why did it die, what to type next. */
-export function screenOf(it: Shown, choicesOf: ChoicesOf): string {
+export function screenOf(it: Shown, listChoices: typeof choicesOf): string {
   const { folder, host, keepers, lines, name, others, record } = it;
   const last = record?.lastDeath ?? null;
   const rows: (readonly [string, string])[] = [];
@@ -35,7 +34,7 @@ export function screenOf(it: Shown, choicesOf: ChoicesOf): string {
   }
   for (const one of it.kept) {
     rows.push(['data', keptText(one)]);
-    for (const { command, effect } of keepers.length > 0 ? choicesOf(folder, one) : [])
+    for (const { command, effect } of keepers.length > 0 ? listChoices(folder, one) : [])
       rows.push(['choice', `to ${effect}: \`${command}\``]);
   }
   rows.push(['next', nextText(it)]);

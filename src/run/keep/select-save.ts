@@ -41,7 +41,7 @@ export async function selectSave(
   }
   const { asOf, name } = found.fallback;
   const lostMs = Math.abs(Date.parse(list.savedAt) - Date.parse(asOf));
-  const lost = `${spanText(lostMs)} of changes`;
+  const lost = `at least ${spanText(lostMs)} of changes`;
   if (!(lostMs <= limits.keptRollbackMsMax)) {
     const effect = `load the consistent save of ${asOf} and lose ${lost}`;
     const options = [{ choice: 'consistent', effect } as const, takeNewest];

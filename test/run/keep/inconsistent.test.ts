@@ -64,7 +64,7 @@ it.each([
   const { folder } = await torn(ms, ms, ms);
   const there = folder('there');
   const question = await questionOf(there.start());
-  expect(question.options[0].effect).toContain('lose 93 min of changes');
+  expect(question.options[0].effect).toContain('lose at least 93 min of changes');
   await there.start(answer(question, choice));
   expect(contents(there.root)).toBe(wanted);
 });
