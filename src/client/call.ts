@@ -68,6 +68,12 @@ const elsewhere: ReadonlySet<ErrorCode> = new Set([
   'ERR_TIMEOUT',
 ]);
 
+/** Callers take ERR_STOPPED for a closed client and stop retrying, so a stopping node is reported as unreachable. */
+const forCaller = (why: ClusterError): ClusterError =>
+  why.code === 'ERR_STOPPED'
+    ? new ClusterError('ERR_UNREACHABLE', why.message, { cause: why, effect: why.effect })
+    : why;
+
 /** A node that has not answered for so long is left. A caller may be less patient: that is not the node's fault. */
 const slowMs = 250;
 
@@ -229,7 +235,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     // The session kept this answer: all copies under its number were refused with this one.
     if (decided && !explainsItself.has(why.code)) this.#mayHaveRun = false;
     if (why.effect === 'unknown' && this.#isWrite) this.#mayHaveRun = true;
-    this.#lastRefusal = why;
+    this.#lastRefusal = forCaller(why);
     const decision = retryAfter(refusal, number !== null);
     if (why.code === 'ERR_SESSION_LOST' && number !== null)
       this.#parts.numbers?.lost(number.session);
@@ -239,7 +245,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     }
     if (decision === 'fail') return this.#fail(why);
     if (!this.#mayHaveRun && this.#isTooLate) {
-      this.#fail(why);
+      this.#fail(this.#lastRefusal);
       // Else every later request would wait as long at a node that is cut off.
       if (elsewhere.has(why.code)) connection?.avoid();
       return;
