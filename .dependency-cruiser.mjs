@@ -13,7 +13,7 @@ const npmTypes = [
   'npm-unknown',
   'npm-bundled',
 ];
-const partIndexes = `^src/protocol/(${protocolParts.join('|')})/index\\.ts$`;
+const partIndexes = `^src/(protocol/(${protocolParts.join('|')})|daemon/config)/index\\.ts$`;
 const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to });
 
 const folderRules = Object.entries(folders).map(([folder, { may }]) =>

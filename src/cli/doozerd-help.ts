@@ -1,21 +1,48 @@
 import { Command } from 'commander';
 import { limits } from '../base/index.ts';
+import { type NumberSpec, nodeOptions } from '../daemon/config/index.ts';
 import { type Flag, kindsOf, optionOf } from './flag-table.ts';
 import type { FlagKinds } from './go-flags.ts';
 
-/** What a flag is when nobody gives it. Times are seconds, as on the command line. */
+/** Units for formatting, largest first. */
+const units = {
+  count: [],
+  bytes: [
+    ['T', 1024 ** 4],
+    ['G', 1024 ** 3],
+    ['M', 1024 ** 2],
+  ],
+  duration: [
+    ['d', 86_400_000],
+    ['h', 3_600_000],
+    ['s', 1000],
+    ['ms', 1],
+  ],
+} as const;
+
+/** Formats a number as it is written in a flag, in the largest unit that divides it. */
+export function formatFlagNumber(value: number, type: NumberSpec['type']): string {
+  for (const [unit, size] of units[type]) {
+    if (value !== 0 && value % size === 0) return `${value / size}${unit}`;
+  }
+  return String(value);
+}
+
+/** The defaults of the flags, as the help shows them. Intervals are in seconds. */
 export const doozerdDefaults = {
-  l: '127.0.0.1:8046',
-  c: 'local',
-  pulse: '1',
+  l: nodeOptions.listen.flagDefault,
+  c: nodeOptions.clusterName.default,
+  pulse: String(nodeOptions.pulseMs.default / 1000),
   fill: '0.1',
-  timeout: String(limits.silenceMs / 1000),
-  'log-kept': '1G',
-  'backup-every': '1',
-  'backup-keep': '7d,30d',
-  'min-voters': '2',
-  'clients-per-ip': String(limits.connectionsMax),
-  'log-level': 'info',
+  timeout: String(nodeOptions.silenceMs.default / 1000),
+  'log-kept': formatFlagNumber(nodeOptions.logKeptBytes.default, 'bytes'),
+  'backup-every': String(nodeOptions['backup.everyMs'].default / 1000),
+  'backup-keep': [nodeOptions['backup.keepMs'], nodeOptions['backup.keepDailyMs']]
+    .map((spec) => formatFlagNumber(spec.default, 'duration'))
+    .join(),
+  'min-voters': String(nodeOptions.minVoters.default),
+  'clients-per-ip': String(nodeOptions.clientsPerAddress.default),
+  'log-level': nodeOptions.logLevel.default,
 } as const;
 
 /** Name, value and text of every flag of `doozerd`. */

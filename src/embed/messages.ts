@@ -1,11 +1,11 @@
 // What a program and the thread of its nodes tell each other: one port for each node.
 import type { MessagePort } from 'node:worker_threads';
 import { ClusterError, type ErrorCode } from '../base/index.ts';
-import type { DaemonOptions } from '../daemon/index.ts';
+import type { NodeConfig } from '../daemon/config/index.ts';
 import type { LogLine } from './types.ts';
 
 /** What is known of a node before it runs. The thread adds the version, and where its log goes. */
-export type NodeOrders = Omit<DaemonOptions, 'version' | 'writeLog' | 'began' | 'founders'>;
+export type NodeOrders = NodeConfig;
 
 /** To the thread. */
 export type ToThread = {

@@ -60,6 +60,8 @@ export type StartNodeOptions = {
   readonly quotaBytes?: number;
   /** Copies what is committed, all the time, in a process of its own. (-backup) */
   readonly backup?: NodeBackup;
+  /** Paths or globs, such as `/config/**`. The node logs which client changed a matching file, but never its contents. (-audit) */
+  readonly audit?: readonly string[];
   /** Gets what the node logs. Default: nothing is logged. */
   readonly log?: (line: LogLine) => void;
   /** How much is logged: `error`, `info` or `debug`. Without `log` it goes to standard error, as JSON. (-log-level) */
@@ -89,7 +91,10 @@ export type NodeBackup = {
   readonly everyMs?: number;
   /** How far back any moment can be restored. Default: a week. (-backup-keep) */
   readonly keepMs?: number;
-  /** How far back one state of each day can be. Default: 30 days, or `keepMs` if that is longer. (-backup-keep) */
+  /**
+   * How long one state per day is retained. Default: 30 days, or `keepMs` if that is longer. This differs from
+   * `-backup-keep`, where a single duration sets both periods.
+   */
   readonly keepDailyMs?: number;
 };
 

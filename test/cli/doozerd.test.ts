@@ -29,7 +29,7 @@ describe('doozerd', () => {
   it('wants a backup for the key to it', async () => {
     const { errors, status } = await run(['new-epoch', '-backup-key', 'key', 'folder']);
     expect(status).toBe(2);
-    expect(errors).toContain('-backup-key needs -backup');
+    expect(errors).toContain('-backup-key requires -backup');
   });
 
   it.each([
@@ -129,6 +129,7 @@ describe('doozerd', () => {
     [['-backup', 'b'], { backup: backupKeeping(7, 30) }],
     [['-backup', 'b', '-backup-keep', '12h, 2w'], { backup: backupKeeping(0.5, 14) }],
     [['-backup', 'b', '-backup-keep', '1.5 D'], { backup: backupKeeping(1.5, 1.5) }],
+    [['-backup', 'b', '-backup-keep', '1d12h'], { backup: backupKeeping(1.5, 1.5) }],
     [['-fill', '3'], {}],
     [['-data', 'none'], { dataFolder: null }],
     [['-data', '/var/lib/d'], { dataFolder: '/var/lib/d' }],
@@ -164,86 +165,92 @@ describe('doozerd', () => {
   });
 
   it.each([
-    [['-timeout', '0.5'], '-timeout 0.5: must be 0 (never) or at least 1 second'],
-    [['-timeout', '-1'], '-timeout -1: must be from 0 to 31536000 seconds'],
-    [['-pulse', '0'], '-pulse 0: must be from 0.01 to 31536000 seconds'],
-    [['-pulse', '1e99'], '-pulse 1e99: must be from 0.01 to 31536000 seconds'],
-    [['-fill', '-1'], '-fill -1: must be from 0 to 31536000 seconds'],
-    [['-audit', 'config'], '-audit "config": a path or glob is wanted, such as \'/config/**\''],
+    [['-timeout', '0.5'], '-timeout 0.5: must be 0 (never) or from 1s to 365d'],
+    [['-timeout', '-1'], '-timeout -1: must be 0 (never) or from 1s to 365d'],
+    [['-pulse', '0'], '-pulse 0: must be from 10ms to 365d'],
+    [['-pulse', '1e99'], '-pulse 1e99: must be from 10ms to 365d'],
+    [['-fill', '-1'], '-fill -1: must be from 0 to 365d'],
+    [['-audit', 'config'], '-audit "config": must be a path or glob, such as \'/config/**\''],
     [['-hist', '1s'], '-hist 1s: must be from 15s to 365d'],
     [['-hist', '0'], '-hist 0: must be from 1 to 1000000'],
-    [['-log-kept', '2T'], '-log-kept 2T: must be at most 1T'],
-    [
-      ['-backup', 'b', '-backup-keep', '0d,30d'],
-      '-backup-keep 0d,30d: each must be from 1h to 3650d',
-    ],
-    [['-backup', 'b', '-backup-keep', '522w'], '-backup-keep 522w: each must be from 1h to 3650d'],
+    [['-log-kept', '2T'], '-log-kept 2T: must be from 0 to 1T'],
+    [['-backup', 'b', '-backup-keep', '0d,30d'], '-backup-keep 0d,30d: must be from 1h to 3650d'],
+    [['-backup', 'b', '-backup-keep', '522w'], '-backup-keep 522w: must be from 1h to 3650d'],
     [
       ['-backup', 'b', '-backup-keep', '30d,7d'],
-      '-backup-keep 30d,7d: the second time, of one state a day, must be the longer one',
+      '-backup-keep 30d,7d: must be at least as long for daily copies as for every moment (30d)',
     ],
     [['-hist', '1000001'], '-hist 1000001: must be from 1 to 1000000'],
     [
       ['-origin', 'a.example'],
-      '-origin "a.example": a scheme and a host are wanted, such as https://app.example',
+      '-origin "a.example": must be a scheme and a host, such as https://app.example',
     ],
     [
       ['-origin', 'https://a.example/x'],
-      '-origin "https://a.example/x": a scheme and a host are wanted, such as https://app.example',
+      '-origin "https://a.example/x": must be a scheme and a host, such as https://app.example',
     ],
     [
       ['-origin', 'https://*.example'],
-      '-origin "https://*.example": a scheme and a host are wanted, such as https://app.example',
+      '-origin "https://*.example": must be a scheme and a host, such as https://app.example',
     ],
     [
       ['-host', 'a.example:80'],
-      '-host "a.example:80": a name without a port is wanted, such as config.example',
+      '-host "a.example:80": must be a host name without a port, such as config.example',
     ],
     [['-min-voters', '0'], '-min-voters 0: must be from 1 to 15'],
     [['-min-voters', '16'], '-min-voters 16: must be from 1 to 15'],
     [['-clients-per-ip', '0'], '-clients-per-ip 0: must be from 1 to 10000'],
-    [['-l', ''], '-l "": an address to listen on is HOST or HOST:PORT'],
-    [['-l', 'db^1:1'], '-l "db^1:1": an address to listen on is HOST or HOST:PORT'],
-    [['-l', 'h:65536'], '-l "h:65536": an address to listen on is HOST or HOST:PORT'],
-    [['-w', 'he re'], '-w "he re": use HOST or HOST:PORT, or false for no web view'],
-    [['-a', ''], '-a "": an address to attach to is HOST or HOST:PORT'],
-    [['-a', 'a:1,,b:2'], '-a "": an address to attach to is HOST or HOST:PORT'],
-    [['-a', 'doozer:?ca=h'], '-a "doozer:?ca=h": an address to attach to is HOST or HOST:PORT'],
-    [['-seed', ''], '-seed "": a list of HOST or HOST:PORT is wanted, as others reach them'],
+    [['-l', ''], '-l "": must be HOST or HOST:PORT'],
+    [['-l', 'db^1:1'], '-l "db^1:1": must be HOST or HOST:PORT'],
+    [['-l', 'h:65536'], '-l "h:65536": must be HOST or HOST:PORT'],
+    [['-w', 'he re'], '-w "he re": must be HOST or HOST:PORT, or false for no web view'],
+    [['-a', ''], '-a "": must be HOST or HOST:PORT'],
+    [['-a', 'a:1,,b:2'], '-a "": must be HOST or HOST:PORT'],
+    [['-a', 'doozer:?ca=h'], '-a "doozer:?ca=h": must be HOST or HOST:PORT'],
+    [['-seed', ''], '-seed "": must be HOST or HOST:PORT at which other nodes can reach the node'],
     [
       ['-seed', 'a,0.0.0.0:1'],
-      '-seed "0.0.0.0:1": a list of HOST or HOST:PORT is wanted, as others reach them',
+      '-seed "0.0.0.0:1": must be HOST or HOST:PORT at which other nodes can reach the node',
     ],
     [
       ['-seed', Array.from({ length: 16 }, (_, i) => `h${i}`).join()],
-      '-seed with 16 addresses: at most 15',
+      '-seed has 16 values, but the maximum is 15',
     ],
     [
       ['-seed', 'a', '-a', 'b'],
-      '-seed and -a: use one of them; a node with -seed finds its cluster by the list',
+      '-seed cannot be combined with -a: a node with seeds finds its cluster through them',
     ],
     [
       ['-advertise', '0.0.0.0'],
-      '-advertise "0.0.0.0": HOST or HOST:PORT is wanted, under which others reach this node',
+      '-advertise "0.0.0.0": must be HOST or HOST:PORT at which other nodes can reach the node',
     ],
     [
       ['-advertise', 'a:0'],
-      '-advertise "a:0": HOST or HOST:PORT is wanted, under which others reach this node',
+      '-advertise "a:0": must be HOST or HOST:PORT at which other nodes can reach the node',
     ],
     [
       ['-b', 'http://h:1'],
       '-b: invalid uri: it must begin with "doozer:?" or "doozers:?", as in "doozer:?ca=HOST:PORT"',
     ],
-    [['-data', ''], '-data "": name a folder, or "none" to keep nothing'],
-    [['-tlscert', 'a'], '-tlscert and -tlskey: need both, or neither'],
-    [['-tlskey', 'a', '-tlsca', 'b'], '-tlscert and -tlskey: need both, or neither'],
-    [['-tlsca', 'a'], '-tlsca needs -tlscert and -tlskey'],
-    [['-tlsclients'], '-tlsclients needs -tlscert, -tlskey and -tlsca'],
+    [
+      ['-data', ''],
+      '-data "": must be the name of a directory, or "none" to keep the data in memory',
+    ],
+    [['-tlscert', 'a'], '-tlscert requires -tlskey: TLS needs a certificate and its key'],
+    [
+      ['-tlskey', 'a', '-tlsca', 'b'],
+      '-tlskey requires -tlscert: TLS needs a certificate and its key',
+    ],
+    [['-tlsca', 'a'], '-tlsca requires -tlscert: TLS needs a certificate and its key'],
+    [
+      ['-tlsclients'],
+      '-tlsclients requires -tlsca: client certificates are verified against that CA',
+    ],
     [
       ['-tlscert', 'a', '-tlskey', 'b', '-tlsclients'],
-      '-tlsclients needs -tlsca, which signs their certificates',
+      '-tlsclients requires -tlsca: client certificates are verified against that CA',
     ],
-    [['-tlscert', '', '-tlskey', 'b'], '-tlscert "": name a file'],
+    [['-tlscert', '', '-tlskey', 'b'], '-tlscert "": must be the name of a file'],
   ])('refuses %j in one line, status 1', async (words, line) => {
     expect(await run(words)).toEqual({
       status: 1,
@@ -256,7 +263,7 @@ describe('doozerd', () => {
   it.each(['', 'a/b', 'a b', 'x'.repeat(256)])('refuses the cluster name %j', async (name) => {
     const { errors, status } = await run(['-c', name]);
     expect(status).toBe(1);
-    expect(errors).toContain(`-c "${name}": a cluster's name is 1 to 255 letters`);
+    expect(errors).toContain(`-c "${name}": must be 1 to 255 letters`);
   });
 
   it('refuses a read-only secret without the other, and says why', async () => {
@@ -282,14 +289,14 @@ describe('doozerd', () => {
   });
 
   it.each([
-    [{ DOOZER_RWSECRET_OLD: 'hush' }, 'DOOZER_RWSECRET_OLD is set, and DOOZER_RWSECRET is not'],
+    [{ DOOZER_RWSECRET_OLD: 'hush' }, 'DOOZER_RWSECRET_OLD requires DOOZER_RWSECRET'],
     [
       { DOOZER_RWSECRET: 'w', DOOZER_ROSECRET_OLD: 'hush' },
-      'DOOZER_ROSECRET_OLD is set, and DOOZER_ROSECRET is not',
+      'DOOZER_ROSECRET_OLD requires DOOZER_ROSECRET',
     ],
     [
       { DOOZER_RWSECRET: 'w', DOOZER_RWSECRET_OLD: 'hush', DOOZER_ROSECRET: 'hush' },
-      'take another DOOZER_ROSECRET',
+      'choose another DOOZER_ROSECRET',
     ],
   ])('refuses old secrets that cannot be meant: %j', async (env, why) => {
     const { errors, status } = await run([], env);
@@ -311,19 +318,19 @@ describe('doozerd', () => {
     [['-l'], 'flag needs an argument: -l'],
     [
       ['-timeout', 'soon'],
-      'invalid value "soon" for flag -timeout: a number of seconds is wanted, or a time such as 5m',
+      'invalid value "soon" for flag -timeout: expected a number of seconds, or a duration such as 5m',
     ],
     [
       ['-hist', '1.5'],
-      'invalid value "1.5" for flag -hist: a time is wanted, such as 12h or 7d, or a whole number of revisions',
+      'invalid value "1.5" for flag -hist: expected a duration such as 12h or 7d, or a whole number of revisions',
     ],
     [
       ['-log-kept', '-1'],
-      'invalid value "-1" for flag -log-kept: a size is wanted, such as 512M or 1G',
+      'invalid value "-1" for flag -log-kept: expected a size such as 512M or 1G',
     ],
     ...['7', '7d,', '7d,30d,90d', '1m,1y', '-7d', ''].map((text): [string[], string] => [
       ['-backup', 'b', '-backup-keep', text],
-      `invalid value "${text}" for flag -backup-keep: two times are wanted, in hours, days or weeks, such as 7d,30d`,
+      `invalid value "${text}" for flag -backup-keep: expected one or two durations, such as 7d,30d`,
     ]),
     [['start'], 'unexpected argument "start"'],
     [['-v=perhaps'], 'invalid boolean value "perhaps" for -v'],

@@ -134,7 +134,7 @@ describe('the doozerd process', () => {
   it('answers a wrong command line in one line, with the status', async () => {
     const { exit, said } = start('doozerd', '-timeout', '0.1');
     expect(await exit).toEqual({ code: 1, signal: null });
-    const line = 'doozerd: -timeout 0.1: must be 0 (never) or at least 1 second\n';
+    const line = 'doozerd: -timeout 0.1: must be 0 (never) or from 1s to 365d\n';
     expect(said).toEqual({ output: '', errors: line });
   });
 });

@@ -103,8 +103,8 @@ test('the watches of all connections together are bounded', async () => {
 test.each([
   ['2G', 2048 * mib],
   ['1.5 MiB', 1.5 * mib],
-  ['512', /-quota 512: must be at least 1M/],
-  ['0', /at least 1M/],
+  ['512', /-quota 512: must be from 1M to .*without a unit is in bytes/],
+  ['0', /from 1M/],
   ['much', /invalid value "much" for flag -quota/],
 ])('-quota %s', (text, expected) => {
   const parse = () => daemonOptions({ given: [['quota', text]] }, {}, '1').quotaBytes;

@@ -1,0 +1,13 @@
+// The options of a node, defined and validated once for `doozerd` and `startNode`. Start at `nodeOptions`.
+// This directory has a separate entry point so that callers can validate options without loading the server:
+// it must import only types from the server's modules.
+export { type NodeConfig, resolveConfig } from './resolve.ts';
+export {
+  type NumberSpec,
+  nodeOptions,
+  type OptionName,
+  type OptionSpec,
+  type OptionValues,
+  optionEntries,
+} from './table.ts';
+export type { FrontEnd } from './validate.ts';
