@@ -68,7 +68,7 @@ async function checkEmptyBody(client: Client, path: string, guard: number): Prom
     );
   }
   if (file?.kind !== 'file' || file.size === 0 || file.revision === guard) return null;
-  return `doozer: warning: standard input was empty, so ${path} is now empty; "doozer history ${path}" shows its previous value`;
+  return `doozer: warning: standard input was empty, so ${path} is now empty; "doozer history -at ${file.revision} ${path}" prints its previous value`;
 }
 
 /** A client may have permission to write a file but not to read it. */
