@@ -1,4 +1,4 @@
-// The core in words: the same in scenarios, logs and the simulator.
+// Formats Raft state and messages as text. Scenarios, logs and the simulator share this format.
 import type { Membership, NodeId } from '../base/index.ts';
 import { textOf } from '../base/index.ts';
 import type { RaftState } from './state.ts';
@@ -77,7 +77,7 @@ function describeAnswer({ granted, doubt }: VoteAnswer): string {
   return doubt === null ? 'granted' : `granted in doubt of ${describePosition(doubt)}`;
 }
 
-/** The state in one line, and one more for each follower of a leader. */
+/** Formats the state as one line, plus one line per follower if this node is the leader. */
 export function describeState(raft: RaftState): string {
   const { at, membership } = effective(raft);
   const parts = [

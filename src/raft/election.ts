@@ -1,4 +1,4 @@
-// Who leads: pre-votes, votes, and when to ask for them (Raft 5.2, 5.4.1; thesis 4.2.3, 9.6).
+// Leader election: pre-votes, votes and election timers (Raft 5.2, 5.4.1; thesis 4.2.3, 9.6).
 import {
   isJoint,
   isMember,
@@ -33,12 +33,15 @@ import type { Message, Position, VoteAnswer } from './types.ts';
 
 type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
-/** Early campaigns after a closed link: one, and this many more at heartbeat intervals. */
+/**
+ * When the link to the leader closes, a follower campaigns early and retries this many times at
+ * heartbeat intervals.
+ */
 const linkHintRetriesMax = 3;
 
-// --- time -------------------------------------------------------------------------------------
+// --- timers ---
 
-/** One tick of a node that does not lead. */
+/** Advances the election timers of a non-leader by one tick. */
 export function tickElection(raft: RaftState): void {
   raft.ticksQuiet++;
   tickHint(raft);
@@ -50,13 +53,16 @@ export function tickElection(raft: RaftState): void {
     askForPreVotes(raft);
     return;
   }
-  // It can not lead, but neither should it go on believing in a leader it does not hear.
+  // This node may not campaign, but it still has to drop a leader that has timed out.
   becomeFollower(raft, raft.term, null);
   tellIfAlone(raft);
   lookForMembers(raft);
 }
 
-/** Before this node votes for anybody, itself included, in this start. */
+/**
+ * Applies a pending `skipTerms` input. Must run before this node's first vote since it started,
+ * including a vote for itself.
+ */
 export function skipTerms(raft: RaftState): void {
   const { termsToSkip } = raft;
   if (termsToSkip === 0) return;
@@ -64,14 +70,20 @@ export function skipTerms(raft: RaftState): void {
   becomeFollower(raft, (raft.term + termsToSkip) as Term, null);
 }
 
-/** Who knows that the others are there need not wait for them to show that nobody leads. */
+/**
+ * Campaigns without waiting for the election timeout. The driver requests this when it knows that
+ * the peers are reachable.
+ */
 export function onCampaign(raft: RaftState): void {
   if (leaderOf(raft) !== null || !mayCampaign(raft) || isElectionOpen(raft)) return;
   skipTerms(raft);
   askForPreVotes(raft);
 }
 
-/** Nobody can be elected here, ever, unless somebody unknown writes or an operator decides. */
+/**
+ * Reports, once, that a suspect sole voter is stuck: no election can succeed until an unknown peer
+ * makes contact or an operator intervenes.
+ */
 function tellIfAlone(raft: RaftState): void {
   const { suspect } = raft;
   if (suspect === null || raft.isAloneTold || !isAloneInDoubt(raft)) return;
@@ -79,7 +91,10 @@ function tellIfAlone(raft: RaftState): void {
   raft.outbox.notices.push({ kind: 'aloneInDoubt', suspect });
 }
 
-/** The link with `peer` closed. If it leads, this node doubts it, and nobody else has to. */
+/**
+ * Schedules an early campaign if the closed link led to the leader. Only this node stops trusting
+ * the leader; the other followers are unaffected.
+ */
 export function onLinkClosed(raft: RaftState, peer: NodeId): void {
   if (raft.role.kind !== 'follower' || raft.role.leader !== peer || !raft.isSticky) return;
   raft.isSticky = false;
@@ -96,12 +111,16 @@ function tickHint(raft: RaftState): void {
     return;
   }
   hint.triesLeft--;
-  // At most once per heartbeat interval; jitter again, since two that collided would go on to.
+  // Retry at most once per heartbeat interval, with new jitter so that two nodes do not keep
+  // colliding.
   hint.ticksLeft = raft.options.heartbeatTicks + drawHintJitter(raft);
   if (!isElectionOpen(raft)) askForPreVotes(raft);
 }
 
-/** A candidate nobody refused yet only has to wait. */
+/**
+ * Returns true if this node is a candidate that no voter has rejected yet, so it only needs to
+ * wait.
+ */
 function isElectionOpen({ role }: RaftState): boolean {
   return role.kind === 'candidate' && [...role.answers.values()].every(({ granted }) => granted);
 }
@@ -111,7 +130,10 @@ function drawHintJitter({ options }: RaftState): number {
   return linkHintTicksMin + prng.below(linkHintTicksMax - linkHintTicksMin + 1);
 }
 
-/** A member that may not campaign, and so is not told by a vote, asks around whether it still is one. */
+/**
+ * Asks the known members whether this node has been removed. A node that may not campaign cannot
+ * learn that from the reply to a vote request.
+ */
 function lookForMembers(raft: RaftState): void {
   const known = new Set([
     ...membersOf(effective(raft).membership),
@@ -140,12 +162,12 @@ function askForPreVotes(raft: RaftState): void {
 const otherVoters = (raft: RaftState): NodeId[] =>
   votersOf(effective(raft).membership).filter((id) => id !== raft.id);
 
-/** Answers without changing anything: not the term, not the vote, not when a leader was heard. */
+/** Replies to a pre-vote request without changing the term, the vote or the election timer. */
 export function onPreVoteRequest(raft: RaftState, from: NodeId, m: Of<'preVoteRequest'>): void {
   const isOpen = m.term > raft.term && !isHeldByLeader(raft, from);
   const answer = isOpen ? answerTo(raft, m.last) : refusal;
   if (isOpen && !answer.granted && isVoter(effective(raft).membership, from)) raft.timesSought++;
-  // A refusal says our own term, so that a candidate that is behind can catch up (canonical#279).
+  // A rejection carries this node's term, so that a stale candidate can catch up (canonical#279).
   const term = answer.granted ? m.term : raft.term;
   reply(raft, from, { kind: 'preVoteReply', term, ...answer });
 }
@@ -176,8 +198,9 @@ function notePreVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
 type Answers = Extract<RaftState['role'], { kind: 'candidate' }>['answers'];
 
 /**
- * All voters that this node knows of may be in doubt, and a later membership have others, who hold what those lost. Then
- * only a quorum without doubt makes a leader here, or one of the others leads.
+ * Tallies the votes. A unanimous vote of suspect voters does not win if this node knows of a newer
+ * membership than its log contains, because voters of that membership may still have the lost
+ * entries. This node then needs a regular quorum, or one of those voters becomes leader.
  */
 function outcomeOf(raft: RaftState, answers: Answers): VoteOutcome {
   const { toldOfMembershipAt: toldAt, log } = raft;
@@ -186,7 +209,10 @@ function outcomeOf(raft: RaftState, answers: Answers): VoteOutcome {
   return outcome === 'wonByAll' && isOutdated ? 'open' : outcome;
 }
 
-/** A refusal that comes after the grant is an older one, and a doubt does not come up again. */
+/**
+ * Records the most favourable reply from each voter. A rejection that arrives after a grant is
+ * stale, and so is a doubt that the voter has already cleared.
+ */
 function keepBest(answers: Answers, from: NodeId, { granted, doubt }: VoteAnswer): void {
   const known = answers.get(from);
   const isBetter =
@@ -209,16 +235,20 @@ function askForVotes(raft: RaftState, transfer: boolean): void {
     transfer,
     memberIndex: memberAt(raft).index,
   };
-  // After the term is durable: a candidate that forgot it would ask again in the same term with a
-  // shorter log, and count the votes that its longer one was given.
+  // Send only after the term is durable. A candidate that lost the term in a crash could campaign
+  // in it again with a shorter log, and count votes that were granted to its longer one.
   for (const id of otherVoters(raft)) promise(raft, id, message);
 }
 
-/** Answers for good: one vote a term, durable before it is given (Raft 5.2). */
+/**
+ * Handles a vote request. A node casts one vote per term and persists it before replying (Raft
+ * 5.2).
+ */
 export function onVoteRequest(raft: RaftState, from: NodeId, m: Of<'voteRequest'>): void {
   const isFree = raft.votedFor === null && leaderOf(raft) === null;
-  // If votedFor is null or the candidate, and its log is at least as up to date, grant (Raft 5.4.1).
-  // Whether this node is a voter is not asked: the candidate may know of a promotion we do not.
+  // Grant the vote if votedFor is null or the candidate, and the candidate's log is at least as up
+  // to date (Raft 5.4.1). Learners vote too, because the candidate may know of a promotion that
+  // this node has not seen.
   const answer = isFree || raft.votedFor === from ? answerTo(raft, m.last) : refusal;
   const { term } = raft;
   if (!answer.granted) {
@@ -232,7 +262,7 @@ export function onVoteRequest(raft: RaftState, from: NodeId, m: Of<'voteRequest'
   raft.ticksQuiet = 0;
   const { hint } = raft;
   if (hint !== null) {
-    // The candidate gets its time before this node tries itself.
+    // Give the candidate time to win before this node campaigns.
     const soonest = raft.options.heartbeatTicks + drawHintJitter(raft);
     if (hint.ticksLeft < soonest) hint.ticksLeft = soonest;
   }
@@ -243,7 +273,7 @@ export function onVoteReply(raft: RaftState, from: NodeId, m: Of<'voteReply'>): 
   noteVote(raft, from, m);
 }
 
-/** What the save held is durable: a candidate's vote for itself counts from now on. */
+/** Counts a candidate's vote for itself once that vote is durable. */
 export function onVotePersisted(raft: RaftState): void {
   if (!raft.outbox.hardStateChanged) noteVote(raft, raft.id, answerTo(raft, raft.log.last));
 }
@@ -270,8 +300,9 @@ function noteVote(raft: RaftState, from: NodeId, answer: VoteAnswer): void {
 }
 
 /**
- * The election shows that nothing beyond this log counts. Nothing of that has to be durable: a restart
- * before the no-op of this term is, finds the doubt again, and only asks once more.
+ * Clears the suspect mark after an election has shown that no entry beyond this log counts. This is
+ * not persisted: if the node restarts before this term's no-op is durable, it is suspect again and
+ * only needs another election.
  */
 function giveUpDoubt(raft: RaftState, through: Position | null, neverHeld: boolean): void {
   raft.suspect = null;
@@ -287,7 +318,7 @@ function highestDoubt(answers: Answers): Position | null {
   return highest;
 }
 
-/** The leader hands over: campaign at once, without asking who still hears it (thesis 3.10). */
+/** Handles a leadership transfer: campaigns immediately and skips the pre-vote (thesis 3.10). */
 export function onTimeoutNow(raft: RaftState, from: NodeId, m: Of<'timeoutNow'>): void {
   if (leaderOf(raft) !== from || raft.suspect !== null || !mayCampaign(raft)) return;
   const { last } = raft.log;
@@ -295,11 +326,12 @@ export function onTimeoutNow(raft: RaftState, from: NodeId, m: Of<'timeoutNow'>)
   askForVotes(raft, true);
 }
 
-// --- judging ----------------------------------------------------------------------------------
+// --- vote eligibility and removed nodes ---
 
 /**
- * A leader was heard so lately that nobody else is helped to become one. Its own request is no
- * disturbance: it would not ask if it still led (hashicorp/raft#606).
+ * Returns true if this node is the leader or heard from it within the election timeout. It then
+ * grants no vote, except on a transfer, so a rejoining node cannot disrupt the cluster. A request
+ * from that leader is exempt, because it must have stepped down (hashicorp/raft#606).
  */
 export function isHeldByLeader(raft: RaftState, from: NodeId): boolean {
   const leader = leaderOf(raft);
@@ -310,28 +342,32 @@ export function isHeldByLeader(raft: RaftState, from: NodeId): boolean {
 
 const refusal: VoteAnswer = { granted: false, doubt: null };
 
-/** A log that ends at `last` may lead, as far as this node can show; and as far as it may have promised? */
+/**
+ * Grants the vote if a log ending at `last` is at least as up to date as the local log. The grant
+ * carries a doubt if this node may have acknowledged entries beyond `last` and then lost them.
+ */
 function answerTo({ log, suspect }: RaftState, last: Position): VoteAnswer {
   if (comparePositions(last, log.last) < 0) return refusal;
   const isInDoubt = suspect !== null && comparePositions(last, suspect) < 0;
   return { granted: true, doubt: isInDoubt ? suspect : null };
 }
 
-/** What may be answered with `removed`. */
+/** The messages that can get a `removed` reply. */
 export type Asking = Extract<Message, { readonly memberIndex: LogIndex }>;
 export const isAsking = (m: Message): m is Asking => 'memberIndex' in m;
 
-/** No entry in the asker's log is of a later term than this. */
+/** Returns an upper bound on the terms in the sender's log. */
 const lastTermOf = (m: Asking): Term => (m.kind === 'lookFor' ? m.term : m.last.term);
 
 /**
- * Tells `from` that it is not a member any more, if a *final* membership without it is applied here
- * at or after the last one it knows to name it. Anybody else is judged by log and term alone.
+ * Replies `removed` if this node has applied a final (non-joint) membership that excludes `from`
+ * and is no older than the last membership that `from` knows to include it. Other senders are
+ * evaluated by log and term alone.
  *
- * After it by term, too: what a leader appended once it was overruled stands at any index, and can
- * not follow an entry of a later term in a log that counts.
+ * Terms are compared as well as indexes. A deposed leader may have appended a membership at any
+ * index, but that entry cannot follow an entry of a later term in a valid log.
  *
- * @returns whether it was told.
+ * @returns true if the reply was sent.
  */
 export function tellIfRemoved(raft: RaftState, from: NodeId, m: Asking): boolean {
   const { at, membership } = lastThrough(raft, raft.appliedIndex);
@@ -342,7 +378,10 @@ export function tellIfRemoved(raft: RaftState, from: NodeId, m: Asking): boolean
   return true;
 }
 
-/** Somebody says we were removed. The driver confirms it elsewhere before it acts. */
+/**
+ * Handles a peer's claim that this node was removed. The driver confirms the claim independently
+ * before acting on it.
+ */
 export function onRemoved(raft: RaftState, from: NodeId, m: Of<'removed'>): void {
   const { index, term } = memberAt(raft);
   if (m.membershipAt.index < index && m.membershipAt.term <= term) return;

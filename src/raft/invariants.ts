@@ -1,11 +1,14 @@
-// What holds in every state, and between any two. `Raft` asserts the cheap ones at every step.
+// Invariants of each state and of each transition. `Raft` asserts the cheap ones on every step.
 import type { LogIndex, NodeId, Term } from '../base/index.ts';
 import { assert, nextIndex } from '../base/index.ts';
 import type { RaftState } from './state.ts';
 import { effective, isEstablished } from './state.ts';
 import type { Position, Progress } from './types.ts';
 
-/** What `checkStep` remembers of the state before. Refilled, not made, at every step. */
+/**
+ * The fields that `checkStep` needs from the previous state. The object is reused to avoid an
+ * allocation per step.
+ */
 export type StepMark = {
   term: Term;
   votedFor: NodeId | null;
@@ -37,7 +40,7 @@ export function remark(mark: StepMark, raft: RaftState): StepMark {
   return mark;
 }
 
-/** What must hold between the state before a step and the one after it. O(1). */
+/** Asserts the invariants that relate the states before and after a step. O(1). */
 export function checkStep(before: StepMark, after: RaftState): void {
   assert(after.term >= before.term, 'R3: the current term never falls');
   const isSameTerm = after.term === before.term;
@@ -58,7 +61,7 @@ export function checkStep(before: StepMark, after: RaftState): void {
   }
 }
 
-/** What must hold in a state. O(members + in flight). */
+/** Asserts the invariants of a single state. O(members + in-flight appends). */
 export function checkRaft(raft: RaftState): void {
   checkIndexes(raft);
   const { log, outbox } = raft;
@@ -85,7 +88,7 @@ function checkMemberships(raft: RaftState): void {
   if (at.index > raft.log.base.index) {
     assert(raft.log.holds(at), 'R10: the membership in force stands in the log');
   }
-  // A follower may not know yet that the joint entry before a final one is committed; a leader does.
+  // Only a leader is sure to know that the joint entry before a final entry is committed.
   if (!isEstablished(raft)) return;
   const before = raft.memberships.at(-2);
   if (before !== undefined) {
@@ -110,7 +113,9 @@ function checkProgress(raft: RaftState, p: Progress): void {
   assert(p.flow.inFlight.length <= raft.options.inFlightMessagesMax, 'N3: in flight is bounded');
 }
 
-/** What only looking at every entry shows. O(log); for tests and the simulator. */
+/**
+ * Asserts the invariants that need a scan of the whole log. Intended for tests and the simulator.
+ */
 export function checkLog(raft: RaftState): void {
   const { log, memberships } = raft;
   let term = log.base.term;

@@ -1,19 +1,21 @@
-// The replicated log as the core sees it: in memory, from its base on. What is durable of it is
-// `output`'s business.
+// The in-memory Raft log. `output.ts` tracks how much of it is durable.
 import type { ClusterTime, LogIndex, Term } from '../base/index.ts';
 import { assert, logIndex, must, nextIndex } from '../base/index.ts';
 import { PackedEntries } from './packed-entries.ts';
 import type { Entry, EntryPayload, Position } from './types.ts';
 
-/** The place just before the first entry: covered by a snapshot, or 0. */
+/** The position just before the first entry. It is covered by a snapshot, or its index is 0. */
 export type LogBase = Position & { readonly time: ClusterTime };
 
-/** What an entry counts for beside its payload: index, term, time and framing. */
+/** Accounted size of an entry's index, term, time and framing. */
 const entryOverheadBytes = 32;
-/** An id with its address, twice over: generous, since nobody measures memberships. */
+/** A generous estimate (twice an id and its address), because memberships are not measured. */
 const memberBytes = 128;
 
-/** Bytes that `entry` counts for in every bound on appends, windows and uncommitted entries. */
+/**
+ * Returns the size of an entry as counted by the limits on appends, windows and uncommitted
+ * entries.
+ */
 export function entryBytes(payload: EntryPayload): number {
   switch (payload.kind) {
     case 'noop':
@@ -28,21 +30,24 @@ export function entryBytes(payload: EntryPayload): number {
 export const commandBytes = (bytes: Uint8Array): number => entryOverheadBytes + bytes.length;
 
 /**
- * Entries without a gap from `base.index + 1` on: the older ones packed, the newer ones as they came. Appending and
- * looking up are O(1). Packing and compaction are O(1) amortised: unused slots are given back when they are half of
- * the array.
+ * Consecutive entries starting at `base.index + 1`. Older entries are packed and newer ones are
+ * kept as objects. Append and lookup are O(1). Packing and compaction are amortised O(1), because
+ * unused slots are released once they make up half of the array.
  */
 export class Log {
   readonly #packedCount: number;
   #base: LogBase;
-  /** The first may begin at or before the base. */
+  /** The first chunk may start at or before the base. */
   #packed: PackedEntries[] = [];
   #entries: Entry[] = [];
-  /** Slot and index of the first entry that is not packed; the slots before it are unused. */
+  /** Slot and index of the first unpacked entry. Earlier slots are unused. */
   #start = 0;
   #startIndex: LogIndex;
 
-  /** @param packedCount  so many entries are packed together; absent: none ever is. */
+  /**
+   * @param packedCount the number of entries per packed chunk. By default, entries are never
+   * packed.
+   */
   constructor(base: LogBase, entries: readonly Entry[], packedCount = Infinity) {
     this.#packedCount = packedCount;
     this.#base = base;
@@ -74,14 +79,16 @@ export class Log {
     return this.#isEmpty() || entry === undefined ? this.#base.time : entry.time;
   }
 
-  /** The entry at `index`, or `null` when the log does not hold it (any more). */
+  /** Returns the entry at `index`, or `null` if it is compacted or beyond the end of the log. */
   at(index: LogIndex): Entry | null {
     if (index <= this.#base.index) return null;
     if (index >= this.#startIndex) return this.#entries[this.#slot(index)] ?? null;
     return must(this.#packed[this.#packedSlot(index)], 'the log has no gap').at(index);
   }
 
-  /** The term at `index`, which may be the base; `null` when that is not known. */
+  /**
+   * Returns the term at `index`, which may be the base, or `null` if the index is outside the log.
+   */
   termAt(index: LogIndex): Term | null {
     return index === this.#base.index ? this.#base.term : (this.at(index)?.term ?? null);
   }
@@ -90,7 +97,7 @@ export class Log {
     return this.termAt(position.index) === position.term;
   }
 
-  /** Entries in [from, upto). */
+  /** Returns the entries in [from, upto). */
   slice(from: LogIndex, upto: LogIndex): Entry[] {
     assert(from > this.#base.index, 'only entries the log still holds are asked for');
     assert(upto <= this.lastIndex + 1, 'only entries the log already holds are asked for');
@@ -102,7 +109,10 @@ export class Log {
     return entries;
   }
 
-  /** Entries from `from` through `through`, at most so many of so many bytes; one always fits. */
+  /**
+   * Returns entries in [from, through], limited by `countMax` and `bytesMax`. The first entry may
+   * exceed `bytesMax`.
+   */
   window(from: LogIndex, through: LogIndex, countMax: number, bytesMax: number): Entry[] {
     const most = Math.min(through, from + countMax - 1);
     let upto = from;
@@ -123,14 +133,16 @@ export class Log {
     this.#entries.push(entry);
   }
 
-  /** Removes the tail from `index` on, which a newer leader overrules. */
+  /** Removes the entries from `index` onwards, because they conflict with a newer leader's log. */
   truncateFrom(index: LogIndex): void {
     assert(index > this.#base.index, 'what a snapshot covers is never truncated');
     assert(this.#packed.length === 0 || index > this.#startIndex, 'what is packed is committed');
     this.#entries.length = this.#slot(index);
   }
 
-  /** Packs entries before `committed`, which itself stays as it is: so the last entry is never packed. */
+  /**
+   * Packs entries before `committed`. That index is excluded, so the last entry is never packed.
+   */
   pack(committed: LogIndex): void {
     while (this.#startIndex + this.#packedCount <= committed) {
       const entries = this.#entries.slice(this.#start, this.#start + this.#packedCount);
@@ -139,7 +151,7 @@ export class Log {
     }
   }
 
-  /** Forgets the entries through `index`; the log begins after it. */
+  /** Discards the entries up to and including `through`, which becomes the new base. */
   compact(through: LogIndex): void {
     const entry = must(this.at(through), 'compaction ends at an entry the log holds');
     this.#base = { index: entry.index, term: entry.term, time: entry.time };
@@ -152,7 +164,7 @@ export class Log {
     }
   }
 
-  /** Begins anew after a snapshot at `base`, with no entry. */
+  /** Resets to an empty log that follows a snapshot at `base`. */
   restart(base: LogBase): void {
     this.#base = base;
     this.#packed = [];
@@ -162,18 +174,19 @@ export class Log {
   }
 
   /**
-   * The last index at or below `index` whose term is at most `term`: where two logs may still
-   * agree, found without trying every index in turn (Raft 5.3, the optimisation at its end). One
-   * before the base when even the base has a later term.
+   * Returns the last index at or below `index` whose term is at most `term`. This finds where two
+   * logs may agree without probing every index (the optimisation at the end of Raft 5.3). Returns
+   * the index before the base if even the base has a later term.
    */
   lastIndexWithTermAtMost(index: LogIndex, term: Term): LogIndex {
     if (index < this.#base.index) return index;
     let low: number = this.#base.index;
     let high: number = Math.min(index, this.lastIndex);
     if (this.#base.term > term) return logIndex(Math.max(0, low - 1));
-    // Terms never fall along the log (R2). Held throughout: the term at `low` is at most `term`.
+    // Binary search works because terms never decrease (R2). Loop invariant: the term at `low` is
+    // at most `term`.
     while (low < high) {
-      // Not by a shift: an index may have more than 32 bits.
+      // A shift would overflow, because an index can exceed 32 bits.
       const middle = Math.ceil((low + high) / 2);
       const there = must(this.termAt(middle as LogIndex), 'the log has no gap');
       if (there <= term) low = middle;
@@ -206,7 +219,7 @@ export class Log {
 export const lesser = (a: LogIndex, b: LogIndex): LogIndex => logIndex(Math.min(a, b));
 export const greater = (a: LogIndex, b: LogIndex): LogIndex => logIndex(Math.max(a, b));
 
-/** Orders logs by how up to date they are: the later last term wins, then the longer (Raft 5.4.1). */
+/** Orders logs by how up to date they are: by last term, then by length (Raft 5.4.1). */
 export function comparePositions(a: Position, b: Position): number {
   return a.term !== b.term ? a.term - b.term : a.index - b.index;
 }

@@ -1,4 +1,5 @@
-// Who is a member: one change at a time, joint and then final when voters change (thesis 4.3).
+// Membership changes, one at a time. A change of voters appends a joint entry and then a final
+// entry (thesis 4.3).
 import type { Membership, NodeId } from '../base/index.ts';
 import {
   assert,
@@ -21,7 +22,7 @@ import type { Entry, Input, MembershipChange, RefusalReason } from './types.ts';
 
 type Of<K extends MembershipChange['kind']> = Extract<MembershipChange, { kind: K }>;
 
-/** What a change would append, or why it does not. */
+/** The membership that a change would append, or the reason why nothing is appended. */
 type Plan =
   | { readonly kind: 'append'; readonly membership: Membership }
   | { readonly kind: 'done' }
@@ -61,7 +62,8 @@ function planIfAllowed(
 ): Plan {
   if (raft.role.kind !== 'leader') return refused('notLeader', 'only a leader changes members');
   if (raft.transfer !== null) return refused('transferring', 'leadership is being handed over');
-  // R11: without it two leaders could each append a change that the other's quorum never sees.
+  // R11: without this check, two leaders could each append a change that the other's quorum never
+  // sees.
   if (!isEstablished(raft)) return refused('notReady', 'nothing of this term is committed yet');
   if (isChangePending(raft)) return refused('changePending', 'another change is under way');
   const { at } = effective(raft);
@@ -167,14 +169,17 @@ function planReplace(raft: RaftState, leader: Leader, m: Membership, change: Of<
 
 type Target = Pick<Membership, 'voters' | 'learners' | 'learnersNext' | 'parked'>;
 
-/** The joint step to `target`, if those it will depend on are there to be depended on. */
+/**
+ * Plans the joint entry that leads to `target`, provided that the voters it depends on are
+ * available.
+ */
 function planVoters(raft: RaftState, leader: Leader, m: Membership, target: Target): Plan {
   if (target.voters.length === 0) return refused('lastVoter', 'a cluster keeps one voter');
   if (!target.voters.includes(raft.id)) {
     return refused('leaderLeaves', 'the leader hands over before it leaves');
   }
-  // With two voters both have to answer from now on: one that has just died would stop the cluster,
-  // and the change with it, half made.
+  // A quorum of two voters needs both. If one has just died, the cluster would stall with the
+  // change half done.
   const depended = target.voters.filter(
     (id) => target.voters.length === 2 || !m.voters.includes(id),
   );
@@ -183,7 +188,8 @@ function planVoters(raft: RaftState, leader: Leader, m: Membership, target: Targ
       return refused('notCaughtUp', `${id} is silent or behind`);
     }
   }
-  // Else the change would begin and never end: the joint step needs a majority of the new voters too.
+  // The joint entry also needs a majority of the new voters. Without one, the change could never
+  // finish.
   const answers = (id: NodeId) => id === raft.id || isAnswering(raft, leader, id);
   if (!hasQuorum({ ...m, voters: target.voters, outgoing: null }, answers)) {
     return refused('notCaughtUp', 'too few of the voters that would remain answer');
@@ -204,7 +210,7 @@ function isReady(raft: RaftState, leader: Leader, id: NodeId): boolean {
 const notAMember = (id: NodeId): Plan => refused('notAMember', `${id} is not such a member`);
 const without = (ids: readonly NodeId[], id: NodeId): NodeId[] => ids.filter((it) => it !== id);
 
-// --- making it so -------------------------------------------------------------------------------
+// --- appending changes ---
 
 function appendMembership(raft: RaftState, membership: Membership, time: Entry['time']): Entry {
   assert(raft.role.kind === 'leader', 'only a leader changes members');
@@ -212,25 +218,27 @@ function appendMembership(raft: RaftState, membership: Membership, time: Entry['
   assert(effective(raft).at.index <= raft.commitIndex, 'R10: one uncommitted membership at most');
   const entry = appendAsLeader(raft, { kind: 'membership', membership }, time);
   syncProgress(raft, raft.role);
-  // The quorum just changed, and with it what is committed.
+  // The quorum has changed, so the commit index may advance.
   commitByCounting(raft, raft.role);
   return entry;
 }
 
 /**
- * Takes a change to its next stage, whoever began it: the final entry once the joint one is committed
- * (camunda#60086: not before), and leads no more once a committed membership does without this node.
+ * Advances a pending change, even one that an earlier leader started. Appends the final entry once
+ * the joint entry is committed, and no sooner (camunda#60086). Steps down if this node is not a
+ * voter in the committed membership.
  */
 export function settleMembership(raft: RaftState): void {
   if (raft.role.kind !== 'leader') return;
   const { at, membership } = effective(raft);
   if (at.index > raft.commitIndex) return;
   if (isJoint(membership)) {
-    // A hand-over under way must not find a longer log than it was promised.
+    // The log must not grow during a leadership transfer, because the target has to match its last
+    // entry.
     if (raft.transfer !== null || !isEstablished(raft)) return;
     appendMembership(raft, finalOf(membership), raft.log.lastTime);
   } else if (isEstablished(raft) && !isVoter(committedMembership(raft).membership, raft.id)) {
-    // It led only to bring its own removal to an end (thesis 4.2.2), or a voter up to date.
+    // This node led only to complete its own removal (thesis 4.2.2) or to bring a voter up to date.
     becomeFollower(raft, raft.term, null);
   }
 }

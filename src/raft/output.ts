@@ -1,4 +1,5 @@
-// Wishes: how handlers say what the world should do, and how one turn's wishes become one `Output`.
+// Handlers queue messages and results in the outbox. `collectOutput` turns one loop iteration's
+// outbox into an `Output`.
 import type { LogIndex, NodeId } from '../base/index.ts';
 import { assert, nextIndex, previousIndex } from '../base/index.ts';
 import { lesser } from './log.ts';
@@ -6,22 +7,22 @@ import type { RaftState } from './state.ts';
 import { isSoleVoter, isSoleVoterIfCut, leaderOf } from './state.ts';
 import type { Envelope, Message, Output, Persist, Position, RefusalReason } from './types.ts';
 
-/** Sends something that promises nothing. */
+/** Queues a message that does not depend on durable state. */
 export function request(raft: RaftState, to: NodeId, message: Message): void {
   raft.outbox.requests.push({ to, message });
 }
 
-/** Sends something that may not speak of a term which is not durable yet. */
+/** Queues a message that is held back while the term or vote is being saved. */
 export function reply(raft: RaftState, to: NodeId, message: Message): void {
   raft.outbox.replies.push({ to, message });
 }
 
-/** Sends something that holds only once this turn is durable (R8). */
+/** Queues a message that may be sent only after this iteration's save is durable (R8). */
 export function promise(raft: RaftState, to: NodeId, message: Message): void {
   raft.outbox.promises.push({ to, message });
 }
 
-/** Promises to the leader `to` that everything through `matched` is durable here. */
+/** Queues an acknowledgement to the leader `to` that the log is durable up to `matched`. */
 export function promiseMatched(raft: RaftState, to: NodeId, matched: LogIndex): void {
   const pending = raft.outbox.acknowledgement;
   if (pending !== null && pending.to === to && pending.term === raft.term) {
@@ -31,7 +32,7 @@ export function promiseMatched(raft: RaftState, to: NodeId, matched: LogIndex): 
   }
 }
 
-/** This node told the leader `to` already that it holds everything through `matched`. */
+/** Returns true if this node has already acknowledged `matched` to the leader `to` in this term. */
 export function hasPromisedMatched(raft: RaftState, to: NodeId, matched: LogIndex): boolean {
   const { acknowledged } = raft.outbox;
   return (
@@ -59,7 +60,9 @@ export function answerRead(raft: RaftState, ref: number, index: LogIndex | null)
   raft.outbox.reads.push(index === null ? { ref, index: null } : { ref, index });
 }
 
-/** Leadership moved, or its end is unknown: every read that waits is asked again by its owner. */
+/**
+ * Fails all pending reads so that their callers retry. Used when the leader changes or is unknown.
+ */
 export function giveUpReads(raft: RaftState): void {
   const { reads } = raft;
   for (const { readers } of reads.rounds) for (const reader of readers) giveUp(raft, reader);
@@ -82,18 +85,22 @@ export function noticeRole(raft: RaftState): void {
   raft.outbox.notices.push({ kind: 'role', role: role.kind, term, leader: leaderOf(raft) });
 }
 
-/** What some voter may once have held after the end of this log, through `through`, counts no more. */
+/**
+ * Reports that any entries a voter once had between the end of this log and `through` are
+ * abandoned.
+ */
 export function noticeGivenUp(raft: RaftState, through: Position, neverHeld: boolean): void {
   raft.outbox.notices.push({ kind: 'givenUp', after: raft.log.last, through, neverHeld });
 }
 
 /**
- * Notes that the save under way is durable.
+ * Records that the pending save is durable.
  *
- * A truncation since then may have removed entries that it covered, and the same entries may even be
- * back, due to be saved again: what counts is what was saved and never touched since.
+ * A truncation since the save started may have removed entries that it covered, and the same
+ * entries may even have been appended again and await another save. Only entries untouched since
+ * the save count as durable.
  *
- * @returns whether this was the report of the save under way.
+ * @returns true if `through` identifies the pending save.
  */
 export function notePersisted(raft: RaftState, through: Position): boolean {
   const { outbox, log } = raft;
@@ -108,7 +115,9 @@ export function notePersisted(raft: RaftState, through: Position): boolean {
   return true;
 }
 
-/** The log was cut: what was durable from `index` on is not any more, nor what was to be saved. */
+/**
+ * Records a truncation: entries from `index` onwards are no longer durable or waiting to be saved.
+ */
 export function noteTruncated(raft: RaftState, index: LogIndex): void {
   const { outbox } = raft;
   if (index < outbox.unsavedFrom) {
@@ -118,7 +127,7 @@ export function noteTruncated(raft: RaftState, index: LogIndex): void {
   if (raft.durableIndex >= index) raft.durableIndex = previousIndex(index);
 }
 
-/** One turn's wishes, or `null` when there are none. The outbox is empty afterwards. */
+/** Drains the outbox into an `Output`. Returns `null` if there is nothing to do. */
 export function collect(raft: RaftState): Output | null {
   const { outbox } = raft;
   assert(outbox.saving === null, 'N1: nothing is taken between a save and its persisted');

@@ -1,7 +1,7 @@
 import { type ClusterTime, type LogIndex, must, type Term } from '../base/index.ts';
 import type { Entry } from './types.ts';
 
-/** To copy a larger command costs more than to keep its entry. */
+/** Copying a larger command costs more than keeping its entry object. */
 const commandBytesMax = 4096;
 
 type Command = Extract<Entry, { kind: 'command' }>;
@@ -10,17 +10,18 @@ const isSmall = (entry: Entry): entry is Command =>
   entry.kind === 'command' && entry.bytes.length <= commandBytesMax;
 
 /**
- * Consecutive entries with their commands in one buffer. The log holds hundreds of thousands that nobody may ask for
- * again: as objects the garbage collector would visit each, and each would keep the whole frame that it came in.
+ * Consecutive entries whose commands share one buffer. The log holds hundreds of thousands of
+ * entries that may never be read again. As separate objects, each would be visited by the garbage
+ * collector and would retain the whole frame that it arrived in.
  */
 export class PackedEntries {
   readonly first: LogIndex;
   readonly #bytes: Uint8Array;
-  /** Where each command ends in `#bytes`. */
+  /** The end offset of each command in `#bytes`. */
   readonly #ends: number[];
   readonly #terms: Term[];
   readonly #times: ClusterTime[];
-  /** Those that are no small commands, by index. */
+  /** Entries other than small commands, by index. */
   readonly #whole = new Map<LogIndex, Entry>();
 
   constructor(entries: readonly Entry[]) {
@@ -41,7 +42,7 @@ export class PackedEntries {
     }
   }
 
-  /** One of these entries; a small command is a new object each time. */
+  /** Returns the entry at `index`. For a small command, each call allocates a new object. */
   at(index: LogIndex): Entry {
     const whole = this.#whole.get(index);
     if (whole !== undefined) return whole;
@@ -51,7 +52,7 @@ export class PackedEntries {
     return { index, term, time: this.#times[nth] as ClusterTime, kind: 'command', bytes };
   }
 
-  /** Nobody will ask for entries through this index: the large ones among them are let go. */
+  /** Releases the unpacked entries up to and including `through`, which will not be read again. */
   forget(through: LogIndex): void {
     for (const index of this.#whole.keys()) if (index <= through) this.#whole.delete(index);
   }

@@ -1,11 +1,14 @@
-// What a leader knows of one follower, and how that changes. Pure bookkeeping: nothing is sent here.
+// The leader's record of each follower's progress. This file only updates state and sends nothing.
 import type { BootNumber, LogIndex } from '../base/index.ts';
 import { assert, logIndex, nextIndex, noIndex } from '../base/index.ts';
 import type { Progress } from './types.ts';
 
 const noBoot = 0 as BootNumber;
 
-/** A follower nobody has heard yet: its log is taken to end where the leader's does. */
+/**
+ * Creates the progress of a follower that has not replied yet, assuming that its log ends where the
+ * leader's does.
+ */
 export const newProgress = (lastIndex: LogIndex): Progress => ({
   matched: noIndex,
   next: nextIndex(lastIndex),
@@ -22,12 +25,12 @@ export const newProgress = (lastIndex: LogIndex): Progress => ({
 });
 
 /**
- * Notes a reply of a follower that runs as `boot`.
+ * Records a reply from a follower whose boot number is `boot`.
  *
- * A newer boot than the one `matched` was learnt from may have lost it, so everything is learnt
- * anew. The first one ever heard changes nothing: nothing is known yet.
+ * A follower that has restarted may have lost entries, so a higher boot number resets its progress.
+ * The first reply needs no reset.
  *
- * @returns whether the reply counts. What an older boot promised may be gone.
+ * @returns false if the reply is from an older boot, whose acknowledged entries may have been lost.
  */
 export function hear(p: Progress, boot: BootNumber, commitIndex: LogIndex): boolean {
   if (boot < p.boot) return false;
@@ -45,7 +48,7 @@ export function hear(p: Progress, boot: BootNumber, commitIndex: LogIndex): bool
 }
 
 function forget(p: Progress): void {
-  // The best guess where to begin is still where the last boot was.
+  // The previous match index is still the best place to start probing.
   p.next = nextIndex(p.matched);
   p.matched = noIndex;
   p.commitSent = noIndex;
@@ -55,14 +58,15 @@ function forget(p: Progress): void {
   p.flow = { mode: 'probe', paused: false };
 }
 
-/** The follower promises to hold everything through `matched`. */
+/** Records that the follower has durably stored the log up to `matched`. */
 export function acknowledge(p: Progress, matched: LogIndex, firstIndex: LogIndex): void {
   const news = matched > p.matched;
   if (news) p.matched = matched;
   if (p.next <= p.matched) p.next = nextIndex(p.matched);
   switch (p.flow.mode) {
     case 'probe':
-      // A reply that is neither news nor about the probe says nothing about where to go on.
+      // A reply that neither advances `matched` nor responds to the probe does not show where to
+      // resume.
       if (news || matched === p.next - 1) toReplicate(p);
       break;
     case 'replicate': {
@@ -77,13 +81,16 @@ export function acknowledge(p: Progress, matched: LogIndex, firstIndex: LogIndex
       break;
     }
     case 'snapshot':
-      // The log reaching back to the follower again is as good as the snapshot's arrival.
+      // If the follower can catch up from the log again, the snapshot is no longer needed.
       if (p.matched >= p.flow.pending || p.matched + 1 >= firstIndex) toReplicate(p);
       break;
   }
 }
 
-/** Ends a round of catching up once its target is held, and begins the next (thesis 4.2.1). */
+/**
+ * Finishes a catch-up round once the follower reaches its target, and starts the next (thesis
+ * 4.2.1).
+ */
 export function finishRound(p: Progress, commitIndex: LogIndex): void {
   if (!p.active || p.matched < p.roundTarget) return;
   p.roundDone = true;
@@ -91,9 +98,10 @@ export function finishRound(p: Progress, commitIndex: LogIndex): void {
 }
 
 /**
- * The follower does not hold `previous`; the logs may agree at `agreeing`.
+ * Handles a rejected append: the follower lacks the entry at `previous`, and the logs may agree at
+ * `agreeing`.
  *
- * @returns whether that was news: an old refusal says nothing.
+ * @returns false if the rejection is stale and was ignored.
  */
 export function refuse(p: Progress, previous: LogIndex, agreeing: LogIndex): boolean {
   switch (p.flow.mode) {
@@ -122,14 +130,20 @@ function toReplicate(p: Progress): void {
   p.flow = { mode: 'replicate', inFlight: [], inFlightBytes: 0 };
 }
 
-/** The log no longer reaches back to it: only the snapshot at `pending` helps. */
+/**
+ * Switches to sending the snapshot at `pending`, because the entries that the follower needs are
+ * compacted.
+ */
 export function toSnapshot(p: Progress, pending: LogIndex, commitIndex: LogIndex): void {
   p.roundDone = false;
   p.roundTarget = commitIndex;
   p.flow = { mode: 'snapshot', pending, ticksDelivered: null };
 }
 
-/** Heard within an election timeout, streaming, and past a round that began after it was heard. */
+/**
+ * Returns true if the follower is responsive, in replicate mode, and has finished a catch-up round
+ * that started after its first reply.
+ */
 export function isCaughtUp(p: Progress, electionTimeoutTicks: number): boolean {
   return isHeard(p, electionTimeoutTicks) && p.flow.mode === 'replicate' && p.roundDone;
 }

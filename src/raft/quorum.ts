@@ -1,10 +1,13 @@
-// Majorities, of one set of voters or, while a change is joint, of both (thesis 4.3).
+// Quorum calculations. A joint membership needs a majority of both voter sets (thesis 4.3).
 import type { LogIndex, Membership, NodeId } from '../base/index.ts';
 import { majority, noIndex, votersOf } from '../base/index.ts';
 import { lesser } from './log.ts';
 import type { VoteAnswer } from './types.ts';
 
-/** `wonByAll`: no quorum without a doubt, and yet no voter is left who could hold more. */
+/**
+ * `wonByAll` means that too many votes carry a doubt for a regular win, but every voter granted its
+ * vote, so none has a longer log.
+ */
 export type VoteOutcome = 'won' | 'wonByAll' | 'lost' | 'open';
 
 function hasMajority(voters: readonly NodeId[], agrees: (id: NodeId) => boolean): boolean {
@@ -13,19 +16,22 @@ function hasMajority(voters: readonly NodeId[], agrees: (id: NodeId) => boolean)
   return count >= majority(voters.length);
 }
 
-/** Do enough voters agree? Nobody decides where there is no voter. */
+/** Returns true if a quorum agrees. A membership without voters never has a quorum. */
 export function hasQuorum(m: Membership, agrees: (id: NodeId) => boolean): boolean {
   return hasMajority(m.voters, agrees) && (m.outgoing === null || hasMajority(m.outgoing, agrees));
 }
 
-/** Is one of these in each quorum? Of an even number of voters, half is enough for that. */
+/**
+ * Returns true if the agreeing voters intersect every quorum. With an even number of voters, half
+ * is enough.
+ */
 function meetsEveryQuorum(m: Membership, agrees: (id: NodeId) => boolean): boolean {
   const meets = (voters: readonly NodeId[]): boolean =>
     voters.length > 0 && !hasMajority(voters, (id) => !agrees(id));
   return meets(m.voters) && (m.outgoing === null || meets(m.outgoing));
 }
 
-/** The highest index that a quorum holds, given what each voter holds. */
+/** Returns the highest index that a quorum has stored. */
 export function quorumIndex(m: Membership, matchedOf: (id: NodeId) => LogIndex): LogIndex {
   const index = majorityIndex(m.voters, matchedOf);
   return m.outgoing === null ? index : lesser(index, majorityIndex(m.outgoing, matchedOf));
@@ -37,13 +43,17 @@ function majorityIndex(voters: readonly NodeId[], matchedOf: (id: NodeId) => Log
 }
 
 /**
- * Where an election stands: lost once the voters still silent can not turn it.
+ * Tallies an election. It is lost once the outstanding votes can no longer change the result.
  *
- * A vote given in doubt says that its voter may have promised more than the candidate holds. A quorum
- * votes, doubt or none, and each quorum has one among its voters who has no doubt and never promised
- * more: so nothing of it was ever committed. Or every single voter gives its vote,
- * doubt or none: then no log among them is longer than the candidate's, and what was lost is nowhere.
- * A voter that is alone never gives up its own doubt (R12).
+ * A vote with a doubt means that the voter may have acknowledged, and then lost, entries that the
+ * candidate lacks. A candidate can win in two ways:
+ *
+ * - A quorum grants its vote, and the votes without a doubt intersect every quorum. The missing
+ *   entries then cannot have been committed.
+ * - Every voter grants its vote. No voter then has a longer log, so the lost entries cannot be
+ *   recovered.
+ *
+ * A sole voter never overrides its own doubt (R12).
  */
 export function voteOutcome(m: Membership, answers: ReadonlyMap<NodeId, VoteAnswer>): VoteOutcome {
   const isSure = (id: NodeId) => {

@@ -1,4 +1,3 @@
-// The core as others see it: one state, stepped by one driver.
 import { assert, type LogIndex, type Membership, type NodeId, type Term } from '../base/index.ts';
 import { describeState } from './describe.ts';
 import type { StepMark } from './invariants.ts';
@@ -30,12 +29,13 @@ import type {
 } from './types.ts';
 
 /**
- * The deterministic consensus core: inputs in, wishes out. It never waits, and knows neither clock
- * nor disk nor chance but the generator it was given.
+ * The deterministic consensus core. It takes inputs and returns work for its driver. It never
+ * blocks, uses no clock or disk, and draws randomness only from the given PRNG.
  *
- * A turn: `step` everything that waits, `take` once, send `sendNow`, save `persist`, step
- * `persisted` with its `through` before anything else, send `sendAfterPersist`. `committed` may be
- * applied as soon as it is known, also during the save. Again while `take` gives something.
+ * In each loop iteration, the driver calls `step` for all pending inputs, calls `take` once, sends
+ * `sendNow`, saves `persist`, steps `persisted` with the save's `through` before any other input,
+ * and sends `sendAfterPersist`. It may apply `committed` immediately, even during the save. It
+ * repeats until `take` returns `null`.
  */
 export class Raft {
   readonly #state: RaftState;
@@ -44,13 +44,13 @@ export class Raft {
   constructor(options: RaftOptions) {
     checkOptions(options);
     this.#state = newState(options);
-    // A sole voter disturbs nobody: it campaigns at its first tick.
+    // A sole voter cannot disrupt another node, so it campaigns on its first tick.
     if (!isSoleVoter(this.#state)) drawElectionTimeout(this.#state);
     this.#mark = markOf(this.#state);
     checkRaft(this.#state);
   }
 
-  /** Takes one input in. What follows from it is collected for the next `take`. */
+  /** Processes one input. The resulting work is queued for the next `take`. */
   step(input: Input): void {
     remark(this.#mark, this.#state);
     step(this.#state, input);
@@ -58,10 +58,10 @@ export class Raft {
   }
 
   /**
-   * Everything the steps since the last call ask of the world, or `null` when that is nothing.
+   * Returns the work queued since the last call, or `null` if there is none.
    *
-   * Appends, heartbeats and read rounds are built here, so a turn's proposals leave as one batch. Not
-   * to be called between a `persist` and its `persisted`.
+   * Appends, heartbeats and read rounds are built here, so that one iteration's proposals are sent
+   * as one batch. Must not be called between a `persist` output and its `persisted` input.
    */
   take(): Output | null {
     const state = this.#state;
@@ -93,7 +93,7 @@ export class Raft {
     return this.#state.commitIndex;
   }
 
-  /** Of the log that is held here. */
+  /** The first index of the in-memory log. */
   get firstIndex(): LogIndex {
     return this.#state.log.firstIndex;
   }
@@ -102,17 +102,20 @@ export class Raft {
     return this.#state.log.last;
   }
 
-  /** `null`: the log that is held here begins later, or ends before. */
+  /** Returns the term at `index`, or `null` if the index is outside the in-memory log. */
   termAt(index: LogIndex): Term | null {
     return this.#state.log.termAt(index);
   }
 
-  /** Entries from `from` through `through`, all held here: at most so many of so many bytes; one always fits. */
+  /**
+   * Returns entries in [from, through], which must be in memory, limited by `countMax` and
+   * `bytesMax`. The first entry may exceed `bytesMax`.
+   */
   window(from: LogIndex, through: LogIndex, countMax: number, bytesMax: number): readonly Entry[] {
     return this.#state.log.window(from, through, countMax, bytesMax);
   }
 
-  /** The one in force, committed or not (R10). */
+  /** The effective membership, whether or not it is committed (R10). */
   get membership(): Membership {
     return effective(this.#state).membership;
   }
@@ -121,12 +124,12 @@ export class Raft {
     return this.#state.transfer !== null;
   }
 
-  /** Empty unless leading. */
+  /** Empty unless this node is the leader. */
   get progress(): readonly ProgressView[] {
     return progressViews(this.#state);
   }
 
-  /** All that others may know. A new object each time; nothing in it changes later. */
+  /** Returns an immutable copy of the publicly visible state. */
   view(): RaftView {
     const state = this.#state;
     const { role, term, leader, commitIndex, firstIndex, last } = this;
@@ -148,12 +151,12 @@ export class Raft {
     };
   }
 
-  /** The state in a few lines, for people. */
+  /** Formats the state as a few human-readable lines. */
   describe(): string {
     return describeState(this.#state);
   }
 
-  /** Asserts every invariant, also those that take a look at every entry. */
+  /** Asserts all invariants, including those that scan the whole log. */
   check(): void {
     checkRaft(this.#state);
     checkLog(this.#state);

@@ -1,5 +1,5 @@
-// Reads that are not stale: one round of heartbeats shows that we still lead, for all that wait
-// (thesis 6.4). A read joins only a round that was not sent when it arrived.
+// Linearizable reads (ReadIndex, thesis 6.4). One round of heartbeats confirms leadership for all
+// waiting reads. A read can only join a round that is sent after the read arrives.
 import type { NodeId } from '../base/index.ts';
 import { answerRead, giveUpReads, reply, request } from './output.ts';
 import { hasQuorum } from './quorum.ts';
@@ -11,10 +11,12 @@ import type { Message, Progress } from './types.ts';
 
 type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
-/** Rounds on their way at once. Beyond: reads wait, and join the next round all together. */
+/** The maximum number of rounds in flight. Further reads wait and share the next round. */
 const roundsMax = 8;
 
-/** A local read. Without a leader it is answered at once: its owner knows better when to retry. */
+/**
+ * Starts a local read. Without a leader it fails immediately, and the caller decides when to retry.
+ */
 export function onRead(raft: RaftState, ref: number): void {
   if (raft.role.kind === 'leader') raft.reads.joining.push({ kind: 'local', ref });
   else if (raft.role.kind === 'follower' && raft.role.leader !== null) raft.reads.waiting.push(ref);
@@ -28,8 +30,8 @@ export function onReadRequest(raft: RaftState, from: NodeId, m: Of<'readRequest'
     reply(raft, from, { kind: 'readReply', term: raft.term, n: m.n, index: null });
     return;
   }
-  // An answer to its newest request answers the older ones, so each follower waits once: nothing has
-  // to be said about how many there may be, while nothing of this term is committed yet.
+  // A reply to a follower's latest request also covers its earlier ones, so keep one item per
+  // follower. This bounds the queue while the leader waits for the first commit of its term.
   const { joining } = raft.reads;
   const known = joining.findIndex((reader) => reader.kind === 'remote' && reader.from === from);
   const before = joining[known];
@@ -38,16 +40,17 @@ export function onReadRequest(raft: RaftState, from: NodeId, m: Of<'readRequest'
 }
 
 /**
- * Begins a round for all that wait.
+ * Starts a round for all waiting reads.
  *
- * Not before an entry of the own term is committed: until then the commit index may be behind what an
- * earlier leader answered for (etcd#7331).
+ * Does nothing until an entry of the current term is committed, because until then the commit index
+ * may lag behind writes that an earlier leader acknowledged (etcd#7331).
  *
- * @returns whether heartbeats have to carry a new round.
+ * @returns true if heartbeats must be sent for a new round.
  */
 export function beginRound(raft: RaftState, leader: Leader): boolean {
   const { reads } = raft;
-  // Those who had to acknowledge a round may have lost their votes, and those who are left have said all they will.
+  // After a membership change, a pending round may already have a quorum, and no further reply
+  // would trigger this check.
   if (reads.rounds.length > 0) finishRounds(raft, leader);
   if (reads.joining.length === 0 || reads.rounds.length >= roundsMax) return false;
   if (!isEstablished(raft)) return false;
@@ -71,7 +74,9 @@ export function onRoundAcknowledged(
   finishRounds(raft, raft.role);
 }
 
-/** Answers every round that a quorum acknowledged: having heard a later one is as good. */
+/**
+ * Completes every round that a quorum has acknowledged. Acknowledging a later round also counts.
+ */
 function finishRounds(raft: RaftState, leader: Leader): void {
   const { rounds } = raft.reads;
   const { membership } = effective(raft);
@@ -96,7 +101,7 @@ function answer(raft: RaftState, reader: Reader, index: RaftState['commitIndex']
 
 // --- the follower -------------------------------------------------------------------------------
 
-/** Asks the leader once for all reads that came since the last time. */
+/** Sends the leader one request for all reads that arrived since the previous request. */
 export function askLeader(raft: RaftState): void {
   const { reads } = raft;
   if (reads.waiting.length === 0) return;
@@ -112,7 +117,7 @@ export function askLeader(raft: RaftState): void {
 
 export function onReadReply(raft: RaftState, m: Of<'readReply'>): void {
   const { asked } = raft.reads;
-  // An answer of another term may be older than what this term's leader committed.
+  // An index from another term may be older than what the current leader has committed.
   if (m.index !== null && m.term !== raft.term) return;
   let answered = 0;
   for (const { n, refs } of asked) {
@@ -128,7 +133,7 @@ export function prolongReads(raft: RaftState): void {
   for (const one of raft.reads.asked) one.ticks %= raft.options.heartbeatTicks;
 }
 
-/** Asks again what was not answered for a heartbeat interval; gives up after an election timeout. */
+/** Retries pending requests every heartbeat interval, and fails them after an election timeout. */
 export function tickReads(raft: RaftState): void {
   const { asked } = raft.reads;
   if (asked.length === 0) return;
@@ -148,6 +153,6 @@ export function tickReads(raft: RaftState): void {
   const newest = asked.at(-1);
   const { role } = raft;
   if (!isDue || newest === undefined || role.kind !== 'follower' || role.leader === null) return;
-  // The newest stands for all: an answer to it answers the older ones.
+  // Resend only the latest request, because its reply also covers the earlier ones.
   request(raft, role.leader, { kind: 'readRequest', term: raft.term, n: newest.n });
 }

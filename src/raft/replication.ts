@@ -1,4 +1,4 @@
-// The leader's log becomes everybody's: appending, sending, acknowledging, committing (Raft 5.3).
+// Log replication: appending, sending, acknowledging and committing entries (Raft 5.3).
 import type { ClusterTime, LogIndex, NodeId } from '../base/index.ts';
 import {
   assert,
@@ -31,9 +31,9 @@ export type Leader = Extract<Role, { kind: 'leader' }>;
 type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 type Sender = { readonly from: NodeId; readonly boot: Progress['boot'] };
 
-// --- the log of this node ---------------------------------------------------------------------
+// --- the local log ---
 
-/** Adds an entry to this node's log; a membership is in force from here on (R10). */
+/** Appends an entry to the local log. A membership entry takes effect immediately (R10). */
 export function appendEntry(raft: RaftState, entry: Entry): void {
   assert(entry.term <= raft.term, 'R2: no term in the log exceeds the current term');
   raft.log.append(entry);
@@ -51,7 +51,8 @@ function truncateFrom(raft: RaftState, index: LogIndex): void {
   raft.log.truncateFrom(index);
   noteTruncated(raft, index);
   const before = effective(raft);
-  // The membership in force falls back with the log (openraft#1808: by entry, not by memory).
+  // Roll the effective membership back with the log, based on the entries that remain
+  // (openraft#1808).
   while (effective(raft).at.index >= index && raft.memberships.length > 1) raft.memberships.pop();
   if (effective(raft) !== before) noticeMembership(raft);
 }
@@ -62,7 +63,7 @@ export function noticeMembership(raft: RaftState): void {
 
 const noticeOf = ({ at, membership }: MembershipRecord) => ({ membership, at });
 
-/** Moves the commit index, never back. */
+/** Advances the commit index. A lower index is ignored. */
 export function commitThrough(raft: RaftState, index: LogIndex): void {
   if (index <= raft.commitIndex) return;
   assert(index <= raft.log.lastIndex, 'R1: commit <= last');
@@ -76,13 +77,16 @@ export function commitThrough(raft: RaftState, index: LogIndex): void {
 
 // --- the leader -------------------------------------------------------------------------------
 
-/** Appends one entry of the leader's own term. `time` is lifted to what the log already says. */
+/**
+ * Appends an entry in the leader's term. `time` is raised to the last entry's time if it is
+ * earlier.
+ */
 export function appendAsLeader(raft: RaftState, payload: EntryPayload, time: ClusterTime): Entry {
   const index = nextIndex(raft.log.lastIndex);
   return appendOwn(raft, { index, term: raft.term, time: timeAfter(raft, time), ...payload });
 }
 
-/** The same for a command, of which there are many: nothing is made but the entry. */
+/** Like `appendAsLeader`, but allocates only the entry, because commands are the hot path. */
 export function appendCommand(raft: RaftState, bytes: Uint8Array, time: ClusterTime): void {
   const index = nextIndex(raft.log.lastIndex);
   const { term } = raft;
@@ -99,23 +103,30 @@ function appendOwn(raft: RaftState, entry: Entry): Entry {
   return entry;
 }
 
-/** Commits what a quorum holds, if it is of this term (Raft 5.3, 5.4.2; figure 8). */
+/**
+ * Commits the highest index stored by a quorum, if that entry is from the current term (Raft 5.3,
+ * 5.4.2; figure 8).
+ */
 export function commitByCounting(raft: RaftState, leader: Leader): void {
   const { membership } = effective(raft);
   const index = quorumIndex(membership, (id) => matchedOf(raft, leader, id));
   if (index <= raft.commitIndex) return;
-  // R6: only entries of the leader's own term are committed by counting; the rest come with them.
+  // R6: only entries of the current term are committed by counting replicas. Earlier entries commit
+  // with them.
   if (raft.log.termAt(index) !== raft.term) return;
   commitThrough(raft, index);
 }
 
 function matchedOf(raft: RaftState, leader: Leader, id: NodeId): LogIndex {
-  // The leader's own acknowledgement counts once it is durable, as everybody else's (thesis 10.2.1).
+  // Like any follower, the leader counts only its durable entries (thesis 10.2.1).
   if (id === raft.id) return raft.durableIndex;
   return leader.progress.get(id)?.matched ?? noIndex;
 }
 
-/** Keeps one progress for each member but the leader, and for those that have to be told they left. */
+/**
+ * Maintains a progress record for every other member, and for removed nodes that have yet to learn
+ * of their removal.
+ */
 export function syncProgress(raft: RaftState, leader: Leader): void {
   const { at, membership } = effective(raft);
   const members = membersOf(membership);
@@ -133,7 +144,10 @@ export function syncProgress(raft: RaftState, leader: Leader): void {
   }
 }
 
-/** Sends every follower what it may have now. Called once a turn, so a turn is one batch. */
+/**
+ * Sends each follower the entries that flow control allows. Called once per loop iteration, which
+ * batches them.
+ */
 export function sendAppends(raft: RaftState, leader: Leader): void {
   const memo: AppendMemo = { message: null };
   for (const [id, progress] of leader.progress) {
@@ -156,7 +170,7 @@ export function sendAppends(raft: RaftState, leader: Leader): void {
  */
 const probeBytesMax = 16 * 1024;
 
-/** The last request that was built: followers that are equally far get the same one. */
+/** Caches the last request built, so that followers at the same index share it. */
 type AppendMemo = { message: Of<'appendRequest'> | null };
 
 function sendProbe(raft: RaftState, id: NodeId, progress: Progress, memo: AppendMemo): void {
@@ -193,9 +207,9 @@ function sendStream(raft: RaftState, id: NodeId, progress: Progress, memo: Appen
     progress.next = nextIndex(last);
     sentAny = true;
   }
-  // A commit nobody was told of leaves at once, or the last write of a quiet cluster would wait for
-  // a heartbeat; under load it goes with the next entries, or with the commit of those under way.
-  // Followers can use it only as far as they were sent entries.
+  // When idle, send a new commit index immediately, or the last write would wait for a heartbeat.
+  // Under load, it is sent with the next entries or the next commit. A follower can only commit
+  // entries that were sent to it.
   const tellable = lesser(raft.commitIndex, previousIndex(progress.next));
   const isQuiet = raft.commitIndex === raft.log.lastIndex;
   if (!sentAny && (progress.nudge || (isQuiet && tellable > progress.commitSent))) {
@@ -204,7 +218,9 @@ function sendStream(raft: RaftState, id: NodeId, progress: Progress, memo: Appen
   progress.nudge = false;
 }
 
-/** One request from `next` on: as many entries as one message may carry, or none. */
+/**
+ * Sends one request with as many entries from `next` onwards as fit in a message, possibly none.
+ */
 function sendAppend(
   raft: RaftState,
   id: NodeId,
@@ -227,7 +243,7 @@ function sendAppend(
   return memo.message;
 }
 
-/** Asks whether everything before `next` arrived, and tells the commit index. */
+/** Sends the commit index and checks that the follower has all entries before `next`. */
 function sendEmptyAppend(raft: RaftState, id: NodeId, progress: Progress): void {
   const index = previousIndex(progress.next);
   const term = must(raft.log.termAt(index), 'what precedes a request is known');
@@ -237,13 +253,19 @@ function sendEmptyAppend(raft: RaftState, id: NodeId, progress: Progress): void 
   request(raft, id, { kind: 'appendRequest', term: raft.term, previous, commit, entries: [] });
 }
 
-/** Entries from `next` on that fit one message; one always does (logcabin#160: never with a gap). */
+/**
+ * Returns the entries from `next` that fit in one message. An oversized first entry is included, so
+ * there is never a gap (logcabin#160).
+ */
 function windowFrom(raft: RaftState, { next }: Progress): Entry[] {
   const { log, options } = raft;
   return log.window(next, log.lastIndex, options.appendEntriesMax, options.appendBytesMax);
 }
 
-/** The log does not reach back: the newest snapshot does. Only to one that was heard lately. */
+/**
+ * Sends the latest snapshot to a follower that needs compacted entries, provided that the follower
+ * is responsive.
+ */
 function sendSnapshot(raft: RaftState, id: NodeId, progress: Progress): void {
   if (!isHeard(progress, raft.options.electionTimeoutTicks)) return;
   const meta = raft.snapshot;
@@ -252,20 +274,24 @@ function sendSnapshot(raft: RaftState, id: NodeId, progress: Progress): void {
   request(raft, id, { kind: 'snapshot', term: raft.term, meta });
 }
 
-/** Tells everybody who leads; `round` makes the answers count for reads. */
+/** Sends a heartbeat to every follower. `round` lets the replies confirm pending reads. */
 export function sendHeartbeats(raft: RaftState, leader: Leader): void {
   raft.heartbeatDue = false;
   raft.ticksSinceHeartbeat = 0;
   const { term } = raft;
   const { round } = raft.reads;
   for (const [id, { matched }] of leader.progress) {
-    // Without the check an append makes, only what the follower promised may be called committed.
+    // A heartbeat has no log consistency check, so it may only commit entries that the follower has
+    // acknowledged.
     const commit = lesser(matched, raft.commitIndex);
     request(raft, id, { kind: 'heartbeat', term, commit, newest: raft.commitIndex, round });
   }
 }
 
-/** The progress of the follower that replied, if the reply counts. */
+/**
+ * Records a reply and returns the sender's progress. Returns `null` if the sender is unknown or the
+ * reply is from an older boot.
+ */
 export function progressOf(raft: RaftState, leader: Leader, sender: Sender): Progress | null {
   const progress = leader.progress.get(sender.from);
   if (progress === undefined) return null;
@@ -277,7 +303,8 @@ export function onAppendReply(raft: RaftState, sender: Sender, m: Of<'appendRepl
   const progress = progressOf(raft, raft.role, sender);
   if (progress === null) return;
   if (m.matched > raft.log.lastIndex) {
-    // It holds committed entries that the voters forgot. Asked about the last one here, it finds that out.
+    // The follower has committed entries that the voters have lost. Probing at the leader's last
+    // entry lets it detect that.
     toProbe(progress, nextIndex(raft.log.lastIndex), true);
     return;
   }
@@ -303,11 +330,12 @@ export function onHeartbeatReply(raft: RaftState, sender: Sender): void {
   if (progress === null) return;
   const { flow } = progress;
   if (flow.mode === 'probe') flow.paused = false;
-  // It answers heartbeats and not what is in flight: something may be lost. Asking is cheap.
+  // The follower replies to heartbeats but has not acknowledged the appends in flight. One may be
+  // lost, and checking is cheap.
   else if (flow.mode === 'replicate' && progress.matched < progress.next - 1) progress.nudge = true;
 }
 
-/** Forgets those who left once they had their time to hear of it. */
+/** Stops tracking a removed node one election timeout after its removal commits. */
 export function tickLeaving(raft: RaftState, leader: Leader): void {
   for (const [id, { leaving }] of leader.progress) {
     if (leaving === null || raft.commitIndex < leaving.finalIndex) continue;
@@ -326,7 +354,7 @@ export function onAppendRequest(raft: RaftState, from: NodeId, m: Of<'appendRequ
     raft.outbox.notices.push({ kind: 'overruled', by: from });
     return;
   }
-  // What is below the base is committed, so it agrees with every leader (R7).
+  // Entries before the base are committed, so they match every leader's log (R7).
   if (index >= log.base.index && log.termAt(index) !== term) {
     // Reply false if the log holds no entry at the previous index with its term (Raft 5.3).
     const hint = log.lastIndexWithTermAtMost(lesser(index, log.lastIndex), term);
@@ -342,22 +370,28 @@ export function onAppendRequest(raft: RaftState, from: NodeId, m: Of<'appendRequ
   const next = m.entries.find((entry) => log.termAt(entry.index) !== entry.term);
   const held = next === undefined ? null : log.at(logIndex(next.index - 1));
   if (next !== undefined && held !== null && next.time < held.time) {
-    // Cluster time never falls along a log: under that index and term stands something else there.
+    // Cluster time never decreases within a log, so the leader must have a different entry at the
+    // preceding index and term.
     raft.outbox.notices.push({ kind: 'overruled', by: from });
     return;
   }
   for (const entry of m.entries) appendOrKeep(raft, entry);
   const through = logIndex(index + m.entries.length);
   const committed = raft.commitIndex;
-  // Commit what the leader says, as far as this request confirms the log (Raft figure 2).
+  // Adopt the leader's commit index, up to the last entry that this request verified (Raft figure
+  // 2).
   commitThrough(raft, lesser(m.commit, through));
   const matched = greater(through, raft.commitIndex);
-  // Who only tells of a commit asks nothing. Should the promise have been lost, a nudge asks for it.
+  // A request that only advances the commit index needs no second acknowledgement. If the first was
+  // lost, the leader sends another empty append.
   const isNews = m.entries.length === 0 && raft.commitIndex > committed;
   if (!isNews || !hasPromisedMatched(raft, from, matched)) promiseMatched(raft, from, matched);
 }
 
-/** A log that holds this position lacks something that is committed here. Terms never fall along a log. */
+/**
+ * Returns true if a log that contains this position must lack an entry that is committed on this
+ * node. Relies on terms never decreasing within a log.
+ */
 export function isOverruledBy({ log, commitIndex }: RaftState, { index, term }: Position): boolean {
   if (index < log.base.index) return term > log.base.term;
   if (index > commitIndex)
@@ -369,16 +403,17 @@ function appendOrKeep(raft: RaftState, entry: Entry): void {
   const { log } = raft;
   if (entry.index <= log.base.index) return;
   const held = log.termAt(entry.index);
-  // An entry that is there already is kept, and all after it: the request may be an old one.
+  // Keep a matching entry and everything after it, because the request may be stale.
   if (held === entry.term) return;
-  // A conflicting entry goes, with all that follow it (Raft 5.3).
+  // Delete a conflicting entry and all that follow it (Raft 5.3).
   if (held !== null) truncateFrom(raft, entry.index);
   appendEntry(raft, entry);
 }
 
 export function onHeartbeat(raft: RaftState, from: NodeId, m: Of<'heartbeat'>): void {
-  // The leader says what this node promised to hold, in an earlier boot perhaps. One that lost some of
-  // that may have older entries in its place: it waits for an append, which is compared.
+  // `m.commit` is based on what this node acknowledged, possibly before a restart. A suspect node
+  // may have lost those entries and have older ones in their place, so it waits for an append,
+  // which checks consistency.
   if (raft.suspect === null) commitThrough(raft, lesser(m.commit, raft.log.lastIndex));
   reply(raft, from, { kind: 'heartbeatReply', term: raft.term, round: m.round });
 }

@@ -1,5 +1,5 @@
-// Becoming follower, pre-candidate, candidate, leader. A role is a new object each time, so nothing
-// of the old one leaks into it. Why a role changes is decided above this file.
+// Role transitions. Each one creates a new role object, so no state leaks from the previous role.
+// The callers decide when to change role.
 import type { NodeId, Term } from '../base/index.ts';
 import { assert, nextIndex } from '../base/index.ts';
 import { entryBytes } from './log.ts';
@@ -9,7 +9,7 @@ import { appendAsLeader, syncProgress } from './replication.ts';
 import type { RaftState } from './state.ts';
 import type { Role } from './types.ts';
 
-/** Follows `leader`, or nobody known yet, in `term`. */
+/** Becomes a follower in `term`. `leader` is `null` if the leader is not known yet. */
 export function becomeFollower(raft: RaftState, term: Term, leader: NodeId | null): void {
   assert(term >= raft.term, 'R3: the current term never falls');
   const wasLeading = raft.role.kind === 'leader';
@@ -17,13 +17,13 @@ export function becomeFollower(raft: RaftState, term: Term, leader: NodeId | nul
   if (isSame) return;
   if (term > raft.term) enterTerm(raft, term, null);
   setRole(raft, { kind: 'follower', leader });
-  // The campaign clock goes on, so a candidate that can win is not put off by those that can not;
-  // only one that led begins to count now.
+  // Keep the election timer running, so that candidates that cannot win do not delay one that can.
+  // Only a former leader restarts it.
   if (wasLeading) raft.ticksQuiet = 0;
   drawElectionTimeout(raft);
 }
 
-/** The leader of this term was heard. */
+/** Records a message from the leader of the current term. */
 export function followLeader(raft: RaftState, leader: NodeId): void {
   assert(raft.role.kind !== 'leader', 'R4: a term has one leader');
   if (raft.role.kind !== 'follower' || raft.role.leader !== leader) {
@@ -36,13 +36,13 @@ export function followLeader(raft: RaftState, leader: NodeId): void {
   raft.timesSought = 0;
 }
 
-/** Asks whether an election could be won. Term and vote stay as they are (thesis 9.6). */
+/** Starts a pre-vote, which changes neither the term nor the vote (thesis 9.6). */
 export function becomePreCandidate(raft: RaftState): void {
   assert(raft.role.kind !== 'leader', 'a leader does not campaign');
   setRole(raft, { kind: 'preCandidate', answers: new Map() });
 }
 
-/** Begins a new term and votes for itself, which counts once it is durable. */
+/** Starts a new term and votes for this node. The vote counts once it is durable. */
 export function becomeCandidate(raft: RaftState): void {
   assert(raft.role.kind !== 'leader', 'a leader does not campaign');
   enterTerm(raft, (raft.term + 1) as Term, raft.id);
@@ -51,7 +51,10 @@ export function becomeCandidate(raft: RaftState): void {
   drawElectionTimeout(raft);
 }
 
-/** Leads this term: everybody is probed, and a no-op lets earlier terms commit (Raft 8). */
+/**
+ * Becomes leader, probes every follower, and appends a no-op so that entries of earlier terms can
+ * commit (Raft 8).
+ */
 export function becomeLeader(raft: RaftState): void {
   assert(raft.role.kind === 'candidate', 'only a candidate becomes leader');
   assert(raft.votedFor === raft.id, 'R4: a leader has its own vote');

@@ -1,4 +1,5 @@
-// What replaces a log: installing the leader's snapshot, sending ours, forgetting entries.
+// Installing a snapshot from the leader, tracking snapshots sent to followers, and compacting the
+// log.
 import type { NodeId } from '../base/index.ts';
 import { assert, nextIndex } from '../base/index.ts';
 import { promiseMatched } from './output.ts';
@@ -8,7 +9,9 @@ import { commitThrough, isOverruledBy, noticeMembership } from './replication.ts
 import type { RaftState } from './state.ts';
 import type { Input, Message, Progress, SnapshotMeta } from './types.ts';
 
-/** The leader's snapshot has arrived whole; its bytes are durable already. */
+/**
+ * Handles a snapshot from the leader. The driver has already received and durably stored its data.
+ */
 export function onSnapshot(
   raft: RaftState,
   from: NodeId,
@@ -19,19 +22,22 @@ export function onSnapshot(
     return;
   }
   if (meta.index > raft.commitIndex) {
-    // If the log holds the snapshot's last entry, what follows it is kept (Raft figure 13, 6).
+    // If the log contains the snapshot's last entry, keep the entries that follow it (Raft figure
+    // 13, step 6).
     if (raft.log.holds(meta)) commitThrough(raft, meta.index);
     else install(raft, meta);
   }
   promiseMatched(raft, from, raft.commitIndex);
 }
 
-/** Discard the entire log (Raft figure 13, 7); membership and all begin at `meta`. */
+/**
+ * Discards the entire log and resets the indexes and membership to `meta` (Raft figure 13, step 7).
+ */
 function install(raft: RaftState, meta: SnapshotMeta): void {
   const { log, outbox } = raft;
   const after = nextIndex(meta.index);
-  // Entries that were saved beyond the snapshot must go from the disk as well. A truncation further
-  // back, due in this same turn, is part of what the snapshot replaces.
+  // Saved entries beyond the snapshot must also be removed from disk. The snapshot supersedes a
+  // pending truncation at an earlier index.
   const isSavedBeyond = outbox.unsavedFrom > after || outbox.truncateFrom !== null;
   outbox.truncateFrom = isSavedBeyond ? after : null;
   log.restart({ index: meta.index, term: meta.term, time: meta.time });
@@ -47,7 +53,7 @@ function install(raft: RaftState, meta: SnapshotMeta): void {
   noticeMembership(raft);
 }
 
-/** A snapshot of ours is durable, and entries it covers may be forgotten. */
+/** Records that a local snapshot is durable, and compacts the log up to `compactThrough`. */
 export function onCompacted(raft: RaftState, input: Extract<Input, { kind: 'compacted' }>): void {
   const { meta, compactThrough } = input;
   assert(meta.index <= raft.appliedIndex, 'R1: snapshot <= applied');
@@ -63,7 +69,10 @@ export function onCompacted(raft: RaftState, input: Extract<Input, { kind: 'comp
   assert(memberships.length > 0, 'R10: a membership is always in force');
 }
 
-/** The stream to a follower ended; whether it arrived, only its acknowledgement tells. */
+/**
+ * Handles the end of a snapshot stream. Only the follower's acknowledgement proves that the
+ * snapshot arrived.
+ */
 export function onSnapshotSent(
   raft: RaftState,
   input: Extract<Input, { kind: 'snapshotSent' }>,
@@ -75,7 +84,7 @@ export function onSnapshotSent(
   else probeAgain(progress);
 }
 
-/** Waits for the acknowledgement of what was delivered, but not for ever. */
+/** Falls back to probing if a delivered snapshot is not acknowledged within an election timeout. */
 export function tickSnapshots(raft: RaftState, leader: Leader): void {
   for (const progress of leader.progress.values()) {
     const { flow } = progress;
@@ -85,7 +94,10 @@ export function tickSnapshots(raft: RaftState, leader: Leader): void {
   }
 }
 
-/** Paused until the follower answers a heartbeat, so a link that refuses is not asked in a circle. */
+/**
+ * Pauses probing until the follower replies to a heartbeat, to avoid a tight retry loop on a
+ * failing link.
+ */
 function probeAgain(progress: Progress): void {
   toProbe(progress, progress.next, true);
 }

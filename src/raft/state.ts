@@ -1,4 +1,4 @@
-// Everything one core knows, as one object. Handlers take it and write to it; only `Raft` holds it.
+// The mutable state of the core. `Raft` owns it and passes it to the handlers.
 import type { LogIndex, Membership, NodeId, Term } from '../base/index.ts';
 import {
   assert,
@@ -22,42 +22,51 @@ import type {
   SnapshotMeta,
 } from './types.ts';
 
-/** A membership and where its entry stands (R10). */
+/** A membership and the position of its log entry (R10). */
 export type MembershipRecord = { readonly at: Position; readonly membership: Membership };
 
-/** A promise to the leader of a term: everything through `matched` is durable here. */
+/** Confirms to the leader of `term` that the local log is durable up to `matched`. */
 export type Acknowledgement = { readonly to: NodeId; readonly term: Term; matched: LogIndex };
 
-/** What the steps since the last `take` ask of the world. */
+/** Work queued for the driver since the last `take`. */
 export type Outbox = {
   hardStateChanged: boolean;
   snapshot: SnapshotMeta | null;
   truncateFrom: LogIndex | null;
-  /** Entries from here on were never handed out to be saved. */
+  /** The first entry that has not been passed to the driver for saving. */
   unsavedFrom: LogIndex;
-  /** The end of the save under way, until it is reported. Nothing is taken meanwhile. */
+  /**
+   * The last position of the pending save, if any. `take` must not be called until that save
+   * completes.
+   */
   saving: Position | null;
-  /** Safe at any time. */
+  /** Can be sent immediately. */
   requests: Envelope[];
-  /** Safe at any time too, unless a term or vote they speak of is being saved. */
+  /** Can be sent immediately, unless the term or vote is being saved. */
   replies: Envelope[];
-  /** Only after the save (R8). */
+  /** Must be sent only after the save (R8). */
   promises: Envelope[];
-  /** One acknowledgement a turn: the highest, for all requests of the turn. A promise. */
+  /**
+   * A single acknowledgement that covers all appends of this loop iteration. It is sent after the
+   * save.
+   */
   acknowledgement: Acknowledgement | null;
-  /** The last one that was handed out. */
+  /** The last acknowledgement passed to the driver. */
   acknowledged: Acknowledgement | null;
   receipts: Receipt[];
   reads: ReadResult[];
   notices: Notice[];
 };
 
-/** Somebody who waits for a read barrier: a local read, or a follower for reads through `n`. */
+/** A waiter for a read barrier: a local read, or a follower's read requests up to number `n`. */
 export type Reader =
   | { readonly kind: 'local'; readonly ref: number }
   | { readonly kind: 'remote'; readonly from: NodeId; readonly n: number };
 
-/** A barrier on its way: answered with `index` once a quorum acknowledged `round` or a later one. */
+/**
+ * A pending read barrier. Its readers get `index` once a quorum acknowledges `round` or a later
+ * round.
+ */
 export type ReadRound = {
   readonly round: number;
   readonly index: LogIndex;
@@ -65,21 +74,23 @@ export type ReadRound = {
 };
 
 export type ReadState = {
-  /** Leader: who joins the next round. */
+  /** Leader: readers waiting for the next round. */
   joining: Reader[];
-  /** Leader: rounds sent and not acknowledged by a quorum, oldest first. */
+  /** Leader: rounds awaiting a quorum, oldest first. */
   rounds: ReadRound[];
-  /** Newest round sent, ever. Never reused, so an acknowledgement names one round. */
+  /**
+   * The latest round sent. Numbers are never reused, so an acknowledgement identifies one round.
+   */
   round: number;
-  /** Follower: local reads that wait for the next request. */
+  /** Follower: local reads waiting for the next request to the leader. */
   waiting: number[];
-  /** Follower: requests sent and not answered, oldest first. */
+  /** Follower: requests awaiting a reply, oldest first. */
   asked: { readonly n: number; readonly refs: readonly number[]; ticks: number }[];
-  /** Newest request sent, ever, in any boot. */
+  /** The number of the latest request. Numbers are unique across restarts. */
   n: number;
 };
 
-/** After a link with the leader closed: this node looks for itself, early, a few times. */
+/** Schedules a few early campaigns after the link to the leader closes. */
 export type LinkHint = { ticksLeft: number; triesLeft: number };
 
 export type Transfer = { readonly to: NodeId; ticks: number; asked: boolean };
@@ -87,33 +98,44 @@ export type Transfer = { readonly to: NodeId; ticks: number; asked: boolean };
 export type RaftState = {
   readonly options: RaftOptions;
   readonly id: NodeId;
-  /** Never falls (R3). */
+  /** Never decreases (R3). */
   term: Term;
-  /** Set at most once in a term (R3). */
+  /** Set at most once per term (R3). */
   votedFor: NodeId | null;
   readonly log: Log;
-  /** The newest snapshot that is, or is being, made durable here. */
+  /** The latest local snapshot that is durable or being saved. */
   snapshot: SnapshotMeta;
   /**
-   * Highest index known to be decided for ever. Never falls.
+   * The highest index known to be committed. Never decreases.
    *
-   * R1: snapshot <= applied <= commit <= last. Not bounded by `durableIndex`: a quorum of others may
-   * decide what is not durable here yet.
+   * R1: snapshot <= applied <= commit <= last. It can exceed `durableIndex`, because a quorum of
+   * other nodes can commit an entry before it is durable on this node.
    */
   commitIndex: LogIndex;
   appliedIndex: LogIndex;
-  /** Committed entries through here were handed out. */
+  /** The last committed index passed to the driver. */
   handedIndex: LogIndex;
-  /** Durable through here, and equal to the log as it is now. This node's own acknowledgement. */
+  /**
+   * The log on disk matches the in-memory log up to this index. A leader uses it as its own match
+   * index.
+   */
   durableIndex: LogIndex;
-  /** Those of the log and its base, oldest first; the last is in force (R10). Never empty. */
+  /**
+   * The memberships at the log base and in the log, oldest first. Never empty; the last one is in
+   * effect (R10).
+   */
   readonly memberships: MembershipRecord[];
   role: Role;
-  /** Followers and candidates: ticks since the leader was heard, a vote was given, or a campaign. */
+  /**
+   * Non-leaders: ticks since this node last heard from the leader, granted a vote or campaigned.
+   */
   ticksQuiet: number;
-  /** `ticksQuiet` at which this node campaigns. */
+  /** This node campaigns when `ticksQuiet` reaches this value. */
   electionTimeout: number;
-  /** Whether a recent leader keeps this node from helping others. Ends early on a link hint. */
+  /**
+   * Whether recent contact with the leader makes this node reject vote requests. Cleared when the
+   * link to the leader closes.
+   */
   isSticky: boolean;
   hint: LinkHint | null;
   /** Leader: ticks since the last heartbeat. */
@@ -123,17 +145,20 @@ export type RaftState = {
   uncommittedBytes: number;
   transfer: Transfer | null;
   readonly reads: ReadState;
-  /** Through here this node may have promised what its log does not show. */
+  /** This node may have acknowledged entries up to this position and then lost them. */
   suspect: Position | null;
-  /** See the input `skipTerms`. */
+  /** See the `skipTerms` input. */
   termsToSkip: number;
-  /** It was said that nobody else can clear the doubt. */
+  /** Whether the `aloneInDoubt` notice has been emitted. */
   isAloneTold: boolean;
-  /** Since a leader was heard: how often a voter whose log is shorter has asked for this node's vote. */
+  /**
+   * The number of pre-vote requests from voters with a less up-to-date log since the last contact
+   * with a leader.
+   */
   timesSought: number;
-  /** See the input `toldOfMembership`. */
+  /** See the `toldOfMembership` input. */
   toldOfMembershipAt: Position | null;
-  /** The tree of this node is wrong; its log, term and vote are not. */
+  /** This node's tree has diverged. Its log, term and vote are still valid. */
   isDiverged: boolean;
   readonly outbox: Outbox;
 };
@@ -153,7 +178,7 @@ export function newState(options: RaftOptions): RaftState {
   }
   const isSuspect = suspect !== null && comparePositions(log.last, suspect) < 0;
   return {
-    // The log has the entries. Held here, they would stay when it forgets them.
+    // Drop this reference to the entries, or they would stay in memory after compaction.
     options: { ...options, entries: [] },
     id: options.id,
     term: hardState.term,
@@ -185,12 +210,12 @@ export function newState(options: RaftOptions): RaftState {
   };
 }
 
-/** Requests of reads of one boot are numbered from here: far from those of every other boot. */
+/** Each boot numbers its read requests within a separate range of this size. */
 const readsPerBoot = 2 ** 32;
 
 function newReadState(options: RaftOptions): ReadState {
-  // A late answer to an earlier boot's request must not look like one to ours: it may be older than
-  // a read that only now arrives.
+  // A late reply to a request from before a restart must not match a new request, because its index
+  // may be stale.
   const n = options.boot * readsPerBoot;
   assert(Number.isSafeInteger(n + readsPerBoot), 'read requests are numbered by boot');
   return { joining: [], rounds: [], round: 0, waiting: [], asked: [], n };
@@ -212,20 +237,23 @@ const newOutbox = (lastIndex: LogIndex): Outbox => ({
   notices: [],
 });
 
-/** The membership in force: the last one in snapshot and log, committed or not (R10). */
+/**
+ * Returns the effective membership: the latest in the snapshot and log, whether or not it is
+ * committed (R10).
+ */
 export const effective = (raft: RaftState): MembershipRecord =>
   must(raft.memberships.at(-1), 'a membership is always in force');
 
-/** The last membership known to be committed. */
+/** Returns the last membership known to be committed. */
 export function committedMembership(raft: RaftState): MembershipRecord {
   const known = lastThrough(raft, raft.commitIndex);
-  // A restart forgets what is committed. Of memberships only the last one may not be: a leader appends
-  // the next when the one before is committed (R10).
+  // The commit index is lost on restart. But only the last membership can be uncommitted, because a
+  // leader appends one only after the previous one commits (R10).
   const before = raft.memberships.at(-2);
   return before !== undefined && before.at.index > known.at.index ? before : known;
 }
 
-/** The last membership that stands at or before `index`. */
+/** Returns the last membership at or before `index`. */
 export function lastThrough(raft: RaftState, index: LogIndex): MembershipRecord {
   const { memberships } = raft;
   for (let i = memberships.length - 1; i > 0; i--) {
@@ -235,7 +263,9 @@ export function lastThrough(raft: RaftState, index: LogIndex): MembershipRecord 
   return must(memberships[0], 'the log begins with a membership');
 }
 
-/** Where the last membership stands that names this node; index 0 when none does. */
+/**
+ * Returns the position of the last membership that includes this node, or index 0 if there is none.
+ */
 export function memberAt(raft: RaftState): Position {
   for (let i = raft.memberships.length - 1; i >= 0; i--) {
     const record = raft.memberships[i];
@@ -244,13 +274,13 @@ export function memberAt(raft: RaftState): Position {
   return { index: noIndex, term: noTerm };
 }
 
-/** A change is not committed yet, or only half made. */
+/** Returns true if the effective membership is uncommitted or joint. */
 export function isChangePending(raft: RaftState): boolean {
   const { at, membership } = effective(raft);
   return at.index > raft.commitIndex || isJoint(membership);
 }
 
-/** Leading, and an entry of the own term is committed. */
+/** Returns true if this node is the leader and has committed an entry in its term. */
 export const isEstablished = (raft: RaftState): boolean =>
   raft.role.kind === 'leader' && raft.commitIndex >= raft.role.termStart;
 
@@ -259,13 +289,16 @@ export function leaderOf(raft: RaftState): NodeId | null {
   return raft.role.kind === 'follower' ? raft.role.leader : null;
 }
 
-/** Usually another voter is elected before. */
+/** High enough that another voter usually wins an election before a non-voter campaigns. */
 const timesSoughtMin = 3;
 
 /**
- * May this node ask for votes? As a voter of the committed membership too: the node with the newest
- * log may be one that an uncommitted entry removes, and nobody else could win (openraft#2091). Of a voter that was put
- * back on an old copy of its folder a learner may hold more than any voter, and so may a node that was removed since.
+ * Returns true if this node may campaign. Besides the current voters, this includes:
+ *
+ * - A voter of the committed membership. An uncommitted entry may remove the node with the most
+ *   up-to-date log, and no other node could win (openraft#2091).
+ * - A node that voters with older logs keep asking for its vote. If a voter was restored from an
+ *   old copy of its data directory, a learner or removed node may have more entries than any voter.
  */
 export function mayCampaign(raft: RaftState): boolean {
   if (raft.isDiverged || isAloneInDoubt(raft)) return false;
@@ -278,19 +311,18 @@ export function mayCampaign(raft: RaftState): boolean {
 }
 
 /**
- * As far as it can see it is the only voter, and it can not see all it held. What is lost may be the
- * very entry by which others became voters; so it waits for one of those, or for its operator.
+ * Returns true if this node appears to be the only voter but may have lost entries. A lost entry
+ * may have added other voters, so the node waits for one of them or for the operator.
  */
 export const isAloneInDoubt = (raft: RaftState): boolean =>
   raft.suspect !== null && isSoleVoter(raft);
 
-/** Nobody else has to be asked. */
 export const isSoleVoter = (raft: RaftState): boolean =>
   isSoleVoterIn(effective(raft).membership, raft.id);
 
 /**
- * Would nobody be left to ask, if what is not durable yet were lost? Then a doubt about the end of the
- * log could be cleared by nobody, and a power cut must not leave one.
+ * Returns true if this node would be the only voter after losing its non-durable entries. No peer
+ * could then clear a suspect mark, so a power failure must not be able to cause one.
  */
 export const isSoleVoterIfCut = (raft: RaftState): boolean =>
   isSoleVoterIn(lastThrough(raft, raft.durableIndex).membership, raft.id);

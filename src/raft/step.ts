@@ -1,4 +1,5 @@
-// One input at a time: the rule about terms first, then the handler, then what follows from it.
+// Processes one input: applies the term rules, calls the handler, then advances any membership
+// change or transfer.
 import type { LogIndex, NodeId } from '../base/index.ts';
 import { assert, isMember } from '../base/index.ts';
 import {
@@ -51,7 +52,7 @@ type InputOf<K extends Input['kind']> = Extract<Input, { kind: K }>;
 
 export function step(raft: RaftState, input: Input): void {
   dispatch(raft, input);
-  // What a commit, an acknowledgement or an election makes possible, in whatever step it came.
+  // A commit, an acknowledgement or an election can unblock these, so check after every input.
   settleMembership(raft);
   settleTransfer(raft);
 }
@@ -95,7 +96,7 @@ function dispatch(raft: RaftState, input: Input): void {
   }
 }
 
-// --- time ---------------------------------------------------------------------------------------
+// --- timers ---
 
 function onTick(raft: RaftState): void {
   tickReads(raft);
@@ -106,8 +107,8 @@ function onTick(raft: RaftState): void {
 function tickLeader(raft: RaftState, leader: Leader): void {
   const { heartbeatTicks, electionTimeoutTicks } = raft.options;
   for (const progress of leader.progress.values()) progress.ticksQuiet++;
-  // A leader that a quorum does not answer steps down, so that its clients look elsewhere
-  // (thesis 6.2). A fresh one has an election timeout to be answered first.
+  // A leader that loses contact with a quorum steps down, so that its clients try another node
+  // (thesis 6.2). A new leader has one election timeout to get its first replies.
   const isHeard = (id: NodeId) =>
     id === raft.id || (leader.progress.get(id)?.ticksQuiet ?? Infinity) < electionTimeoutTicks;
   if (!hasQuorum(effective(raft).membership, isHeard)) {
@@ -128,7 +129,8 @@ function onLinkProgress(raft: RaftState, { peer, direction }: InputOf<'linkProgr
     const progress = role.progress.get(peer);
     if (progress !== undefined) progress.ticksQuiet = 0;
   } else if (role.kind === 'follower' && role.leader === peer) {
-    // Outbound data delays no heartbeat, and a leader whose disk has stalled still reads its sockets.
+    // Outbound data does not delay incoming heartbeats, and a leader with a stalled disk still
+    // reads its sockets.
     if (direction === 'inbound') raft.ticksQuiet = 0;
     prolongReads(raft);
   }
@@ -141,7 +143,8 @@ function onPropose(raft: RaftState, input: InputOf<'propose'>): void {
   assert(commands.length > 0, 'a proposal holds a command');
   if (raft.role.kind !== 'leader') return refuseRef(raft, ref, 'notLeader', 'this node follows');
   if (onlyInTerm !== null && onlyInTerm !== raft.term) {
-    // A forward is for one leader: another may have appended it already, under its own term.
+    // A forwarded proposal is valid for one term only, because that term's leader may already have
+    // appended it.
     return refuseRef(raft, ref, 'notLeader', `meant for term ${onlyInTerm}`);
   }
   if (raft.transfer !== null) {
@@ -150,7 +153,7 @@ function onPropose(raft: RaftState, input: InputOf<'propose'>): void {
   let bytes = 0;
   for (const command of commands) bytes += commandBytes(command);
   const { uncommittedBytesMax } = raft.options;
-  // One batch is always taken when nothing waits, or a large one could never be written.
+  // Always accept a batch when nothing is uncommitted, or a large batch could never be written.
   if (raft.uncommittedBytes > 0 && raft.uncommittedBytes + bytes > uncommittedBytesMax) {
     return refuseRef(raft, ref, 'overloaded', `${raft.uncommittedBytes} bytes wait for a quorum`);
   }
@@ -172,7 +175,10 @@ function onPersisted(raft: RaftState, input: InputOf<'persisted'>): void {
   if (raft.role.kind === 'leader') commitByCounting(raft, raft.role);
 }
 
-/** Everything once promised is durable here again, or overruled by a later leader's log. */
+/**
+ * Clears the suspect mark once the lost entries are durable again or superseded by a later leader's
+ * log.
+ */
 function clearSuspicion(raft: RaftState): void {
   const { suspect, log, durableIndex } = raft;
   const term = log.termAt(durableIndex);
@@ -187,8 +193,9 @@ function onApplied(raft: RaftState, through: LogIndex): void {
 }
 
 /**
- * A tree that is wrong makes no leader: nobody could be served there. Votes and acknowledgements go
- * on, since the log is right. One that leads goes on until its driver has handed leadership over.
+ * A node with a diverged tree must not become leader, because it cannot serve clients. It still
+ * votes and acknowledges entries, since its log is valid. If it already leads, it continues until
+ * the driver transfers leadership.
  */
 function onDiverged(raft: RaftState, on: boolean): void {
   raft.isDiverged = on;
@@ -208,7 +215,10 @@ function onMessage(raft: RaftState, input: InputOf<'message'>): void {
   handle(raft, input);
 }
 
-/** If a message carries a later term, follow it (Raft 5.1), unless the message may not say so. */
+/**
+ * Adopts the later term of a message (Raft 5.1), unless this kind of message must not advance the
+ * term.
+ */
 function onLaterTerm(raft: RaftState, from: NodeId, m: Message): void {
   switch (m.kind) {
     case 'appendRequest':
@@ -216,11 +226,12 @@ function onLaterTerm(raft: RaftState, from: NodeId, m: Message): void {
     case 'snapshot':
       return becomeFollower(raft, m.term, from);
     case 'voteRequest':
-      // While a leader was heard lately nobody's campaign ends its term (thesis 4.2.3).
+      // Ignore a candidate's term while the current leader is live (thesis 4.2.3).
       if (m.transfer || !isHeldByLeader(raft, from)) becomeFollower(raft, m.term, null);
       return;
     case 'preVoteReply':
-      // A grant echoes the term that was asked about; only a refusal speaks of a real one.
+      // A granted pre-vote echoes the proposed term. Only a rejection carries the sender's real
+      // term.
       if (!m.granted) followIfMember(raft, from, m.term);
       return;
     case 'voteReply':
@@ -238,19 +249,24 @@ function onLaterTerm(raft: RaftState, from: NodeId, m: Message): void {
   }
 }
 
-/** A node that left must not end a term it is no part of (etcd#9333). */
+/**
+ * Adopts the term only from a member, so that a removed node cannot depose the leader (etcd#9333).
+ */
 function followIfMember(raft: RaftState, from: NodeId, term: Message['term']): void {
   if (isMember(effective(raft).membership, from)) becomeFollower(raft, term, null);
 }
 
-/** Reply false if term < currentTerm (Raft 5.1). @returns whether there is no more to do. */
+/**
+ * Handles a message from an earlier term: reply false if term < currentTerm (Raft 5.1). Returns
+ * true if it needs no further handling.
+ */
 function answersLate(raft: RaftState, from: NodeId, m: Message): boolean {
   const { term } = raft;
   switch (m.kind) {
     case 'appendRequest':
     case 'snapshot':
-      // Its leader learns that it was overruled; without this a node whose term ran ahead would
-      // refuse every leader and be heard by none.
+      // Send the stale leader the current term. Otherwise a node whose term has run ahead would
+      // reject every leader without any of them finding out.
       reply(raft, from, { kind: 'appendReply', term, matched: 0 as LogIndex });
       return true;
     case 'heartbeat':
@@ -259,7 +275,7 @@ function answersLate(raft: RaftState, from: NodeId, m: Message): boolean {
     case 'voteRequest':
       reply(raft, from, { kind: 'voteReply', term, granted: false, doubt: null });
       return true;
-    // These answer for themselves, or mean what they say in any term.
+    // The handlers of these messages check the term themselves or do not depend on it.
     case 'preVoteRequest':
     case 'preVoteReply':
     case 'readRequest':
@@ -277,7 +293,8 @@ function answersLate(raft: RaftState, from: NodeId, m: Message): boolean {
 }
 
 function handle(raft: RaftState, { from, boot, message }: InputOf<'message'>): void {
-  // What speaks of a term this node did not enter is void, but for questions that bind nobody.
+  // Most messages are ignored unless they belong to the current term. The exceptions change neither
+  // term nor vote.
   const isOurs = message.term === raft.term;
   switch (message.kind) {
     case 'preVoteRequest':
