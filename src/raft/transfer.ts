@@ -1,4 +1,5 @@
-// Handing leadership over: bring the successor up to date, then tell it to campaign (thesis 3.10).
+// Leadership transfer: the leader brings the target up to date, then tells it to campaign (thesis
+// 3.10).
 import type { NodeId } from '../base/index.ts';
 import { answerDone, refuseRef, request } from './output.ts';
 import { isHeard } from './progress.ts';
@@ -37,7 +38,7 @@ export function onTransfer(
   answerDone(raft, ref);
 }
 
-/** The voter heard lately that holds most; the first admitted wins a tie. */
+/** Picks the responsive voter with the highest match index. The voter listed first wins a tie. */
 function bestVoter(raft: RaftState, leader: Leader): NodeId | null {
   let best: NodeId | null = null;
   for (const id of effective(raft).membership.voters) {
@@ -53,7 +54,10 @@ function canSucceed(raft: RaftState, leader: Leader, id: NodeId): boolean {
   return progress !== undefined && isHeard(progress, raft.options.electionTimeoutTicks);
 }
 
-/** Asks the successor to campaign as soon as it holds everything; nothing is appended meanwhile. */
+/**
+ * Tells the target to campaign once it has the whole log. The leader appends nothing during a
+ * transfer.
+ */
 export function settleTransfer(raft: RaftState): void {
   const { transfer, role } = raft;
   if (transfer === null || transfer.asked || role.kind !== 'leader') return;
@@ -63,7 +67,7 @@ export function settleTransfer(raft: RaftState): void {
   request(raft, transfer.to, { kind: 'timeoutNow', term: raft.term, last });
 }
 
-/** Goes on leading when the successor did not take over within an election timeout. */
+/** Aborts the transfer if the target has not taken over within an election timeout. */
 export function tickTransfer(raft: RaftState): void {
   const { transfer } = raft;
   if (transfer === null) return;

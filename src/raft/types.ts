@@ -9,63 +9,79 @@ import type {
   Term,
 } from '../base/index.ts';
 
-// ---------------------------------------------------------------------------------------------
-// The log
+// --- the log ---
 
-/** A place in a log. Two logs that hold the same position are equal up to there (R5). */
+/** Identifies a log entry. Two logs that contain the same position are identical up to it (R5). */
 export type Position = { readonly index: LogIndex; readonly term: Term };
 
 export type EntryPayload =
-  /** A new leader's first entry, so that entries of earlier terms can be committed. */
+  /** A new leader's first entry, which allows entries of earlier terms to commit. */
   | { readonly kind: 'noop' }
-  /** Opaque to the core; the tree's node decodes it when it applies. */
+  /** Opaque to the core. The node decodes it when applying it to the tree. */
   | { readonly kind: 'command'; readonly bytes: Uint8Array }
-  /** Joint or final; in force from the moment it is appended. */
+  /** A joint or final membership. It takes effect as soon as it is appended. */
   | { readonly kind: 'membership'; readonly membership: Membership };
 
-/** One object, with its payload in it and a command's bytes once: after a start there may be hundreds of thousands. */
+/**
+ * The payload is inlined and command bytes are held once, because there can be hundreds of
+ * thousands of entries after a restart.
+ */
 export type Entry = {
   readonly index: LogIndex;
   readonly term: Term;
-  /** The leader's cluster time when it appended. Never falls along the log. */
+  /** The leader's cluster time when it appended the entry. Never decreases within the log. */
   readonly time: ClusterTime;
 } & EntryPayload;
 
-/** What must survive a restart besides the log. Durable before any promise made under it (R8). */
+/**
+ * The persistent state besides the log. It must be durable before any message that depends on it is
+ * sent (R8).
+ */
 export type HardState = { readonly term: Term; readonly votedFor: NodeId | null };
 
-/** What a snapshot stands for. The log begins at the next index. */
+/** Describes the state that a snapshot covers. The log starts at the next index. */
 export type SnapshotMeta = {
   readonly index: LogIndex;
   readonly term: Term;
   /** The cluster time of the entry at `index`. */
   readonly time: ClusterTime;
-  /** The membership in force at `index`, joint or final, and where its entry stood. */
+  /**
+   * The effective membership at `index`, joint or final. `membershipAt` is the position of its
+   * entry.
+   */
   readonly membership: Membership;
   readonly membershipAt: Position;
 };
 
 /**
- * What a voter says to a candidate. `doubt`: the vote is given, and this log was once longer, perhaps:
- * through there the voter may have promised what it can not show any more and the candidate lacks.
- * Such votes count only when all voters give theirs (R12). `null` with every refusal.
+ * A voter's reply to a candidate. A granted vote carries a `doubt` if the voter may have
+ * acknowledged, and then lost, entries up to that position that the candidate lacks. `voteOutcome`
+ * explains how such votes count (R12). In a rejection, `doubt` is always `null`.
  */
 export type VoteAnswer = { readonly granted: boolean; readonly doubt: Position | null };
 
-// ---------------------------------------------------------------------------------------------
-// Messages between cores. Best effort: lost, late, repeated, out of order; never altered.
+// --- messages ---
+//
+// Delivery is best effort: a message may be lost, delayed, duplicated or reordered, but is never
+// altered.
 
 export type Message =
-  /** Would you vote for me in `term`? Promises nothing. `memberIndex`: last entry that lists me. */
+  /**
+   * Asks whether the receiver would vote for the sender in `term`. `memberIndex` is the last
+   * membership entry that includes the sender.
+   */
   | {
       readonly kind: 'preVoteRequest';
       readonly term: Term;
       readonly last: Position;
       readonly memberIndex: LogIndex;
     }
-  /** `term` echoes the request's when granted; a refusal carries the refuser's own term. */
+  /** A grant echoes the request's `term`. A rejection carries the voter's current term. */
   | ({ readonly kind: 'preVoteReply'; readonly term: Term } & VoteAnswer)
-  /** `transfer`: the leader itself asked for this campaign, so stickiness does not hold. */
+  /**
+   * `transfer` means that the leader requested this campaign, so voters may vote although the
+   * leader is live.
+   */
   | {
       readonly kind: 'voteRequest';
       readonly term: Term;
@@ -74,7 +90,7 @@ export type Message =
       readonly memberIndex: LogIndex;
     }
   | ({ readonly kind: 'voteReply'; readonly term: Term } & VoteAnswer)
-  /** Empty `entries` carry a commit index or probe. */
+  /** A request without entries is a probe or delivers a new commit index. */
   | {
       readonly kind: 'appendRequest';
       readonly term: Term;
@@ -82,9 +98,9 @@ export type Message =
       readonly commit: LogIndex;
       readonly entries: readonly Entry[];
     }
-  /** Durable through `matched`, which agrees with the leader's log there. A promise. */
+  /** Confirms that the follower's log is durable and matches the leader's up to `matched`. */
   | { readonly kind: 'appendReply'; readonly term: Term; readonly matched: LogIndex }
-  /** `previous` of the request was not there; `hint` is the best place to try next. */
+  /** The follower lacks the request's `previous` entry. `hint` is the best position to try next. */
   | {
       readonly kind: 'appendRefusal';
       readonly term: Term;
@@ -92,8 +108,8 @@ export type Message =
       readonly hint: Position;
     }
   /**
-   * `commit` is at most what the follower is known to hold; `newest` is how far the leader has committed, for the follower
-   * to know how far it is behind, and for nothing else. `round`: the newest read round.
+   * `commit` never exceeds the follower's match index. `newest` is the leader's commit index, which
+   * the follower uses only to measure its lag. `round` is the latest read round.
    */
   | {
       readonly kind: 'heartbeat';
@@ -103,52 +119,73 @@ export type Message =
       readonly round: number;
     }
   | { readonly kind: 'heartbeatReply'; readonly term: Term; readonly round: number }
-  /** A follower's reads that wait, as one; `n` is the follower's own count. */
+  /**
+   * Requests one read index for all of a follower's waiting reads. `n` is the follower's request
+   * number.
+   */
   | { readonly kind: 'readRequest'; readonly term: Term; readonly n: number }
-  /** Reads up to `n` may be answered once `index` is applied; `null`: not leading any more. */
+  /**
+   * Reads up to request `n` may be served once `index` is applied. `index` is `null` if the sender
+   * is no longer the leader.
+   */
   | {
       readonly kind: 'readReply';
       readonly term: Term;
       readonly n: number;
       readonly index: LogIndex | null;
     }
-  /** The state at `meta`. Its bytes travel beside it; the core sees it once they have arrived. */
+  /**
+   * Announces the snapshot at `meta`. The data is streamed separately, and the core sees this
+   * message once it has arrived.
+   */
   | { readonly kind: 'snapshot'; readonly term: Term; readonly meta: SnapshotMeta }
-  /** Campaign at once. Void unless the receiver's log ends at `last` in this term. */
+  /**
+   * Tells the receiver to campaign immediately. Ignored unless its term matches and its log ends at
+   * `last`.
+   */
   | { readonly kind: 'timeoutNow'; readonly term: Term; readonly last: Position }
-  /** A member that may not campaign hears no leader, and asks whether it still belongs. */
+  /**
+   * Asks whether the sender is still a member. Sent by a node that has no leader and may not
+   * campaign.
+   */
   | { readonly kind: 'lookFor'; readonly term: Term; readonly memberIndex: LogIndex }
-  /** The asker is not in the final membership applied at `membershipAt`. */
+  /** The receiver is not in the final membership that the sender applied at `membershipAt`. */
   | { readonly kind: 'removed'; readonly term: Term; readonly membershipAt: Position };
 
 export type Envelope = { readonly to: NodeId; readonly message: Message };
 
-// ---------------------------------------------------------------------------------------------
-// Inputs and wishes
+// --- inputs and outputs ---
 
-/** What an operator or the membership controller asks of the membership. */
+/** A change requested by an operator or the autopilot. */
 export type MembershipChange =
   | { readonly kind: 'add'; readonly id: NodeId; readonly address: string }
   | { readonly kind: 'promote'; readonly id: NodeId }
-  /** The voter goes on as a learner; `park`: promoted again only if named. */
+  /**
+   * Turns a voter into a learner. A parked learner is promoted again only by an explicit request.
+   */
   | { readonly kind: 'demote'; readonly id: NodeId; readonly park: boolean }
-  /** Voter or learner; gone. */
+  /** Removes a voter or a learner. */
   | { readonly kind: 'remove'; readonly id: NodeId }
-  /** `out` and `in` change places in one joint step; `keep`: `out` stays as a (parked) learner. */
+  /**
+   * Replaces voter `out` with learner `in` in one joint change. With `keep`, `out` remains as a
+   * parked learner.
+   */
   | { readonly kind: 'replace'; readonly out: NodeId; readonly in: NodeId; readonly keep: boolean }
   | { readonly kind: 'setAddress'; readonly id: NodeId; readonly address: string };
 
 export type Input =
-  /** One beat of `limits.tickMs`. */
+  /** Sent every `limits.tickMs`. */
   | { readonly kind: 'tick' }
-  /** `boot` is the sender's, so that a restarted follower is not taken for what it was. */
+  /**
+   * `boot` is the sender's boot number, which lets the leader detect that a follower has restarted.
+   */
   | {
       readonly kind: 'message';
       readonly from: NodeId;
       readonly boot: BootNumber;
       readonly message: Message;
     }
-  /** Append these, in order, in one go. Answered by one receipt for `ref`. */
+  /** Appends the commands in order as one batch. Produces one receipt for `ref`. */
   | {
       readonly kind: 'propose';
       readonly ref: number;
@@ -156,7 +193,10 @@ export type Input =
       readonly time: ClusterTime;
       readonly onlyInTerm: Term | null;
     }
-  /** `ifMembershipAt`: refused as stale unless the membership in force stands there. */
+  /**
+   * If `ifMembershipAt` is set, the change is rejected as stale unless the effective membership is
+   * at that position.
+   */
   | {
       readonly kind: 'changeMembership';
       readonly ref: number;
@@ -164,56 +204,75 @@ export type Input =
       readonly ifMembershipAt: Position | null;
       readonly time: ClusterTime;
     }
-  /** Hand leadership to `to`, or to the best voter when `null`. Answered by a receipt. */
+  /**
+   * Transfers leadership to `to`, or to the most up-to-date voter if `to` is `null`. Produces a
+   * receipt.
+   */
   | { readonly kind: 'transfer'; readonly ref: number; readonly to: NodeId | null }
-  /** A read that must not be stale. Answered by one `ReadResult` for `ref`. */
+  /** Starts a linearizable read. Produces one `ReadResult` for `ref`. */
   | { readonly kind: 'read'; readonly ref: number }
-  /** What the last `persist` asked for is durable; ignored if the log was truncated since. */
+  /**
+   * Reports that the last `persist` is durable. Entries truncated in the meantime do not count as
+   * durable.
+   */
   | { readonly kind: 'persisted'; readonly through: Position }
-  /** The tree holds everything through here. */
+  /** Reports that the tree has applied all entries up to `through`. */
   | { readonly kind: 'applied'; readonly through: LogIndex }
-  /** A snapshot at `meta` is durable here; entries through `compactThrough` may be forgotten. */
+  /**
+   * Reports that a local snapshot at `meta` is durable. Entries up to `compactThrough` may be
+   * discarded.
+   */
   | { readonly kind: 'compacted'; readonly meta: SnapshotMeta; readonly compactThrough: LogIndex }
-  /** The stream to `to` ended. `delivered`: the whole snapshot at `index` was sent. */
+  /**
+   * Reports that the snapshot stream to `to` has ended. `delivered` is true if the whole snapshot
+   * at `index` was sent.
+   */
   | {
       readonly kind: 'snapshotSent';
       readonly to: NodeId;
       readonly index: LogIndex;
       readonly delivered: boolean;
     }
-  /** Seek votes now if nobody leads, as when the election timeout has passed. */
+  /** Campaigns now if there is no known leader, as if the election timeout had elapsed. */
   | { readonly kind: 'campaign' }
-  /** Our link with `peer` closed. If it leads, that is a hint (consensus 1, link-close hint). */
+  /** The link to `peer` closed. If `peer` is the leader, this node campaigns early. */
   | { readonly kind: 'linkClosed'; readonly peer: NodeId }
   /** A slow message to or from `peer` made progress. Heartbeats or replies may be queued behind it. */
   | { readonly kind: 'linkProgress'; readonly peer: NodeId; readonly direction: Direction }
   /**
-   * An earlier start that is forgotten here may have voted in later terms: those that others know of, and more where not
-   * all could be asked. So many are passed over before this node votes, unless it hears a leader first.
+   * This node has lost the record of an earlier run, in which it may have voted in later terms. It
+   * skips `count` terms before its next vote, unless it hears from a leader first. The count covers
+   * the terms that peers know of, plus a margin if some peers could not be queried.
    */
   | { readonly kind: 'skipTerms'; readonly count: number }
-  /** Somebody else votes by a membership that stands at `at`, and so does this node. `null`: nobody tells of one. */
+  /**
+   * A peer reports a membership at `at` in which both it and this node are voters. `null` means
+   * that no peer reports one.
+   */
   | { readonly kind: 'toldOfMembership'; readonly at: Position | null }
-  /** What this node's tree holds is wrong, or right again: while it is wrong it does not campaign. */
+  /** Reports that this node's tree has diverged or recovered. A diverged node does not campaign. */
   | { readonly kind: 'diverged'; readonly on: boolean };
 
-/** Make durable, in this order: snapshot, hard state, truncation, entries. */
+/** State to make durable, in this order: snapshot, hard state, truncation, entries. */
 export type Persist = {
-  /** The log now begins after this snapshot, whose bytes are durable already. */
+  /** The log now starts after this snapshot, whose data is already durable. */
   readonly snapshot: SnapshotMeta | null;
   readonly hardState: HardState | null;
-  /** Forget entries from here on, before the new ones. */
+  /** Delete the entries from this index onwards before appending `entries`. */
   readonly truncateFrom: LogIndex | null;
   readonly entries: readonly Entry[];
-  /** What to report as `persisted` afterwards: the end of the log as it now is. */
+  /** The current end of the log. Pass it back in the `persisted` input. */
   readonly through: Position;
-  /** No other node could clear a doubt about the end of this log. Absent: others could. */
+  /** True if no other node could clear a suspect mark on this log. Default: false. */
   readonly alone?: boolean;
 };
 
-/** What became of a proposal, a membership change, or a transfer. */
+/** The immediate result of a proposal, membership change or transfer. */
 export type Receipt =
-  /** Appended: commands stand at `first` .. `first + count - 1` in `term`. Not yet committed. */
+  /**
+   * The entries were appended at `first` .. `first + count - 1` in `term`. They are not committed
+   * yet.
+   */
   | {
       readonly ref: number;
       readonly kind: 'appended';
@@ -221,9 +280,9 @@ export type Receipt =
       readonly count: number;
       readonly term: Term;
     }
-  /** The change holds already, or the transfer is under way. */
+  /** The change is already in effect, or the transfer has started. */
   | { readonly ref: number; readonly kind: 'done' }
-  /** Nothing was appended, and nothing will be. */
+  /** The request was rejected and will never be appended. */
   | {
       readonly ref: number;
       readonly kind: 'refused';
@@ -243,18 +302,18 @@ export type RefusalReason =
   | 'leaderLeaves'
   | 'tooMany'
   | 'lastVoter'
-  /** The leader's disk has no room: a node's own reason, the core never gives it. */
+  /** The leader's disk is full. Only the node uses this reason, never the core. */
   | 'diskFull'
-  /** The data has reached the memory quota. The node says this, never the core. */
+  /** The data has reached the memory quota. Only the node uses this reason, never the core. */
   | 'quota';
 
 export type ReadResult =
-  /** The read may be answered from a tree that has applied `index`. */
+  /** The read may be served once the tree has applied `index`. */
   | { readonly ref: number; readonly index: LogIndex }
-  /** Not served: no leader, or leadership changed on the way. Ask again. */
+  /** There is no leader, or the leader changed during the read. The caller should retry. */
   | { readonly ref: number; readonly index: null };
 
-/** For the log, the node's status and the membership controller; nothing has to be done. */
+/** An informational event for logging, the node's status and the autopilot. */
 export type Notice =
   | {
       readonly kind: 'role';
@@ -263,13 +322,16 @@ export type Notice =
       readonly leader: NodeId | null;
     }
   | { readonly kind: 'membership'; readonly membership: Membership; readonly at: Position }
-  /** Someone says we were removed. Confirm it through another node before acting on it. */
+  /**
+   * A peer claims that this node was removed. Confirm this with another node before acting on it.
+   */
   | { readonly kind: 'toldRemoved'; readonly by: NodeId; readonly membershipAt: Position }
   /**
-   * This node leads with a log that ends at `after`, and what some disk once held beyond, up to
-   * `through`, is given up. `neverHeld`: a quorum certainly never held it, so nothing acknowledged is
-   * lost. Otherwise all voters answered and none can show it: torn everywhere, or rotten everywhere,
-   * and then acknowledged writes are lost. An operator should know.
+   * This node became leader with a log that ends at `after`, and abandoned the lost entries up to
+   * `through`. If `neverHeld` is true, a quorum never stored them, so no acknowledged write is
+   * lost. Otherwise every voter replied and none has them: they were either torn on every disk, or
+   * corrupted on every disk, in which case acknowledged writes are lost. The operator should be
+   * informed.
    */
   | {
       readonly kind: 'givenUp';
@@ -278,20 +340,24 @@ export type Notice =
       readonly neverHeld: boolean;
     }
   /**
-   * A leader's log contradicts what is committed here: voters that forgot it (older copies of data folders, lost disks)
-   * have decided without this node. It takes nothing from that leader; it can only begin anew.
+   * A leader's log conflicts with entries committed on this node, because voters lost those entries
+   * (restored data directories, failed disks) and continued without it. This node accepts no
+   * entries from that leader and has to start over.
    */
   | { readonly kind: 'overruled'; readonly by: NodeId }
-  /** The only voter, and suspect: nobody else can tell what it lost, so it does not lead. Told once. */
+  /**
+   * This node is the only voter and is suspect. No peer can tell what it lost, so it does not
+   * become leader. Emitted once.
+   */
   | { readonly kind: 'aloneInDoubt'; readonly suspect: Position };
 
-/** Everything the steps so far ask of the world, grouped by when it may happen. */
+/** The work that the driver must perform, grouped by when it may happen. */
 export type Output = {
-  /** `null` when nothing changed that must be durable. */
+  /** `null` if there is nothing to save. */
   readonly persist: Persist | null;
-  /** Requests: safe to send at once. */
+  /** Messages that can be sent immediately. */
   readonly sendNow: readonly Envelope[];
-  /** Promises: send only after `persist` is durable (R8). */
+  /** Messages that must be sent only after `persist` is durable (R8). */
   readonly sendAfterPersist: readonly Envelope[];
   /** Committed entries, in index order, each exactly once. */
   readonly committed: readonly Entry[];
@@ -300,49 +366,57 @@ export type Output = {
   readonly notices: readonly Notice[];
 };
 
-// ---------------------------------------------------------------------------------------------
-// State
+// --- state ---
 
-/** How the leader feeds one follower. Fields exist only in the mode that uses them. */
+/** The leader's replication state for one follower. Mode-specific fields are in `flow`. */
 export type Progress = {
-  /** Highest index this follower promised to hold. 0 <= matched < next (R9). */
+  /** The highest index that the follower has acknowledged. 0 <= matched < next (R9). */
   matched: LogIndex;
   next: LogIndex;
-  /** The follower's boot that `matched` was learnt from. A newer boot resets it to probe and 0. */
+  /**
+   * The follower's boot number when it reported `matched`. A higher one resets `matched` to 0 and
+   * the mode to probe.
+   */
   boot: BootNumber;
   /** Ticks since the last reply of any kind. */
   ticksQuiet: number;
-  /** Heard at all since this node leads. Until then `ticksQuiet` counts from its beginning. */
+  /**
+   * Whether the follower has replied to this leader. Until it does, `ticksQuiet` counts from when
+   * tracking started.
+   */
   active: boolean;
-  /** Highest commit index it was told. A newer one is told at once, with entries or alone. */
+  /** The highest commit index sent to the follower. */
   commitSent: LogIndex;
-  /** Something in flight may be lost: ask about `next - 1` although nothing new is to be sent. */
+  /** An append may have been lost, so check `next - 1` even if there are no new entries to send. */
   nudge: boolean;
-  /** Newest read round it acknowledged since this node leads. */
+  /** The latest read round that the follower has acknowledged to this leader. */
   roundAcked: number;
-  /** Set once a final membership without this node is appended: it is told, then forgotten. */
+  /**
+   * Set once a final membership without this follower is appended. The leader informs it and then
+   * stops tracking it.
+   */
   leaving: { readonly finalIndex: LogIndex; ticks: number } | null;
-  /** What was committed when this learner's present round of catching up began. */
+  /** The commit index when the current catch-up round started. */
   roundTarget: LogIndex;
-  /** It has finished a round that began after it was first heard. */
+  /** Whether the follower has finished a catch-up round that started after its first reply. */
   roundDone: boolean;
   flow: Flow;
 };
 
 export type Flow =
-  /** One request at a time, until a place is found where the logs agree. */
+  /** The leader sends one request at a time until it finds an index where the logs match. */
   | { readonly mode: 'probe'; paused: boolean }
-  /** Streaming. `inFlight`: what was sent and not acknowledged, oldest first. */
+  /** The leader streams entries. `inFlight` lists the unacknowledged appends, oldest first. */
   | {
       readonly mode: 'replicate';
       inFlight: { readonly last: LogIndex; readonly bytes: number }[];
       inFlightBytes: number;
     }
-  /** The log no longer reaches back; a snapshot at `pending` is on its way. */
+  /** The follower needs compacted entries, so the leader is sending the snapshot at `pending`. */
   | {
       readonly mode: 'snapshot';
       readonly pending: LogIndex;
-      /** Ticks since the last byte was sent; `null` while the stream runs. */
+      /** Ticks since the last byte was sent, or `null` while the snapshot is still being sent. */
       ticksDelivered: number | null;
     };
 
@@ -350,7 +424,10 @@ export type Role =
   | { readonly kind: 'follower'; leader: NodeId | null }
   | { readonly kind: 'preCandidate'; readonly answers: Map<NodeId, VoteAnswer> }
   | { readonly kind: 'candidate'; readonly answers: Map<NodeId, VoteAnswer> }
-  /** `termStart`: where its no-op stands. Established once that is committed. */
+  /**
+   * `termStart` is the index of this leader's no-op. The leader is established once that entry
+   * commits.
+   */
   | {
       readonly kind: 'leader';
       readonly progress: Map<NodeId, Progress>;
@@ -359,49 +436,49 @@ export type Role =
 
 export type RaftOptions = {
   readonly id: NodeId;
-  /** This start's number: keeps the numbers of read requests unique across restarts. */
+  /** The boot number, which keeps read request numbers unique across restarts. */
   readonly boot: BootNumber;
   readonly prng: Prng;
   readonly heartbeatTicks: number;
-  /** Timeouts are drawn anew each time from [this, 2 * this). */
+  /** Each election timeout is drawn at random from [this, 2 * this). */
   readonly electionTimeoutTicks: number;
   readonly linkHintTicksMin: number;
   readonly linkHintTicksMax: number;
   readonly appendBytesMax: number;
   readonly appendEntriesMax: number;
-  /** So many applied entries are packed together. */
+  /** The number of applied entries per packed chunk. */
   readonly packedEntries: number;
   readonly inFlightBytesMax: number;
   readonly inFlightMessagesMax: number;
   readonly uncommittedBytesMax: number;
   readonly membersMax: number;
   readonly votersMax: number;
-  /** What recovery found. All of it is durable. */
+  /** The state recovered from disk. All of it is durable. */
   readonly hardState: HardState;
-  /** The base of the log; index 0 with an empty membership on a node that has none. */
+  /** The log base. A node without a snapshot passes index 0 and an empty membership. */
   readonly snapshot: SnapshotMeta;
-  /** From `snapshot.index + 1` on, without a gap. */
+  /** Consecutive entries starting at `snapshot.index + 1`. */
   readonly entries: readonly Entry[];
   /** All of `entries` are known to be committed, as in a replica's log. Default: only the snapshot is. */
   readonly isLogCommitted?: boolean;
   /**
-   * The highest position this node may once have promised and cannot show any more, or `null`.
-   * Until its log reaches there its votes for shorter logs, its own included, are given in doubt.
+   * The highest position that this node may have acknowledged and then lost, or `null`. Until its
+   * log reaches that position, its votes for shorter logs, including its own, carry a doubt.
    */
   readonly suspect: Position | null;
 };
 
-/** One follower as its leader sees it. */
+/** The leader's view of one follower. */
 export type ProgressView = {
   readonly id: NodeId;
   readonly mode: Flow['mode'];
   readonly matched: LogIndex;
   readonly ticksQuiet: number;
-  /** Could be promoted now, as far as the log is concerned. */
+  /** Whether the follower's log is recent enough for promotion. */
   readonly caughtUp: boolean;
 };
 
-/** What others may know of a core between turns. */
+/** The publicly visible state of the core between loop iterations. */
 export type RaftView = {
   readonly role: Role['kind'];
   readonly term: Term;
@@ -411,12 +488,12 @@ export type RaftView = {
   readonly firstIndex: LogIndex;
   readonly membership: Membership;
   readonly membershipAt: Position;
-  /** A membership entry, joint or final, is not committed yet, or the membership is joint. */
+  /** True if the effective membership is uncommitted or joint. */
   readonly changePending: boolean;
-  /** Leading, and an entry of the own term is committed. */
+  /** True if this node is the leader and has committed an entry in its term. */
   readonly established: boolean;
   readonly transferring: boolean;
   readonly suspect: Position | null;
-  /** Empty unless leading. */
+  /** Empty unless this node is the leader. */
   readonly progress: readonly ProgressView[];
 };

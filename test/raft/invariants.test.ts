@@ -1,4 +1,4 @@
-// Every invariant is shown to fail when it is broken on purpose.
+// Breaks each invariant on purpose to show that its assertion fires.
 import { describe, expect, test } from 'vitest';
 import { clusterTime, logIndex, term } from '../../src/base/index.ts';
 import { checkLog, checkRaft, checkStep } from '../../src/raft/index.ts';
@@ -11,7 +11,7 @@ import { step } from '../../src/raft/step.ts';
 import { at, command, id, membershipOf, optionsOf, snapshotOf } from './support/cluster.ts';
 import { append, Core, entriesOf } from './support/core.ts';
 
-/** Node 1 follows, holds three entries, and knows two of them to be committed and applied. */
+/** Creates node 1 as a follower with three entries, two of them committed and applied. */
 function follower(): RaftState {
   const state = newState(
     optionsOf(1, {
@@ -24,7 +24,7 @@ function follower(): RaftState {
   return state;
 }
 
-/** The same as a leader that established itself, with one follower in each state. */
+/** Creates the same node as an established leader that tracks one follower. */
 function leader(): RaftState {
   const state = follower();
   const progress = new Map([[id(2), newProgress(logIndex(3))]]);
@@ -46,7 +46,7 @@ const memberships = (state: RaftState, ...indexes: number[]) =>
   );
 
 describe('checkRaft()', () => {
-  test('finds nothing wrong with what is right', () => {
+  test('accepts valid follower and leader states', () => {
     for (const state of [follower(), leader()]) {
       checkRaft(state);
       checkLog(state);
@@ -122,13 +122,13 @@ describe('checkRaft()', () => {
     expect(() => checkRaft(state)).toThrow(claim);
   });
 
-  test('R10: checkLog() finds a membership that the log does not hold', () => {
+  test('R10: checkLog() detects a tracked membership that is not in the log', () => {
     const state = follower();
     memberships(state, 2);
     expect(() => checkLog(state)).toThrow('R10: no membership is known that the log does not hold');
   });
 
-  test('R10: checkLog() finds a membership of the log that is not known', () => {
+  test('R10: checkLog() detects an untracked membership entry', () => {
     const state = follower();
     const membership = membershipOf([1, 2]);
     state.log.append({ ...command(4, 2), kind: 'membership', membership });
@@ -155,7 +155,7 @@ describe('checkStep()', () => {
     expect(() => checkStep(mark(state, before), state)).toThrow(claim);
   });
 
-  test('R6: a leader that commits an entry of an older term is found', () => {
+  test('R6: detects a leader that commits an entry of an older term by counting', () => {
     const state = leader();
     const before = mark(state, { commitIndex: logIndex(1) });
     checkStep(before, state);
@@ -164,14 +164,14 @@ describe('checkStep()', () => {
   });
 });
 
-describe('handlers refuse what would break an invariant', () => {
-  test('R4: a leader that hears another one of its term', () => {
+describe('handlers reject inputs that would break an invariant', () => {
+  test('R4: a leader throws on an append from another leader of its term', () => {
     const core = new Core();
     core.lead();
     expect(() => core.receive(2, append(1, at(0, 0)))).toThrow('R4');
   });
 
-  test('R7: an append that would overwrite what is committed is not taken, and told', () => {
+  test('R7: rejects and reports an append that would overwrite committed entries', () => {
     const core = new Core({ terms: [1, 1] });
     core.receive(2, append(1, at(2, 1), [], 2));
     core.turn();
@@ -181,7 +181,7 @@ describe('handlers refuse what would break an invariant', () => {
     expect(persist?.truncateFrom ?? null).toBe(null);
   });
 
-  test('an append with an earlier cluster time than what it follows is not taken, and told', () => {
+  test('rejects and reports an append whose cluster time is earlier than the previous entry', () => {
     const later = (message, ms) => ({
       ...message,
       entries: message.entries.map((entry) => ({ ...entry, time: clusterTime(ms) })),
@@ -195,7 +195,7 @@ describe('handlers refuse what would break an invariant', () => {
     expect(persist?.entries ?? []).toEqual([]);
   });
 
-  test('R9: who acknowledges more than the leader holds is asked about its last entry', () => {
+  test('R9: probes at the last entry when a follower acknowledges more than the leader has', () => {
     const core = new Core();
     core.lead();
     core.turn();
@@ -213,7 +213,7 @@ describe('handlers refuse what would break an invariant', () => {
   test.each([
     ['a later term before it', at(2, 4)],
     ['an earlier term after it', at(9, 2)],
-  ])('R7: a request that contradicts what a snapshot covers is told: %s', (_, previous) => {
+  ])('R7: reports an append that conflicts with the snapshot: %s', (_, previous) => {
     const core = new Core({
       term: 3,
       more: { snapshot: snapshotOf(membershipOf([1, 2, 3]), 5, 3) },
@@ -222,7 +222,7 @@ describe('handlers refuse what would break an invariant', () => {
     expect(core.turn().notices).toContainEqual({ kind: 'overruled', by: '2' });
   });
 
-  test('R11: a joint membership is not brought to its end before a commit of the own term', () => {
+  test('R11: does not finalise a joint membership before a commit in the current term', () => {
     const joint = { ...membershipOf([1, 2]), outgoing: [id(1)] };
     const core = new Core({ membership: joint });
     core.lead();
@@ -231,14 +231,14 @@ describe('handlers refuse what would break an invariant', () => {
     expect(core.view.last).toEqual(at(2, 1));
   });
 
-  test('N1: nothing is taken between a save and its report', () => {
+  test('N1: take() throws while a save is pending', () => {
     const core = new Core();
     core.receive(2, append(1, at(0, 0), [1]));
     core.take();
     expect(() => core.take()).toThrow('N1');
   });
 
-  test('R1: what is not committed can not be applied', () => {
+  test('R1: throws when an uncommitted entry is reported as applied', () => {
     const state = follower();
     expect(() => step(state, { kind: 'applied', through: logIndex(3) })).toThrow('R1');
   });

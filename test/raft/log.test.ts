@@ -14,7 +14,7 @@ import { at, command, membershipOf } from './support/cluster.ts';
 
 const emptyBase = { index: noIndex, term: noTerm, time: noTime };
 
-/** A log whose entries have these terms, from index 1 on. */
+/** Creates a log whose entries have these terms, starting at index 1. */
 const logOf = (...terms: number[]): Log =>
   new Log(
     emptyBase,
@@ -31,14 +31,14 @@ describe('Log', () => {
     expect(log.at(logIndex(7))).toBeNull();
   });
 
-  test('appends leave no gap and terms never fall', () => {
+  test('rejects an append that leaves a gap or lowers the term', () => {
     const log = logOf(1, 2);
     expect(() => log.append(command(4, 2))).toThrow('appends leave no gap');
     expect(() => log.append(command(3, 1))).toThrow('R2');
     expect(() => log.append(command(2, 2))).toThrow(AssertionError);
   });
 
-  test('truncating removes the tail and appending goes on from there', () => {
+  test('truncation removes the tail, and appends continue from there', () => {
     const log = logOf(1, 2, 2, 3);
     log.truncateFrom(logIndex(3));
     expect(log.last).toEqual(at(2, 2));
@@ -47,22 +47,25 @@ describe('Log', () => {
     expect(() => log.truncateFrom(noIndex)).toThrow('never truncated');
   });
 
-  test.each([1, 2, 3, 5, 6])('compaction through %i keeps every index where it was', (through) => {
-    const log = logOf(1, 1, 2, 3, 3, 4);
-    log.compact(logIndex(through));
-    expect(log.base.index).toBe(through);
-    expect(log.lastIndex).toBe(6);
-    expect(log.last).toEqual(at(6, 4));
-    for (let i = through + 1; i <= 6; i++) expect(log.at(logIndex(i))?.index).toBe(i);
-    expect(log.at(logIndex(through))).toBeNull();
-    expect(log.termAt(logIndex(through))).not.toBeNull();
-    log.append(command(7, 4));
-    expect(log.slice(logIndex(through + 1), logIndex(8)).map(({ index }) => index)).toEqual(
-      Array.from({ length: 7 - through }, (_, i) => through + 1 + i),
-    );
-  });
+  test.each([1, 2, 3, 5, 6])(
+    'compaction through %i preserves the indexes of the remaining entries',
+    (through) => {
+      const log = logOf(1, 1, 2, 3, 3, 4);
+      log.compact(logIndex(through));
+      expect(log.base.index).toBe(through);
+      expect(log.lastIndex).toBe(6);
+      expect(log.last).toEqual(at(6, 4));
+      for (let i = through + 1; i <= 6; i++) expect(log.at(logIndex(i))?.index).toBe(i);
+      expect(log.at(logIndex(through))).toBeNull();
+      expect(log.termAt(logIndex(through))).not.toBeNull();
+      log.append(command(7, 4));
+      expect(log.slice(logIndex(through + 1), logIndex(8)).map(({ index }) => index)).toEqual(
+        Array.from({ length: 7 - through }, (_, i) => through + 1 + i),
+      );
+    },
+  );
 
-  test('compaction in small steps gives every slot back in the end', () => {
+  test('stays consistent when compacted one entry at a time', () => {
     const log = logOf(...Array.from({ length: 100 }, () => 1));
     for (let i = 1; i <= 99; i++) log.compact(logIndex(i));
     expect(log.slice(logIndex(100), logIndex(101))).toHaveLength(1);
@@ -71,7 +74,7 @@ describe('Log', () => {
     expect(log.lastTime).toBe(0);
   });
 
-  // Where a follower's log may agree with one that has `ofTerm` at `index`.
+  // Finds where a follower's log may match a log that has `ofTerm` at `index`.
   test.each([
     { terms: [1, 1, 1, 4, 4, 5, 5, 6, 6], index: 9, ofTerm: 6, found: 9 },
     { terms: [1, 1, 1, 4, 4, 4, 4], index: 7, ofTerm: 5, found: 7 },
@@ -87,7 +90,7 @@ describe('Log', () => {
   });
 
   test.each([2 ** 31 - 2, 2 ** 31, 2 ** 40])(
-    'the search finds its place above index %d, too',
+    'lastIndexWithTermAtMost() works above index %d',
     (base) => {
       const entries = [1, 2, 3, 4, 5].map((n) => command(base + n, n < 4 ? 4 : 6));
       const log = new Log({ index: logIndex(base), term: term(3), time: noTime }, entries);
@@ -95,7 +98,7 @@ describe('Log', () => {
     },
   );
 
-  test('the search for agreement looks no further back than the base', () => {
+  test('lastIndexWithTermAtMost() does not search before the base', () => {
     const log = new Log({ index: logIndex(5), term: term(3), time: noTime }, [command(6, 4)]);
     expect(log.lastIndexWithTermAtMost(logIndex(6), term(3))).toBe(5);
     expect(log.lastIndexWithTermAtMost(logIndex(6), term(2))).toBe(4);
@@ -109,11 +112,11 @@ test.each([
   { a: at(3, 2), b: at(2, 2), order: 1 },
   { a: at(2, 2), b: at(2, 2), order: 0 },
   { a: at(0, 0), b: at(1, 1), order: -1 },
-])('comparePositions($a, $b) is of sign $order', ({ a, b, order }) => {
+])('comparePositions($a, $b) has sign $order', ({ a, b, order }) => {
   expect(Math.sign(comparePositions(a, b))).toBe(order);
 });
 
-test('entryBytes() counts the payload and a fixed rest', () => {
+test('entryBytes() counts the payload plus a fixed overhead', () => {
   const small = entryBytes(command(1, 1, ''));
   expect(entryBytes({ kind: 'noop' })).toBe(small);
   expect(entryBytes(command(1, 1, 'x'.repeat(100)))).toBe(small + 100);

@@ -1,6 +1,6 @@
-// Kept whole: one test a clause, in the order of the paper, so that its reader can check that none is missing.
-// The clauses of the paper ("In Search of an Understandable Consensus Algorithm", 2014) and of the
-// dissertation ("Consensus: Bridging Theory and Practice"), one test each.
+// One test per clause of the Raft paper ("In Search of an Understandable Consensus Algorithm",
+// 2014) and dissertation ("Consensus: Bridging Theory and Practice"). The tests follow the order of
+// the paper, so that omissions are easy to spot.
 import { describe, expect, test } from 'vitest';
 import { clusterTime, isJoint, logIndex, term, utf8 } from '../../src/base/index.ts';
 import type { Entry, Message, VoteAnswer } from '../../src/raft/index.ts';
@@ -19,7 +19,7 @@ import {
 } from './support/core.ts';
 
 describe('5.1 terms', () => {
-  test('a server that sees a later term takes it, durably, and follows', () => {
+  test('a server that sees a later term persists it and becomes a follower', () => {
     const core = new Core();
     core.lead();
     core.receive(2, append(9, nowhere));
@@ -33,7 +33,7 @@ describe('5.1 terms', () => {
     { asked: asksVote('voteRequest', 2, at(9, 2)), answer: 'voteReply' },
     { asked: asksVote('preVoteRequest', 2, at(9, 2)), answer: 'preVoteReply' },
   ] as const)(
-    '$asked.kind of an earlier term is answered with ours and does nothing',
+    'replies to a stale $asked.kind with the current term and changes nothing',
     ({ asked, answer }) => {
       const core = new Core({ term: 5 });
       core.receive(2, asked);
@@ -44,14 +44,14 @@ describe('5.1 terms', () => {
     },
   );
 
-  test('a leader whose heartbeat is answered with a later term steps down', () => {
+  test('a leader steps down when a heartbeat reply has a later term', () => {
     const core = new Core();
     core.lead();
     core.receive(2, heartbeatReply(7));
     expect(core.view).toMatchObject({ role: 'follower', term: 7, leader: null });
   });
 
-  test('a reply of a node that is no member never raises the term', () => {
+  test('a reply from a non-member never raises the term', () => {
     const core = new Core();
     core.lead();
     for (const kind of ['appendReply', 'heartbeatReply'] as const) {
@@ -64,8 +64,8 @@ describe('5.1 terms', () => {
 });
 
 describe('5.2 leader election', () => {
-  test('a vote is durable before it is given, and one a term', () => {
-    // The term is durable already, so only the vote is news.
+  test('casts one vote per term and persists it before replying', () => {
+    // The term is already durable, so only the vote needs saving.
     const core = new Core({ term: 1 });
     core.receive(2, asksVote('voteRequest', 1, nowhere));
     core.receive(3, asksVote('voteRequest', 1, nowhere));
@@ -92,7 +92,7 @@ describe('5.2 leader election', () => {
     ]);
   });
 
-  test("a candidate's own vote and its requests wait for its disk", () => {
+  test('a candidate persists its vote before counting it or sending vote requests', () => {
     const core = new Core({ voters: [1, 2] });
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
     core.take();
@@ -107,7 +107,7 @@ describe('5.2 leader election', () => {
     expect(core.view.role).toBe('leader');
   });
 
-  test('a sole voter leads without asking, once its vote is durable', () => {
+  test('a sole voter becomes leader as soon as its vote is durable', () => {
     const core = new Core({ voters: [1] });
     core.tick(1);
     expect(core.view).toMatchObject({ role: 'candidate', term: 1 });
@@ -115,7 +115,7 @@ describe('5.2 leader election', () => {
     expect(core.view.role).toBe('leader');
   });
 
-  test('votes of non-voters and of another term do not count', () => {
+  test('ignores votes from non-voters and from other terms', () => {
     const core = new Core({ learners: [4] });
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
     core.turn();
@@ -130,7 +130,7 @@ describe('5.2 leader election', () => {
     expect(core.view.role).toBe('leader');
   });
 
-  test('a candidate that hears the leader of its term follows it', () => {
+  test('a candidate becomes a follower on hearing from the leader of its term', () => {
     const core = new Core({ term: 3 });
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
     core.turn();
@@ -142,7 +142,7 @@ describe('5.2 leader election', () => {
 });
 
 describe('5.3 log replication', () => {
-  test('an append without its previous entry is refused, with the best place to try', () => {
+  test('rejects an append whose previous entry is missing, and hints where to retry', () => {
     const core = new Core({ terms: [1, 1, 2] });
     core.receive(2, append(5, at(3, 4), [5]));
     core.receive(2, append(5, at(7, 5), [5]));
@@ -154,7 +154,7 @@ describe('5.3 log replication', () => {
     expect(core.view.last).toEqual(at(3, 2));
   });
 
-  test('a conflicting entry goes with all that follow it', () => {
+  test('deletes a conflicting entry and all that follow it', () => {
     const core = new Core({ terms: [1, 2, 2, 2] });
     core.receive(2, append(3, at(1, 1), [3]));
     const output = core.take();
@@ -162,7 +162,7 @@ describe('5.3 log replication', () => {
     expect(core.view.last).toEqual(at(2, 3));
   });
 
-  test('an old request takes nothing away', () => {
+  test('a stale append does not truncate the log', () => {
     const core = new Core({ terms: [1, 1, 1, 1] });
     core.receive(2, append(1, at(1, 1), [1]));
     const output = core.take();
@@ -171,7 +171,7 @@ describe('5.3 log replication', () => {
     expect(ofKind(output.sendAfterPersist, 'appendReply')).toMatchObject([{ matched: 2 }]);
   });
 
-  test('commits through the last new entry at most', () => {
+  test('commits no further than the last entry verified by the append', () => {
     const core = new Core({ terms: [1, 1, 1] });
     core.receive(2, append(2, at(1, 1), [], 3));
     expect(core.view.commitIndex).toBe(1);
@@ -179,7 +179,7 @@ describe('5.3 log replication', () => {
     expect(core.view.commitIndex).toBe(2);
   });
 
-  test('an acknowledgement leaves after the save, one for all requests of a turn', () => {
+  test('sends one acknowledgement per iteration, after the save', () => {
     const core = new Core();
     core.receive(2, append(1, nowhere, [1]));
     core.receive(2, append(1, at(1, 1), [1, 1]));
@@ -190,7 +190,7 @@ describe('5.3 log replication', () => {
     expect(ofKind(output.sendAfterPersist, 'appendReply')).toMatchObject([{ to: '2', matched: 3 }]);
   });
 
-  test('a reply that speaks of a new term waits for it to be durable', () => {
+  test('delays a reply that carries a new term until the term is durable', () => {
     const core = new Core();
     core.receive(2, heartbeat(4));
     const output = core.take();
@@ -198,7 +198,7 @@ describe('5.3 log replication', () => {
     expect(ofKind(output.sendAfterPersist, 'heartbeatReply')).toHaveLength(1);
   });
 
-  test("the leader's own acknowledgement counts once it is durable", () => {
+  test('the leader counts its own entries only once they are durable', () => {
     const core = new Core({ voters: [1, 2] });
     core.establish(2);
     core.propose('x');
@@ -209,7 +209,7 @@ describe('5.3 log replication', () => {
     expect(core.view.commitIndex).toBe(2);
   });
 
-  test('others may decide what is not durable here yet', () => {
+  test('followers can commit an entry before it is durable on the leader', () => {
     const core = new Core();
     core.establish(2, 3);
     core.propose('x');
@@ -221,7 +221,7 @@ describe('5.3 log replication', () => {
     expect(core.take().committed).toMatchObject([{ index: 2 }]);
   });
 
-  test('the commit index is told at once, with entries or alone', () => {
+  test('sends a new commit index immediately, with or without entries', () => {
     const core = new Core();
     core.establish(2, 3);
     core.propose('x');
@@ -243,7 +243,7 @@ describe('5.3 log replication', () => {
     ]);
   });
 
-  test('what was lost is asked for after the next heartbeat', () => {
+  test('detects a lost append after the next heartbeat and resends it', () => {
     const core = new Core();
     core.establish(2, 3);
     core.propose('x');
@@ -263,7 +263,7 @@ describe('5.3 log replication', () => {
     ]);
   });
 
-  test('what is in flight is bounded in messages and bytes, and cut to size', () => {
+  test('limits the size of appends, and the number and bytes of those in flight', () => {
     const core = new Core({
       more: { appendEntriesMax: 2, inFlightMessagesMax: 2, appendBytesMax: 1000 },
     });
@@ -295,7 +295,7 @@ describe('5.4 safety', () => {
     { last: at(9, 1), granted: false },
     { last: at(3, 2), granted: true },
     { last: at(1, 3), granted: true },
-  ])('a candidate whose log ends at $last gets vote: $granted', ({ last, granted }) => {
+  ])('a vote for a candidate whose log ends at $last is granted: $granted', ({ last, granted }) => {
     for (const kind of ['voteRequest', 'preVoteRequest'] as const) {
       const core = new Core({ terms: [1, 2, 2] });
       core.receive(2, asksVote(kind, 5, last));
@@ -304,7 +304,7 @@ describe('5.4 safety', () => {
     }
   });
 
-  test('a learner that is asked votes, durably: it may not know of its promotion yet', () => {
+  test('a learner votes and persists its vote, because it may have been promoted', () => {
     const core = new Core({ voters: [2, 3], learners: [1] });
     core.receive(2, asksVote('voteRequest', 1, nowhere));
     const output = core.take();
@@ -317,7 +317,7 @@ describe('7 log compaction', () => {
   const meta = { ...snapshotOf(membershipOf([1, 2, 3], [4]), 5, 2), membershipAt: at(4, 2) };
   const snapshot: Message = { kind: 'snapshot', term: term(3), meta };
 
-  test('discards a log that does not hold the last entry of the snapshot', () => {
+  test('discards a log that lacks the last entry of the snapshot', () => {
     const core = new Core({ terms: [1, 1, 1, 1, 1, 1] });
     core.receive(2, snapshot);
     expect(core.view).toMatchObject({ commitIndex: 5, firstIndex: 6, last: at(5, 2) });
@@ -328,7 +328,7 @@ describe('7 log compaction', () => {
     expect(ofKind(output.sendAfterPersist, 'appendReply')).toMatchObject([{ matched: 5 }]);
   });
 
-  test('keeps what follows the last entry of the snapshot', () => {
+  test('keeps the entries that follow the last entry of the snapshot', () => {
     const core = new Core({ terms: [1, 1, 2, 2, 2, 2] });
     core.receive(2, snapshot);
     expect(core.view).toMatchObject({ commitIndex: 5, firstIndex: 1, last: at(6, 2) });
@@ -337,7 +337,7 @@ describe('7 log compaction', () => {
     expect(output.committed).toHaveLength(5);
   });
 
-  test('a snapshot of what is committed already is acknowledged, and does nothing', () => {
+  test('acknowledges an already committed snapshot without installing it', () => {
     const core = new Core({ terms: [1, 1, 2, 2, 2, 2] });
     core.receive(2, append(3, at(6, 2), [], 6));
     core.turn();
@@ -347,7 +347,7 @@ describe('7 log compaction', () => {
     expect(ofKind(output.sendAfterPersist, 'appendReply')).toMatchObject([{ matched: 6 }]);
   });
 
-  test('a snapshot that is sent and never acknowledged is given up after an election timeout', () => {
+  test('abandons an unacknowledged snapshot after an election timeout', () => {
     const core = new Core();
     core.establish(2, 3);
     for (const text of ['a', 'b']) core.propose(text);
@@ -376,15 +376,15 @@ describe('7 log compaction', () => {
   });
 });
 
-describe('8 a leader begins its term with a no-op', () => {
-  test('at the time of the last entry', () => {
+describe('8 a leader starts its term with a no-op', () => {
+  test('appends the no-op after the existing entries', () => {
     const core = new Core();
     core.receive(2, append(1, nowhere, [1, 1]));
     core.turn();
     expect(core.lead().persist?.entries).toMatchObject([{ index: 3, kind: 'noop' }]);
   });
 
-  test('time never falls along the log', () => {
+  test('entry times never decrease', () => {
     const core = new Core({ voters: [1] });
     core.tick(1);
     core.turn();
@@ -397,7 +397,7 @@ describe('8 a leader begins its term with a no-op', () => {
 });
 
 describe('proposals', () => {
-  test('only a leader appends, and a forward only in its term', () => {
+  test('only the leader appends, and only in the term that a forwarded proposal names', () => {
     const core = new Core();
     const commands = [utf8('x')];
     core.propose('x');
@@ -411,7 +411,7 @@ describe('proposals', () => {
     ]);
   });
 
-  test('too much that no quorum holds yet is refused; one batch is always taken', () => {
+  test('rejects proposals over the uncommitted limit, but always accepts the first batch', () => {
     const core = new Core({ more: { uncommittedBytesMax: 100 } });
     core.establish(2);
     core.propose('x'.repeat(500));
@@ -422,7 +422,7 @@ describe('proposals', () => {
     expect(core.turn().receipts).toMatchObject([{ kind: 'appended', first: 3 }]);
   });
 
-  test('committed entries are given once and whole, however long the log is', () => {
+  test('returns all committed entries once, in a single batch', () => {
     const core = new Core({ voters: [1], terms: Array.from({ length: 5000 }, () => 1) });
     core.tick(1);
     core.turn();
@@ -433,7 +433,7 @@ describe('proposals', () => {
 });
 
 describe('thesis 3.10 leadership transfer', () => {
-  test('asks the successor once it holds everything, and appends nothing meanwhile', () => {
+  test('rejects proposals during a transfer, and sends timeoutNow once the target has caught up', () => {
     const core = new Core();
     core.establish(2, 3);
     core.propose('x');
@@ -447,7 +447,7 @@ describe('thesis 3.10 leadership transfer', () => {
     expect(ofKind(core.turn().sendNow, 'timeoutNow')).toMatchObject([{ to: '3', last: at(2, 1) }]);
   });
 
-  test('is given up after an election timeout', () => {
+  test('aborts after an election timeout', () => {
     const core = new Core();
     core.establish(2, 3);
     core.step({ kind: 'transfer', ref: 5, to: null });
@@ -459,7 +459,7 @@ describe('thesis 3.10 leadership transfer', () => {
     expect(core.view).toMatchObject({ role: 'leader', transferring: false });
   });
 
-  test('goes to nobody silent, and to no learner', () => {
+  test('rejects an unresponsive voter or a learner as the target', () => {
     const core = new Core({ learners: [4] });
     core.establish(2);
     core.step({ kind: 'transfer', ref: 1, to: id(3) });
@@ -474,7 +474,7 @@ describe('thesis 3.10 leadership transfer', () => {
     { name: 'this log and term', last: at(2, 1), ofTerm: 3, role: 'candidate' },
     { name: 'another log', last: at(3, 1), ofTerm: 3, role: 'follower' },
     { name: 'another term', last: at(2, 1), ofTerm: 4, role: 'follower' },
-  ])('a request to campaign is meant for $name: $role', ({ last, ofTerm, role }) => {
+  ])('timeoutNow for $name leaves the node as $role', ({ last, ofTerm, role }) => {
     const core = new Core({ terms: [1, 1], term: 3 });
     core.receive(2, heartbeat(3));
     core.receive(2, { kind: 'timeoutNow', term: term(ofTerm), last });
@@ -487,7 +487,7 @@ describe('thesis 3.10 leadership transfer', () => {
 });
 
 describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
-  test('while a leader was heard lately nobody is helped, unless it hands over', () => {
+  test('rejects votes while the leader is live, except for a transfer', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
     core.turn();
@@ -502,7 +502,7 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
     expect(core.view.term).toBe(9);
   });
 
-  test('the known leader itself may ask: it does not lead any more', () => {
+  test('grants a pre-vote to the known leader, which must have stepped down', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
     core.turn();
@@ -512,7 +512,7 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
     ]);
   });
 
-  test('a pre-vote changes nothing: not the term, not the vote, not when a leader was heard', () => {
+  test('a pre-vote does not change the term, the vote or the election timer', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
     core.turn();
@@ -526,7 +526,7 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
     expect(ofKind(core.take().sendNow, 'preVoteReply')).toMatchObject([{ granted: true }]);
   });
 
-  test('a granted pre-vote is not a vote, nor one for another term', () => {
+  test('a granted pre-vote counts neither as a vote nor for another term', () => {
     const core = new Core();
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
     core.turn();
@@ -538,7 +538,7 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
     expect(core.view).toMatchObject({ role: 'candidate', term: 1 });
   });
 
-  test('a refusal with a later term brings the candidate up to it', () => {
+  test('a pre-candidate adopts the later term of a rejection', () => {
     const core = new Core();
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
     core.turn();
@@ -546,7 +546,7 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
     expect(core.view).toMatchObject({ role: 'follower', term: 6 });
   });
 
-  test('a closed link ends the own stickiness only', () => {
+  test('grants pre-votes after the link to the leader closes, but not after another link closes', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
     core.turn();
@@ -559,8 +559,8 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
   });
 });
 
-describe('a node that is told to campaign', () => {
-  test('asks for votes at once, but not while it hears a leader', () => {
+describe('the campaign input', () => {
+  test('starts a pre-vote immediately unless there is a known leader', () => {
     const core = new Core();
     core.step({ kind: 'campaign' });
     expect(ofKind(core.take().sendNow, 'preVoteRequest')).toHaveLength(2);
@@ -572,7 +572,7 @@ describe('a node that is told to campaign', () => {
 });
 
 describe('thesis 6.2 a leader without a quorum', () => {
-  test('steps down after an election timeout, and not while a quorum answers', () => {
+  test('steps down one election timeout after the last reply from a quorum', () => {
     const core = new Core();
     core.lead();
     core.tick(40);
@@ -584,8 +584,8 @@ describe('thesis 6.2 a leader without a quorum', () => {
   });
 });
 
-describe('restarts of followers', () => {
-  test('a new boot is asked anew; what an older one promised does not count', () => {
+describe('follower restarts', () => {
+  test('probes a restarted follower again and ignores acknowledgements from its older boots', () => {
     const core = new Core();
     core.establish(2);
     core.propose('x');
@@ -602,11 +602,11 @@ describe('restarts of followers', () => {
   });
 });
 
-describe('what may be lost (suspect)', () => {
+describe('a suspect node, which may have lost entries', () => {
   const suspect = at(4, 2);
   const granted = { granted: true, doubt: null };
 
-  test('puts a vote for a shorter log in doubt', () => {
+  test('attaches a doubt to its vote for a log that ends before the suspect position', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
     for (const kind of ['preVoteRequest', 'voteRequest'] as const) {
       core.receive(2, asksVote(kind, 5, at(3, 2)));
@@ -614,7 +614,7 @@ describe('what may be lost (suspect)', () => {
     const output = core.turn();
     const inDoubt = [{ granted: true, doubt: suspect }];
     expect(ofKind(everything(output), 'preVoteReply')).toMatchObject(inDoubt);
-    // It is a vote all the same: given once in the term, and durable before it leaves.
+    // It is still a real vote: cast once per term, and durable before it is sent.
     expect(ofKind(output.sendAfterPersist, 'voteReply')).toMatchObject(inDoubt);
     expect(output.persist?.hardState).toEqual({ term: 5, votedFor: '2' });
     core.receive(3, asksVote('voteRequest', 5, at(4, 2)));
@@ -623,7 +623,7 @@ describe('what may be lost (suspect)', () => {
     expect(ofKind(everything(core.take()), 'voteReply')).toMatchObject([granted]);
   });
 
-  test('does not give a vote to a log that is shorter than what can be shown', () => {
+  test('rejects a candidate whose log is shorter than its remaining log', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
     for (const kind of ['preVoteRequest', 'voteRequest'] as const) {
       core.receive(2, asksVote(kind, 5, at(1, 1)));
@@ -634,7 +634,7 @@ describe('what may be lost (suspect)', () => {
     expect(ofKind(output, 'voteReply')).toMatchObject(refused);
   });
 
-  test('keeps a sole voter from leading, says so once, and any suspect from being made to lead', () => {
+  test('reports once and never leads as the sole voter, and ignores timeoutNow', () => {
     const alone = new Core({ voters: [1], terms: [1, 2], more: { suspect } });
     alone.tick(500);
     expect(alone.view).toMatchObject({ role: 'follower', leader: null, term: 2 });
@@ -646,7 +646,7 @@ describe('what may be lost (suspect)', () => {
     expect(core.view).toMatchObject({ role: 'follower', leader: '2', term: 2 });
   });
 
-  /** A suspect voter that asked for votes in earnest, with `preVoters` for it beforehand. */
+  /** Creates a suspect voter that has started a campaign and received these pre-vote replies. */
   function candidate(answers: Readonly<Record<number, VoteAnswer>>, voters = [1, 2, 3]): Core {
     const core = new Core({ voters, terms: [1, 2], more: { suspect } });
     for (let i = 0; i < 300 && core.view.role === 'follower'; i++) core.tick(1);
@@ -658,7 +658,7 @@ describe('what may be lost (suspect)', () => {
     return core;
   }
 
-  test('leaves the own vote uncounted: a quorum of others has to be sure', () => {
+  test('needs a quorum of other voters without doubts to win', () => {
     const core = candidate({ 2: granted });
     expect(core.view).toMatchObject({ role: 'preCandidate', term: 2 });
     core.receive(3, { kind: 'preVoteReply', term: term(3), ...granted });
@@ -673,11 +673,11 @@ describe('what may be lost (suspect)', () => {
     expect(notices).toContainEqual(news);
   });
 
-  test('is given up by the votes of all voters, and of no fewer; the highest doubt is told', () => {
+  test('wins despite doubts only if every voter grants its vote, and reports the highest doubt', () => {
     const doubt = at(9, 2);
     const core = candidate({ 2: { granted: true, doubt }, 3: { granted: true, doubt: suspect } });
     expect(core.view.role).toBe('candidate');
-    // What was said to the question does not count for the vote.
+    // Pre-vote replies do not count towards the vote.
     core.receive(2, { kind: 'voteReply', term: term(3), granted: true, doubt });
     expect(core.view.role).toBe('candidate');
     core.receive(3, { kind: 'voteReply', term: term(3), granted: true, doubt: suspect });
@@ -686,7 +686,7 @@ describe('what may be lost (suspect)', () => {
     expect(core.turn().notices).toContainEqual(news);
   });
 
-  test('is not given up by all voters that this node knows, while others vote by a later membership', () => {
+  test('does not win unanimously while a peer reports a later membership', () => {
     const votes = (toldAt: Position | null, doubt: Position | null) => {
       const core = new Core({ voters: [1, 2], terms: [1, 2], more: { suspect } });
       core.step({ kind: 'toldOfMembership', at: toldAt });
@@ -700,13 +700,13 @@ describe('what may be lost (suspect)', () => {
     expect(votes(at(3, 2), suspect)).toBe('preCandidate');
   });
 
-  test('is not given up when a voter that holds more refuses', () => {
+  test('stays suspect when a voter with a longer log rejects it', () => {
     const core = candidate({ 2: { granted: true, doubt: suspect } });
     core.receive(3, { kind: 'preVoteReply', term: term(2), granted: false, doubt: null });
     expect(core.view).toMatchObject({ role: 'follower', term: 2, suspect });
   });
 
-  test('answers to an earlier term are not counted in a later one', () => {
+  test('does not count votes from an earlier term', () => {
     const core = candidate({ 2: granted, 3: granted });
     core.receive(2, { kind: 'voteReply', term: term(3), granted: true, doubt: suspect });
     core.receive(3, heartbeat(4));
@@ -715,7 +715,7 @@ describe('what may be lost (suspect)', () => {
     expect(core.view).toMatchObject({ role: 'follower', term: 4, suspect });
   });
 
-  test('a vote that was sure stays so, a doubtful one may become sure, a refusal is older', () => {
+  test('ignores a stale doubt or rejection from a voter that has granted its vote without a doubt', () => {
     const core = candidate({ 2: granted, 3: granted });
     core.receive(2, { kind: 'voteReply', term: term(3), ...granted });
     core.receive(2, { kind: 'voteReply', term: term(3), granted: true, doubt: suspect });
@@ -724,7 +724,7 @@ describe('what may be lost (suspect)', () => {
     expect(core.turn().notices).toContainEqual(expect.objectContaining({ neverHeld: true }));
   });
 
-  test('comes back with a restart, and with it the question, until an entry of a later term is durable', () => {
+  test('is suspect again after a restart, until an entry of a later term is durable', () => {
     const core = candidate({ 2: granted, 3: granted });
     for (const voter of [2, 3])
       core.receive(voter, { kind: 'voteReply', term: term(3), ...granted });
@@ -736,7 +736,7 @@ describe('what may be lost (suspect)', () => {
     expect(after.view.suspect).toBeNull();
   });
 
-  test('is not left by a power cut where nobody could clear it: also as a lone voter takes in a second', () => {
+  test('marks the saves of a sole voter as alone, including the one that adds a second voter', () => {
     const core = new Core({ voters: [1], learners: [2] });
     core.lead();
     core.receive(2, appendReply(1, 1));
@@ -757,7 +757,7 @@ describe('what may be lost (suspect)', () => {
     expect(core.turn().persist?.alone, 'the second voter can clear it').toBe(false);
   });
 
-  test('acknowledges the verified prefix only, and is over once the log reaches it durably', () => {
+  test('acknowledges only the verified prefix, and recovers once the lost entries are durable again', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
     core.receive(2, append(3, at(2, 2)));
     expect(ofKind(core.turn().sendAfterPersist, 'appendReply')).toMatchObject([{ matched: 2 }]);
@@ -768,7 +768,7 @@ describe('what may be lost (suspect)', () => {
     expect(core.view.suspect).toBeNull();
   });
 
-  test('is not over by the report of a save that began before the entries came', () => {
+  test('stays suspect after a save that started before the entries arrived', () => {
     const core = new Core({ terms: [1, 2], more: { suspect } });
     core.receive(2, asksVote('voteRequest', 3, suspect));
     const vote = core.take();
@@ -779,7 +779,7 @@ describe('what may be lost (suspect)', () => {
     expect(core.view.suspect).toBeNull();
   });
 
-  test('is not over for a log of the same length that an earlier term wrote', () => {
+  test('stays suspect when its log regains its length with entries of an earlier term', () => {
     const core = new Core({ terms: [1, 1], term: 2, more: { suspect: at(2, 2) } });
     core.receive(2, asksVote('voteRequest', 3, at(2, 2)));
     core.turn();
@@ -791,8 +791,8 @@ describe('what may be lost (suspect)', () => {
     expect(core.view.suspect).toBeNull();
   });
 
-  test('commits nothing on the word of a heartbeat, which may speak of an earlier boot', () => {
-    // What rotted had put 2@2 in the place of 2@1, was acknowledged, and is committed.
+  test('ignores the commit index of a heartbeat, which may be based on an earlier boot', () => {
+    // The corrupted save had replaced 2@1 with 2@2, which was acknowledged and committed.
     const core = new Core({ terms: [1, 1], term: 2, more: { suspect: at(2, 2) } });
     core.receive(2, heartbeat(2, 2));
     expect(core.turn().committed).toEqual([]);
@@ -804,7 +804,7 @@ describe('what may be lost (suspect)', () => {
 });
 
 describe('thesis 6.4 reads', () => {
-  test('wait for a quorum that acknowledges a round begun after them', () => {
+  test('a read waits for a quorum to acknowledge a round that started after it', () => {
     const core = new Core();
     core.establish(2, 3);
     core.step({ kind: 'read', ref: 1 });
@@ -819,7 +819,7 @@ describe('thesis 6.4 reads', () => {
     expect(core.turn().reads).toEqual([{ ref: 2, index: 1 }]);
   });
 
-  test('answer with what was committed when the round began', () => {
+  test('a read returns the commit index from the start of its round', () => {
     const core = new Core();
     core.establish(2, 3);
     core.propose('x');
@@ -831,7 +831,7 @@ describe('thesis 6.4 reads', () => {
     expect(core.turn().reads).toEqual([{ ref: 1, index: 1 }]);
   });
 
-  test('wait until an entry of the own term is committed', () => {
+  test('a read waits until an entry of the current term is committed', () => {
     const core = new Core();
     core.lead();
     core.step({ kind: 'read', ref: 1 });
@@ -840,7 +840,7 @@ describe('thesis 6.4 reads', () => {
     expect(ofKind(core.turn().sendNow, 'heartbeat')).toMatchObject([{ round: 1 }, { round: 1 }]);
   });
 
-  test('of a sole voter need nobody', () => {
+  test('a sole voter serves a read immediately', () => {
     const core = new Core({ voters: [1] });
     core.tick(1);
     for (let i = 0; i < 3; i++) core.turn();
@@ -848,7 +848,7 @@ describe('thesis 6.4 reads', () => {
     expect(core.turn().reads).toEqual([{ ref: 1, index: 1 }]);
   });
 
-  test('that wait for those who lose their votes meanwhile are answered by the one who is left', () => {
+  test('pending reads complete when the voter that they wait for is removed', () => {
     const core = new Core({ voters: [1, 2] });
     core.establish(2);
     const asked = Array.from({ length: 12 }, (_, i) => i + 1);
@@ -856,7 +856,7 @@ describe('thesis 6.4 reads', () => {
       core.step({ kind: 'read', ref });
       expect(core.turn().reads).toEqual([]);
     }
-    // It acknowledges the log, and no round any more.
+    // Node 2 acknowledges the entry, but no further read round.
     core.change({ kind: 'remove', id: id(2) });
     core.turn();
     core.receive(2, appendReply(1, 2));
@@ -865,7 +865,7 @@ describe('thesis 6.4 reads', () => {
     expect(answered.map(({ ref }) => ref)).toEqual(asked);
   });
 
-  test('of a follower are one request a turn, and an answer serves all before it', () => {
+  test('a follower sends one request per iteration, and a reply covers all earlier requests', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
     core.turn();
@@ -882,7 +882,7 @@ describe('thesis 6.4 reads', () => {
     expect(core.turn().reads).toEqual([1, 2, 3].map((ref) => ({ ref, index: 8 })));
   });
 
-  test('of a follower take no answer of another term, nor one to an earlier boot', () => {
+  test('a follower ignores replies from another term or to an earlier boot', () => {
     const core = new Core({ term: 3 });
     core.receive(2, heartbeat(3));
     core.turn();
@@ -895,7 +895,7 @@ describe('thesis 6.4 reads', () => {
     expect(core.turn().reads).toEqual([{ ref: 1, index: 1 }]);
   });
 
-  test('are asked for again, and given back in the end', () => {
+  test('a follower retries a read and fails it after an election timeout', () => {
     const core = new Core();
     core.receive(2, heartbeat(1));
     core.turn();
@@ -912,11 +912,11 @@ describe('thesis 6.4 reads', () => {
     expect(core.turn().reads).toEqual([{ ref: 1, index: null }]);
   });
 
-  test('N3: a follower waits once at the leader, with its newest request', () => {
+  test('N3: the leader queues only the latest read request of each follower', () => {
     const leader = new Core();
     leader.lead();
     leader.turn();
-    // Nothing of this term is committed yet, so nobody is answered.
+    // No entry of this term is committed yet, so the leader does not reply.
     for (const n of [5, 6, 8, 7]) leader.receive(3, { kind: 'readRequest', term: term(1), n });
     leader.receive(2, { kind: 'readRequest', term: term(1), n: 1 });
     expect(ofKind(leader.turn().sendNow, 'readReply')).toEqual([]);
@@ -929,7 +929,7 @@ describe('thesis 6.4 reads', () => {
     ]);
   });
 
-  test('are given back when leadership moves, by leader and follower', () => {
+  test('leader and follower both fail pending reads when leadership changes', () => {
     const leader = new Core();
     leader.establish(2, 3);
     leader.step({ kind: 'read', ref: 1 });
@@ -955,7 +955,7 @@ describe('thesis 6.4 reads', () => {
 });
 
 describe('thesis 4.3 membership', () => {
-  test('a change waits for a commit of the own term, and for the change before it', () => {
+  test('a change requires a commit in the current term and no pending change', () => {
     const core = new Core();
     core.lead();
     core.change({ kind: 'add', id: id(4), address: 'x:1' });
@@ -991,7 +991,7 @@ describe('thesis 4.3 membership', () => {
     expect(receipt?.kind === 'refused' ? receipt.reason : receipt?.kind).toBe(kind);
   });
 
-  test('a condition that names another membership is refused as stale', () => {
+  test('rejects a change as stale if its condition names another membership', () => {
     const core = new Core();
     core.establish(2);
     core.change({ kind: 'add', id: id(4), address: 'x:1' }, at(0, 1));
@@ -999,7 +999,7 @@ describe('thesis 4.3 membership', () => {
     expect(core.turn().receipts).toMatchObject([{ reason: 'stale' }, { kind: 'appended' }]);
   });
 
-  test('the last voter stays, and there are bounds', () => {
+  test('rejects demoting the last voter and exceeding the member limit', () => {
     const core = new Core({ voters: [1], more: { membersMax: 1 } });
     core.tick(1);
     for (let i = 0; i < 3; i++) core.turn();
@@ -1008,7 +1008,7 @@ describe('thesis 4.3 membership', () => {
     expect(core.turn().receipts).toMatchObject([{ reason: 'lastVoter' }, { reason: 'tooMany' }]);
   });
 
-  test('a replacement takes the place of the one it replaces, who may stay as a parked learner', () => {
+  test('replaces a voter in place and can keep it as a parked learner', () => {
     const core = new Core({ learners: [4] });
     core.establish(2);
     core.receive(4, appendReply(1, 1));
@@ -1028,7 +1028,7 @@ describe('thesis 4.3 membership', () => {
     expect(core.view.changePending).toBe(true);
   });
 
-  test('a node that an uncommitted entry removes may still win for those who stay', () => {
+  test('a node removed by an uncommitted entry can still win an election', () => {
     const joint = {
       ...membershipOf([2, 3]),
       outgoing: [1, 2, 3].map(id),
@@ -1050,8 +1050,9 @@ describe('thesis 4.3 membership', () => {
     });
   });
 
-  test('and so may one that was started again, and knows no more what is committed', () => {
-    // Its log: the joint membership, which was committed before the final one was appended, and that.
+  test('such a node still campaigns after a restart has reset its commit index', () => {
+    // Its log has the joint membership and then the final one, which implies that the joint one is
+    // committed.
     const joint = {
       ...membershipOf([2]),
       outgoing: [1, 2].map(id),
@@ -1069,7 +1070,7 @@ describe('thesis 4.3 membership', () => {
     expect(core.view.role).toBe('preCandidate');
   });
 
-  test('a member that left is told until it knows', () => {
+  test('replicates to a removed member until it has seen its removal commit', () => {
     const core = new Core({ learners: [4] });
     core.establish(2);
     core.receive(4, appendReply(1, 1));
@@ -1086,8 +1087,8 @@ describe('thesis 4.3 membership', () => {
   });
 });
 
-describe('who was removed', () => {
-  /** Node 1 applied a membership of 1, 2 and 3 at 1@1. */
+describe('removed nodes', () => {
+  /** Creates node 1 with an applied membership of 1, 2 and 3 at 1@1. */
   function settled(): Core {
     const core = new Core({
       more: { snapshot: snapshotOf(membershipOf([1, 2, 3]), 3, 1) },
@@ -1099,7 +1100,7 @@ describe('who was removed', () => {
   test.each([
     { name: 'a stranger that was last listed before', memberIndex: 0, told: true },
     { name: 'one that knows a later entry that lists it', memberIndex: 2, told: false },
-  ])('$name is told: $told', ({ memberIndex, told }) => {
+  ])('replies removed to $name: $told', ({ memberIndex, told }) => {
     for (const kind of ['preVoteRequest', 'voteRequest'] as const) {
       const core = settled();
       core.receive(9, asksVote(kind, 2, at(3, 1), { memberIndex }));
@@ -1110,7 +1111,7 @@ describe('who was removed', () => {
     }
   });
 
-  test('one whose whole log is of earlier terms than the removal is told, whatever its index', () => {
+  test('replies removed, regardless of index, if the whole log of the sender predates the term of the removal', () => {
     const membershipAt = at(3, 2);
     const snapshot = { ...snapshotOf(membershipOf([1, 2, 3]), 3, 2), membershipAt };
     const asked: readonly [Message, number][] = [
@@ -1135,7 +1136,7 @@ describe('who was removed', () => {
     expect(listed.take().notices).toMatchObject([{ kind: 'toldRemoved' }]);
   });
 
-  test('a member is never told, nor anybody by a node that knows no membership, or a joint one', () => {
+  test('never replies removed to a member, or while the membership is empty or joint', () => {
     const member = settled();
     member.receive(2, { kind: 'lookFor', term: term(1), memberIndex: logIndex(0) });
     const fresh = new Core({ voters: [] });
@@ -1146,7 +1147,7 @@ describe('who was removed', () => {
     for (const core of [member, fresh, between]) expect(core.take().sendNow).toEqual([]);
   });
 
-  test('one that is being added again is judged by log and term', () => {
+  test('does not reply removed to a node that is being added again', () => {
     const core = new Core();
     core.establish(2);
     core.change({ kind: 'add', id: id(9), address: 'x:1' });
@@ -1155,7 +1156,7 @@ describe('who was removed', () => {
     expect(ofKind(core.turn().sendNow, 'removed')).toEqual([]);
   });
 
-  test('a learner that hears nobody asks again and again, and never campaigns', () => {
+  test('a learner without a leader keeps checking its membership and never campaigns', () => {
     const core = new Core({ voters: [2, 3], learners: [1] });
     let asked = 0;
     for (let i = 0; i < 400; i++) {
@@ -1166,7 +1167,7 @@ describe('who was removed', () => {
     expect(core.view).toMatchObject({ role: 'follower', term: 0 });
   });
 
-  test('a voter that may have lost entries asks as well, without a new term', () => {
+  test('a suspect voter keeps sending pre-votes without raising its term', () => {
     const core = new Core({ more: { suspect: at(5, 1) }, term: 1 });
     let asked = 0;
     for (let i = 0; i < 400; i++) {
@@ -1177,7 +1178,7 @@ describe('who was removed', () => {
     expect(core.view.term).toBe(1);
   });
 
-  test('being told is news only if it is not older than what lists us', () => {
+  test('ignores a removed message that is older than the last membership with this node', () => {
     const core = settled();
     core.receive(2, { kind: 'removed', term: term(1), membershipAt: nowhere });
     expect(core.take().notices).toEqual([]);

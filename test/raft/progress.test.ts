@@ -14,7 +14,9 @@ import {
 const one = logIndex(1);
 const boot = bootNumber(1);
 
-/** A follower of a leader with 10 entries, that acknowledged `matched`. */
+/**
+ * Creates the progress of a follower that has acknowledged `matched` of the leader's 10 entries.
+ */
 function streaming(matched: number): Progress {
   const p = newProgress(logIndex(10));
   hear(p, boot, logIndex(matched));
@@ -32,7 +34,7 @@ function inFlight(p: Progress, ...lasts: number[]): void {
 }
 
 describe('probe', () => {
-  test('begins after the end of the log', () => {
+  test('starts after the end of the log', () => {
     expect(newProgress(logIndex(10))).toMatchObject({ matched: 0, next: 11, active: false });
   });
 
@@ -41,17 +43,17 @@ describe('probe', () => {
     { previous: 10, agreeing: 4, next: 5, news: true },
     { previous: 10, agreeing: 0, next: 1, news: true },
     { previous: 9, agreeing: 4, next: 11, news: false },
-  ])('a refusal of $previous that may agree at $agreeing leads to $next', (row) => {
+  ])('a rejection of $previous with hint $agreeing sets next to $next', (row) => {
     const p = newProgress(logIndex(10));
     expect(refuse(p, logIndex(row.previous), logIndex(row.agreeing))).toBe(row.news);
     expect(p.next).toBe(row.next);
   });
 
-  test('turns to streaming where the logs agree', () => {
+  test('switches to replicate mode once the logs match', () => {
     expect(streaming(7)).toMatchObject({ matched: 7, next: 8, flow: { mode: 'replicate' } });
   });
 
-  test('an acknowledgement that says nothing new about the probe changes nothing', () => {
+  test('ignores an acknowledgement that is unrelated to the probe', () => {
     const p = newProgress(logIndex(10));
     acknowledge(p, logIndex(0), one);
     expect(p).toMatchObject({ next: 11, flow: { mode: 'probe' } });
@@ -59,7 +61,7 @@ describe('probe', () => {
 });
 
 describe('replicate', () => {
-  test('an acknowledgement frees the window up to it', () => {
+  test('an acknowledgement releases the in-flight appends that it covers', () => {
     const p = streaming(4);
     inFlight(p, 6, 8, 10);
     acknowledge(p, logIndex(8), one);
@@ -71,21 +73,21 @@ describe('replicate', () => {
     expect(p).toMatchObject({ matched: 8, next: 11 });
   });
 
-  test('an old acknowledgement takes nothing back', () => {
+  test('a stale acknowledgement does not lower matched or next', () => {
     const p = streaming(4);
     inFlight(p, 6);
     acknowledge(p, logIndex(2), one);
     expect(p).toMatchObject({ matched: 4, next: 7 });
   });
 
-  test('a refusal goes back to probing, not below what was promised', () => {
+  test('a rejection returns to probe mode, no lower than the match index', () => {
     const p = streaming(4);
     inFlight(p, 6, 8);
     expect(refuse(p, logIndex(6), logIndex(1))).toBe(true);
     expect(p).toMatchObject({ matched: 4, next: 5, flow: { mode: 'probe' } });
   });
 
-  test('a refusal of what was promised since is an old one', () => {
+  test('ignores a rejection of an index that has since been acknowledged', () => {
     const p = streaming(4);
     expect(refuse(p, logIndex(3), logIndex(1))).toBe(false);
     expect(p.flow.mode).toBe('replicate');
@@ -97,22 +99,25 @@ describe('snapshot', () => {
     { matched: 3, first: 8, mode: 'snapshot' },
     { matched: 7, first: 8, mode: 'replicate' },
     { matched: 9, first: 12, mode: 'replicate' },
-  ])('with $matched held of a log from $first it is $mode', ({ matched, first, mode }) => {
-    const p = newProgress(logIndex(10));
-    toSnapshot(p, logIndex(9), logIndex(10));
-    acknowledge(p, logIndex(matched), logIndex(first));
-    expect(p.flow.mode).toBe(mode);
-  });
+  ])(
+    'acknowledging $matched of a log that starts at $first results in $mode mode',
+    ({ matched, first, mode }) => {
+      const p = newProgress(logIndex(10));
+      toSnapshot(p, logIndex(9), logIndex(10));
+      acknowledge(p, logIndex(matched), logIndex(first));
+      expect(p.flow.mode).toBe(mode);
+    },
+  );
 });
 
 describe('boot', () => {
-  test('a newer boot makes everything be learnt anew', () => {
+  test('a higher boot number resets the progress', () => {
     const p = streaming(7);
     expect(hear(p, bootNumber(2), logIndex(7))).toBe(true);
     expect(p).toMatchObject({ matched: 0, next: 8, boot: 2, flow: { mode: 'probe' } });
   });
 
-  test('replies of an older boot do not count', () => {
+  test('ignores replies from an older boot', () => {
     const p = newProgress(logIndex(10));
     expect(hear(p, bootNumber(3), logIndex(0))).toBe(true);
     p.ticksQuiet = 5;
@@ -122,7 +127,7 @@ describe('boot', () => {
 });
 
 describe('catching up', () => {
-  test('a round ends when what was committed at its beginning is held', () => {
+  test('a round ends when the follower reaches the commit index from its start', () => {
     const p = newProgress(logIndex(10));
     hear(p, boot, logIndex(8));
     acknowledge(p, logIndex(7), one);
@@ -134,14 +139,14 @@ describe('catching up', () => {
     expect(p.roundTarget).toBe(9);
   });
 
-  test('the silent are not caught up', () => {
+  test('an unresponsive follower is not caught up', () => {
     const p = streaming(4);
     finishRound(p, logIndex(4));
     p.ticksQuiet = 50;
     expect(isCaughtUp(p, 50)).toBe(false);
   });
 
-  test('who needs a snapshot begins again', () => {
+  test('a follower that needs a snapshot starts a new round', () => {
     const p = streaming(4);
     finishRound(p, logIndex(4));
     toSnapshot(p, logIndex(9), logIndex(10));

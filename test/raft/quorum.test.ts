@@ -81,7 +81,7 @@ describe('voteOutcome()', () => {
     { m: membershipOf([1, 2, 3]), yes: [2, 3], unsure: [1], no: [], outcome: 'won' },
     { m: membershipOf([1, 2]), yes: [], unsure: [1, 2], no: [], outcome: 'wonByAll' },
     { m: membershipOf([1, 2]), yes: [1], unsure: [2], no: [], outcome: 'won' },
-    // What two of four never held, three of four never did.
+    // If two of four voters never had an entry, it cannot have reached a quorum of three.
     { m: membershipOf([1, 2, 3, 4]), yes: [1, 2], unsure: [3], no: [], outcome: 'won' },
     { m: membershipOf([1, 2, 3, 4]), yes: [1, 2], unsure: [], no: [3], outcome: 'open' },
     { m: membershipOf([1, 2, 3, 4]), yes: [1], unsure: [2, 3], no: [], outcome: 'open' },
@@ -97,7 +97,8 @@ describe('voteOutcome()', () => {
     { m: joint([1, 4, 5], [1, 2, 3]), yes: [4, 5, 3], unsure: [1, 2], no: [], outcome: 'wonByAll' },
     { m: joint([1, 4, 5], [1, 2, 3]), yes: [4, 5, 2, 3], unsure: [1], no: [], outcome: 'won' },
     { m: joint([1, 4, 5], [1, 2, 3]), yes: [4, 5], unsure: [1, 2], no: [3], outcome: 'lost' },
-    // What a lone voter lost may be how others became voters: it does not clear itself.
+    // A sole voter may have lost the entry that added other voters, so it cannot override its own
+    // doubt.
     { m: membershipOf([1]), yes: [], unsure: [1], no: [], outcome: 'lost' },
     { m: membershipOf([1], [2]), yes: [2], unsure: [1], no: [], outcome: 'lost' },
   ])(
@@ -115,7 +116,7 @@ const answersOf = (yes: readonly number[], no: readonly number[], unsure: readon
     ...no.map((name) => [id(name), { granted: false, doubt: null }] as const),
   ]);
 
-test('hasQuorum() of a joint membership needs both halves', () => {
+test('hasQuorum() needs both majorities of a joint membership', () => {
   const m = joint([1, 2], [3, 4, 5]);
   const agree = (...names: number[]) => hasQuorum(m, (voter) => names.map(id).includes(voter));
   expect(agree(1, 2, 3, 4)).toBe(true);

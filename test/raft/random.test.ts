@@ -1,13 +1,13 @@
-// Random lives of small clusters: messages lost, doubled and late, nodes that crash, power that fails
-// everywhere at once, records that rot, members that come and go. What may never happen is checked all
-// along; after healing, the cluster must go on.
+// Randomised runs of small clusters with lost, duplicated and delayed messages, crashes,
+// cluster-wide power failures, corrupted records and membership changes. Safety is checked
+// throughout, and the cluster must make progress once the faults stop.
 import { describe, expect, test } from 'vitest';
 import type { LogIndex, Membership, NodeId, Term } from '../../src/base/index.ts';
 import { clusterTime, isMember, prng, utf8 } from '../../src/base/index.ts';
 import type { Entry, MembershipChange, Output, Persist } from '../../src/raft/index.ts';
 import { id, membershipOf, snapshotOf, TestCluster, type TestNode } from './support/cluster.ts';
 
-/** What happened in all lives together: a generator that never gets somewhere is blind. */
+/** Counts events over all runs, to prove that the generator reaches every case. */
 const coverage = {
   elections: 0,
   commits: 0,
@@ -22,12 +22,15 @@ const coverage = {
   heldByNobody: 0,
 };
 
-/** Mostly the very same object; one that was packed is a copy. */
+/**
+ * Skips the deep comparison for identical objects, which is the usual case. Packed entries are
+ * copies.
+ */
 function expectSame(entry: Entry, known: Entry, what: string): void {
   if (entry !== known) expect(entry, what).toEqual(known);
 }
 
-/** Judges a whole cluster, from outside. */
+/** Checks the safety properties of a whole cluster from its outputs. */
 class Checker {
   readonly #leaders = new Map<Term, NodeId>();
   readonly #committed = new Map<LogIndex, Entry>();
@@ -79,7 +82,7 @@ class Checker {
     for (const ref of this.#reads.keys()) if (!refs.has(ref)) this.#reads.delete(ref);
   }
 
-  /** R5, pairwise on what is durable. */
+  /** Checks log matching (R5) between the durable logs of all nodes. */
   compareDisks(nodes: Iterable<TestNode>): void {
     const terms = new Map<string, { readonly entry: Entry; readonly before: Term | null }>();
     for (const { disk } of nodes) {
@@ -101,7 +104,7 @@ class Checker {
   }
 }
 
-/** How many nodes may be rotten, as far as this one's memberships go. */
+/** Returns how many nodes may be corrupted at once under this node's memberships. */
 function rottenMax({ disk }: TestNode): number {
   const memberships: Membership[] = [disk.snapshot.membership];
   for (const entry of disk.entries) {
@@ -147,10 +150,10 @@ class Life {
     for (const name of voters) this.cluster.addNode(name, snapshotOf(membershipOf(voters), 1, 1));
     for (const name of [6, 7]) this.cluster.addNode(name);
     for (const name of this.cluster.nodes.keys()) this.#paces.set(name, 1 + this.#roll(4));
-    // Every life has faults of its own: some never crash, some do little else. A mix that is the same
-    // for all would only meet what is likely under it.
+    // Each run draws its own fault weights: some never crash, and some do little else. A fixed mix
+    // would only reach the states that are likely under that mix.
     const swing = (weight: number) => weight * ([0, 1, 1, 3, 8][this.#roll(5)] ?? 0);
-    // And in some the disks are bad.
+    // Some runs have unreliable disks.
     const isSick = this.#roll(3) === 0;
     this.#lossPercent = [0, 3, 10, 30][this.#roll(4)] ?? 0;
     this.#latePercent = [0, 10, 50][this.#roll(3)] ?? 0;
@@ -197,7 +200,7 @@ class Life {
 
   #tickSome(): void {
     for (const node of this.cluster.nodes.values()) {
-      // Clocks differ: what one node takes for an election timeout is a moment for another.
+      // Clocks run at different speeds on different nodes.
       const pace = this.#paces.get(node.name) ?? 0;
       if (node.raft !== null && this.#roll(4) < pace) this.cluster.tick(node);
     }
@@ -206,7 +209,7 @@ class Life {
   #deliverSome(): void {
     const { packets } = this.cluster;
     for (let times = 1 + this.#roll(8); times > 0 && packets.length > 0; times--) {
-      // In order, or any of them, and once, twice or never.
+      // Packets may be reordered, duplicated or lost.
       const late = this.#roll(100) < this.#latePercent ? this.#roll(packets.length) : 0;
       const [packet] = packets.splice(late, 1);
       if (packet === undefined) return;
@@ -272,7 +275,7 @@ class Life {
   }
 
   #crash(node: TestNode, fate = this.#roll(3)): void {
-    // A save under way may have left a trace, or reached the disk, or neither.
+    // A pending save may be torn, completed or lost.
     const saving = node.saving?.persist ?? null;
     if (node.raft !== null && saving !== null) {
       if (fate === 0) this.#tear(node, saving);
@@ -287,7 +290,7 @@ class Life {
     if (disk.suspect !== before) coverage.torn++;
   }
 
-  /** The power fails everywhere, in the middle of saves, and comes back here and there. */
+  /** Cuts the power to all nodes during their saves, then restarts some of them. */
   #blackout(): void {
     const { cluster } = this;
     const leader = cluster.leader();
@@ -306,8 +309,8 @@ class Life {
   }
 
   /**
-   * A node stops, and the end of its log rots. Of a majority of any voters that count or counted fewer
-   * than all may be rotten at once: what they all lose nobody could keep.
+   * Crashes a node and corrupts the end of its log. A majority of any past or present voter set is
+   * never corrupted at once, because no protocol could recover entries that all of them lose.
    */
   #rot(): void {
     const node = this.#someNode();
@@ -351,7 +354,9 @@ class Life {
     }
   }
 
-  /** No more faults: a leader, a write that commits, and everybody who belongs knows it. */
+  /**
+   * Stops the faults and waits until a leader commits a write and every member has learnt of it.
+   */
   healAndProgress(): void {
     const { cluster } = this;
     cluster.heal();
@@ -399,8 +404,8 @@ const seeds = Number(process.env['RAFT_SEEDS'] ?? 60);
 const first = Number(process.env['RAFT_SEED'] ?? 1);
 const steps = Number(process.env['RAFT_STEPS'] ?? 2000);
 
-describe('random lives', () => {
-  test(`${seeds} seeds of ${steps} steps keep R1 to R12 and go on after healing`, {
+describe('randomised runs', () => {
+  test(`${seeds} seeds of ${steps} steps preserve R1 to R12 and make progress after healing`, {
     timeout: 3_600_000,
   }, () => {
     for (let seed = first; seed < first + seeds; seed++) {

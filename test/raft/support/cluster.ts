@@ -1,6 +1,5 @@
-// Kept whole: the directives of a story and the network they play on are read together.
-// A cluster in memory: real cores, disks that keep what was saved, a network that does as it is told.
-// Nothing happens by itself; tests and scenarios tick, deliver, cut and crash.
+// An in-memory cluster of real cores with fake disks and a fake network. It is fully passive: tests
+// and scenarios tick the nodes, deliver messages, cut links and crash nodes.
 import { expect } from 'vitest';
 import type { BootNumber, LogIndex, Membership, NodeId, Term } from '../../../src/base/index.ts';
 import {
@@ -89,7 +88,7 @@ export const defaults = {
 
 export type Tuning = Partial<Record<keyof typeof defaults, number>>;
 
-/** Options of a node that never ran, with what a test wants otherwise. */
+/** Returns the options of a new node, with the overrides in `more`. */
 export const optionsOf = (name: number | string, more: Partial<RaftOptions> = {}): RaftOptions => ({
   ...defaults,
   id: id(name),
@@ -102,7 +101,7 @@ export const optionsOf = (name: number | string, more: Partial<RaftOptions> = {}
   ...more,
 });
 
-/** What the tree of a real node would be: the applied commands, and the last membership among them. */
+/** Stands in for a node's tree: the applied index and the last applied membership. */
 type State = {
   readonly index: LogIndex;
   readonly membership: Membership;
@@ -112,19 +111,22 @@ type State = {
 const later = (a: Position | null, b: Position): Position =>
   a === null || b.term > a.term || (b.term === a.term && b.index > a.index) ? b : a;
 
-/** Saves that may rot, from the end: as many as a ring has slots. */
+/** How many of the latest saves can be corrupted. Matches the number of slots in a ring. */
 const undoneMax = 16;
 
-/** Keeps what was saved, and refuses what would not make a log. */
+/** Stores saves in memory and asserts that they form a valid log. */
 export class TestDisk {
   hardState: HardState;
   snapshot: SnapshotMeta;
   entries: Entry[] = [];
   boot = 0;
   suspect: Position | null = null;
-  /** What rotted and is not made good for yet. */
+  /** The highest position lost to corruption and not yet recovered. */
   rotten: Position | null = null;
-  /** The log before each of the last saves, and its end after it; none from before a snapshot. */
+  /**
+   * For each recent save since the last snapshot: the log before the save, and its last position
+   * afterwards.
+   */
   readonly #before: { readonly entries: Entry[]; readonly last: Position }[] = [];
 
   constructor(snapshot: SnapshotMeta) {
@@ -167,21 +169,24 @@ export class TestDisk {
     return position !== null && later(this.last, position) === this.last;
   }
 
-  /** The power fails while `persist` is saved: hard state first, then a trace of records without them. */
+  /**
+   * Simulates a power failure during a save: the hard state is written, and the entries leave only
+   * a suspect mark.
+   */
   tear(persist: Persist): void {
     if (persist.snapshot !== null) return;
     this.#saveVows(persist);
     const hasRecords = persist.entries.length > 0 || persist.truncateFrom !== null;
-    // A node that nobody could clear leaves no trace.
+    // A save marked `alone` leaves no suspect mark, because no peer could clear it.
     if (hasRecords && persist.alone !== true) this.suspect = later(this.suspect, persist.through);
   }
 
-  /** How many saves could rot. */
+  /** The number of saves that can be corrupted. */
   get rottable(): number {
     return this.#before.length;
   }
 
-  /** The last `saves` cannot be read any more: the log is what it was before them. */
+  /** Corrupts the last `saves` saves, which reverts the log to its state before them. */
   rot(saves: number): void {
     for (let i = 0; i < saves; i++) {
       const undone = this.#before.pop();
@@ -210,11 +215,11 @@ export class TestNode {
   /** `null` while crashed. */
   raft: Raft | null = null;
   state: State;
-  /** The output whose save did not end yet. */
+  /** The output whose save is pending. */
   saving: Output | null = null;
-  /** Saves end only when told. */
+  /** If true, saves complete only on an explicit `persist`. */
   isHeld = false;
-  /** Steps messages although a save is under way, which no driver may do. */
+  /** If true, messages are processed during a save, which a real driver must not do. */
   isImpatient = false;
   readonly inbox: Input[] = [];
 
@@ -236,7 +241,7 @@ export type Packet = {
   readonly message: Message;
 };
 
-/** What a test may listen to. */
+/** Callbacks that let a test observe the cluster. */
 export type Watcher = {
   readonly delivered?: (packet: Packet) => void;
   readonly output?: (node: TestNode, output: Output) => void;
@@ -246,7 +251,7 @@ export type Watcher = {
 export class TestCluster {
   readonly nodes = new Map<NodeId, TestNode>();
   packets: Packet[] = [];
-  /** Directed links that carry nothing: "1->2". */
+  /** Directed links that drop all packets, such as "1->2". */
   readonly cuts = new Set<string>();
   readonly #tuning: Tuning;
   readonly #watcher: Watcher;
@@ -262,7 +267,7 @@ export class TestCluster {
     this.#seed = seed;
   }
 
-  /** A node that begins with `snapshot` as its base, and runs. */
+  /** Adds and starts a node whose log base is `snapshot`. */
   addNode(name: number | string, snapshot: SnapshotMeta = noSnapshot): TestNode {
     const node = new TestNode(id(name), snapshot);
     this.nodes.set(node.name, node);
@@ -295,20 +300,22 @@ export class TestCluster {
     );
   }
 
-  /** Everything not on disk is gone, and what it waited for. */
+  /** Discards the node's volatile state and pending inputs. */
   crash(node: TestNode): void {
     node.raft = null;
     node.saving = null;
     node.inbox.length = 0;
   }
 
-  /** Gives one input, and turns. */
+  /** Queues one input and runs the driver loop. */
   step(node: TestNode, input: Input): void {
     node.inbox.push(input);
     this.turn(node);
   }
 
-  /** Turns as a driver does: step all that waits, take, send, save, report, promise, apply. */
+  /**
+   * Runs the driver loop: step, take, send, save, report the save, send acknowledgements, apply.
+   */
   turn(node: TestNode): void {
     const { raft } = node;
     if (raft === null) return;
@@ -330,7 +337,7 @@ export class TestCluster {
     }
   }
 
-  /** Ends the save that is held. */
+  /** Completes the held save. */
   persist(node: TestNode): void {
     const { raft, saving } = node;
     if (raft === null || saving === null) throw new Error(`${node.name} saves nothing`);
@@ -364,7 +371,7 @@ export class TestCluster {
     }
   }
 
-  /** Hands over one packet, unless its link is cut or nobody is there. */
+  /** Delivers one packet, unless the link is cut or the receiver is down. */
   deliver(packet: Packet): void {
     const receiver = this.nodes.get(packet.to);
     const isLost =
@@ -380,7 +387,7 @@ export class TestCluster {
       this.#reportStream(packet, packet.message.meta, !isLost);
   }
 
-  /** The network loses a packet. A stream that broke is reported to its sender, as drivers do. */
+  /** Drops a packet. Like a real driver, reports a failed snapshot stream to its sender. */
   lose(packet: Packet): void {
     if (packet.message.kind === 'snapshot') this.#reportStream(packet, packet.message.meta, false);
   }
@@ -391,12 +398,12 @@ export class TestCluster {
     this.step(sender, { kind: 'snapshotSent', to: packet.to, index, delivered });
   }
 
-  /** Hands over what is under way now; what comes of it waits. */
+  /** Delivers the packets currently in flight, but not the packets that they trigger. */
   deliverRound(): void {
     for (const packet of this.packets.splice(0)) this.deliver(packet);
   }
 
-  /** Hands over everything until nothing is under way. */
+  /** Delivers packets until none is in flight. */
   stabilize(): void {
     for (let i = 0; this.packets.length > 0; i++) {
       if (i > 1000) throw new Error('the cluster never comes to rest');
@@ -408,7 +415,7 @@ export class TestCluster {
     for (let i = 0; i < times; i++) this.step(node, { kind: 'tick' });
   }
 
-  /** Ticks everybody together, delivering in between, `times` over. */
+  /** Ticks every node and delivers all packets, `times` times. */
   run(times: number): void {
     for (let i = 0; i < times; i++) {
       for (const node of this.nodes.values()) if (node.raft !== null) this.tick(node);
@@ -416,11 +423,11 @@ export class TestCluster {
     }
   }
 
-  /** Ticks `node` until it asks for votes. */
+  /** Ticks `node` until it campaigns. */
   campaign(node: TestNode): void {
     const { raft } = node;
     const before = this.packets.length;
-    // One that asked already asks again.
+    // A pre-candidate does not change role when it campaigns again.
     const isAsking = raft?.view().role === 'preCandidate';
     const limit = 3 * defaults.electionTimeoutTicks;
     for (let i = 0; i < limit; i++) {
@@ -430,7 +437,7 @@ export class TestCluster {
     }
   }
 
-  /** A snapshot at the applied index; the log keeps `keep` entries before it. */
+  /** Takes a snapshot at the applied index, and keeps `keep` entries before it in the log. */
   compact(node: TestNode, keep = 0): void {
     const { raft, state, disk } = node;
     if (raft === null || state.index <= disk.snapshot.index) return;
@@ -463,7 +470,7 @@ export class TestCluster {
     });
   }
 
-  /** The leader of the highest term among those that run, if there is one. */
+  /** Returns the running leader with the highest term, if any. */
   leader(): TestNode | null {
     let best: TestNode | null = null;
     let bestTerm = -1;
@@ -494,10 +501,10 @@ export class TestCluster {
   }
 }
 
-/** Makes `name` campaign, and lets everybody answer. */
+/** Makes `name` campaign and delivers messages until it wins. */
 export function elect(cluster: TestCluster, name: number): TestNode {
   const node = cluster.node(name);
-  // Whoever led is forgotten first, as after its death.
+  // First make every node drop the old leader, as if it had died.
   for (const other of cluster.nodes.values()) {
     const leader = other.raft?.view().leader ?? null;
     if (leader !== null) cluster.step(other, { kind: 'linkClosed', peer: leader });

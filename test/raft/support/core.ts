@@ -1,4 +1,4 @@
-// One core by itself, fed by hand: for tests of a single clause.
+// Drives a single core by hand, for tests of one protocol rule.
 import { expect } from 'vitest';
 import type { Membership, NodeId } from '../../../src/base/index.ts';
 import { bootNumber, clusterTime, logIndex, term, utf8 } from '../../../src/base/index.ts';
@@ -16,7 +16,7 @@ import { Raft } from '../../../src/raft/index.ts';
 import { outputOf } from '../../support/output.ts';
 import { at, command, id, membershipOf, optionsOf, snapshotOf } from './cluster.ts';
 
-/** Entries whose terms are these, from index 1 on. */
+/** Creates entries with these terms, starting at index `from`. */
 export const entriesOf = (terms: readonly number[], from = 1): Entry[] =>
   terms.map((it, i) => command(from + i, it, `${from + i}@${it}`));
 
@@ -76,7 +76,7 @@ type Start = {
   readonly more?: Partial<RaftOptions>;
 };
 
-/** Node 1, of voters 1, 2 and 3 unless told otherwise. */
+/** Node 1. By default, the voters are 1, 2 and 3. */
 export class Core {
   readonly raft: Raft;
 
@@ -124,7 +124,7 @@ export class Core {
     this.step({ kind: 'changeMembership', ref: 1, change, ifMembershipAt, time: clusterTime(0) });
   }
 
-  /** What one take gives; its save is not reported. */
+  /** Calls `take` once without reporting the save as durable. */
   take(): Output {
     const output = this.raft.take();
     this.raft.check();
@@ -135,7 +135,10 @@ export class Core {
     if (persist !== null) this.step({ kind: 'persisted', through: persist.through });
   }
 
-  /** A whole turn: take, save, report, apply; then once more for what follows from that. */
+  /**
+   * Runs one loop iteration: takes the output, reports the save as durable and applies the
+   * committed entries.
+   */
   turn(): Output {
     const output = this.take();
     this.persisted(output);
@@ -144,7 +147,7 @@ export class Core {
     return output;
   }
 
-  /** Campaigns and wins with the vote of node 2, and gives the first turn as leader. */
+  /** Wins an election and returns the output of the first iteration as leader. */
   lead(): Output {
     for (let i = 0; i < 200 && this.view.role === 'follower'; i++) this.tick(1);
     this.turn();
@@ -167,7 +170,7 @@ export class Core {
     return this.turn();
   }
 
-  /** Leads, with everything committed by the acknowledgements of `followers`. */
+  /** Becomes leader and commits the whole log with acknowledgements from `followers`. */
   establish(...followers: number[]): void {
     this.lead();
     for (const follower of followers)
@@ -180,7 +183,7 @@ export class Core {
 
 export type Sent = { readonly to: NodeId; readonly message: Message };
 
-/** Messages of one kind among those sent. */
+/** Filters the sent messages by kind. */
 export function ofKind<K extends Message['kind']>(
   sent: readonly Sent[],
   kind: K,

@@ -1,4 +1,4 @@
-// The verbs of raft's scenarios, and what they print.
+// The directives of the Raft scenario files, and their output format.
 
 import { bootNumber, logIndex, term as termOf } from '../../../src/base/index.ts';
 import {
@@ -51,7 +51,7 @@ class Story {
     if (entry.kind !== 'noop') this.#lines.push(`${name} applies ${describeEntry(entry)}`);
   }
 
-  /** What was seen since the last directive. */
+  /** Returns the output recorded since the last directive. */
   #seen(): string {
     const lines = this.#lines.splice(0);
     return lines.length === 0 ? 'nothing' : lines.join('\n');
@@ -66,7 +66,10 @@ class Story {
     return this.#seen();
   }
 
-  /** Handlers that act on the first word's node and then show what was seen. */
+  /**
+   * Creates a handler that acts on the node named by the first argument and returns the recorded
+   * output.
+   */
   #on(act: (node: TestNode, directive: Directive) => void): (directive: Directive) => string {
     return (directive) => {
       act(this.#first(directive), directive);
@@ -88,7 +91,7 @@ class Story {
   #setting(): Handlers {
     const cluster = this.#cluster;
     return {
-      // nodes 1 2 3 [learners=4,5] [fresh=6]: fresh ones hold nothing and know nobody.
+      // nodes 1 2 3 [learners=4,5] [fresh=6]: fresh nodes have an empty log and no membership.
       nodes: ({ words, args }) => {
         const learners = list(args.get('learners'));
         const base = snapshotOf(membershipOf(words, learners));
@@ -96,7 +99,7 @@ class Story {
         for (const name of list(args.get('fresh'))) cluster.addNode(name);
         return this.#seen();
       },
-      // node 1 voters=1,2,3 terms=1,1,4 term=6: a node whose log holds entries of these terms.
+      // node 1 voters=1,2,3 terms=1,1,4 term=6: adds a node whose log entries have these terms.
       node: ({ words, args }) => {
         const node = cluster.addNode(
           words[0] ?? '',
@@ -108,18 +111,18 @@ class Story {
         cluster.start(node);
         return this.#seen();
       },
-      // limit appendEntriesMax=1: for nodes that start later.
+      // limit appendEntriesMax=1: applies to nodes started afterwards.
       limit: ({ args }) => {
         const most = args.get('appendEntriesMax');
         if (most !== undefined) this.#tuning.appendEntriesMax = Number(most);
         return this.#seen();
       },
-      // messages on|off: show what is delivered.
+      // messages on|off: prints delivered messages.
       messages: ({ words }) => {
         this.#showsMessages = words[0] === 'on';
         return this.#seen();
       },
-      // suspect 2 at=5@3: this node's disk once held more than it can show.
+      // suspect 2 at=5@3: marks the node as having lost entries up to this position.
       suspect: ({ words, args }) => {
         const node = cluster.node(words[0] ?? '');
         node.disk.suspect = position(args.get('at') ?? '');
@@ -133,58 +136,59 @@ class Story {
   #world(): Handlers {
     const cluster = this.#cluster;
     return {
-      // deliver [1->2] [kind=voteReply]: what is under way, once; its consequences wait.
+      // deliver [1->2] [kind=voteReply]: delivers the matching messages in flight, but not their
+      // replies.
       deliver: (directive) => {
         for (const packet of this.#pick(directive)) cluster.deliver(packet);
         return this.#seen();
       },
-      // lose [1->2] [kind=voteReply]: what is under way never arrives.
+      // lose [1->2] [kind=voteReply]: drops the matching messages in flight.
       lose: (directive) => {
         for (const packet of this.#pick(directive)) cluster.lose(packet);
         return this.#seen();
       },
-      // stabilize: deliver until nothing is under way.
+      // stabilize: delivers messages until none is in flight.
       stabilize: () => {
         cluster.stabilize();
         return this.#seen();
       },
-      // run times=10: tick everybody, delivering in between.
+      // run times=10: ticks every node, and delivers messages after each tick.
       run: ({ args }) => {
         cluster.run(Number(args.get('times')));
         return this.#seen();
       },
-      // drop 1->3: this link carries nothing from now on.
+      // drop 1->3: cuts this link.
       drop: ({ words }) => {
         for (const word of words) cluster.cuts.add(word);
         return this.#seen();
       },
-      // isolate 1: no link from or to it carries anything.
+      // isolate 1: cuts all links to and from the node.
       isolate: this.#on(({ name }) => cluster.isolate(name)),
-      // heal: every link carries again.
+      // heal: restores all links.
       heal: () => {
         cluster.heal();
         return this.#seen();
       },
-      // crash 2: what is not on its disk is gone.
+      // crash 2: discards the node's volatile state.
       crash: this.#on((node) => cluster.crash(node)),
       // restart 2
       restart: this.#on((node) => cluster.start(node)),
-      // hold 1: its saves end only when told.
+      // hold 1: the node's saves complete only on `persist`.
       hold: this.#on((node) => {
         node.isHeld = true;
       }),
-      // persist 1: the save under way ends.
+      // persist 1: completes the pending save.
       persist: this.#on((node) => cluster.persist(node)),
-      // release 1: saves end by themselves again.
+      // release 1: saves complete automatically again.
       release: this.#on((node) => {
         node.isHeld = false;
         if (node.saving !== null) cluster.persist(node);
       }),
-      // impatient 1: it steps messages while it saves, as no driver may.
+      // impatient 1: the node processes messages during a save, which a real driver must not do.
       impatient: this.#on((node) => {
         node.isImpatient = true;
       }),
-      // compact 1 [keep=2]: a snapshot at its applied index replaces its log.
+      // compact 1 [keep=2]: takes a snapshot at the applied index and compacts the log.
       compact: this.#on((node, { args }) => cluster.compact(node, Number(args.get('keep') ?? 0))),
     };
   }
@@ -194,11 +198,11 @@ class Story {
     return {
       // tick 1 [times=5]
       tick: this.#on((node, { args }) => cluster.tick(node, Number(args.get('times') ?? 1))),
-      // campaign 1: tick it until it asks for votes.
+      // campaign 1: ticks the node until it campaigns.
       campaign: this.#on((node) => cluster.campaign(node)),
-      // elect 1: campaign, and let everybody answer.
+      // elect 1: campaigns and delivers messages until the node wins.
       elect: this.#on(({ name }) => void elect(cluster, Number(name))),
-      // propose 1 x y: two commands, in one go.
+      // propose 1 x y: proposes two commands.
       propose: this.#on((node, { words, args }) => {
         const only = args.get('onlyInTerm');
         const text = words.slice(1);
@@ -221,7 +225,7 @@ class Story {
 
   #byHand(): Handlers {
     return {
-      // receive 3 from=1 term=2 previous=1@1 entries=2@1,3@2 [commit=1]: an append made by hand.
+      // receive 3 from=1 term=2 previous=1@1 entries=2@1,3@2 [commit=1]: injects an append request.
       receive: this.#on((node, { args }) => {
         const entries = list(args.get('entries')).map((text) => {
           const { index, term } = position(text);
@@ -243,7 +247,7 @@ class Story {
   #changes(): Handlers {
     const second = ({ words }: Directive) => id(words[1] ?? '');
     return {
-      // add 1 4: ask node 1 to add node 4. The same for the others.
+      // add 1 4: asks node 1 to add node 4. promote, demote and remove take the same arguments.
       add: (d) => this.#change(d, { kind: 'add', id: second(d), address: `host${second(d)}:1` }),
       promote: (d) => this.#change(d, { kind: 'promote', id: second(d) }),
       demote: (d) =>
@@ -266,14 +270,14 @@ class Story {
       return words.length === 0 ? all : all.filter(({ name }) => words.includes(name));
     };
     return {
-      // state [1 2]: what each node believes.
+      // state [1 2]: prints the state of each node.
       state: (d) =>
         some(d)
           .map((node) => node.raft?.describe() ?? `${node.name} crashed`)
           .join('\n'),
-      // under-way: what is sent and not delivered.
+      // under-way: prints the messages in flight.
       'under-way': () => this.#cluster.packets.map(describePacket).join('\n') || 'nothing',
-      // log [1 2]: what each node's disk holds.
+      // log [1 2]: prints the durable log of each node.
       log: (d) => some(d).map(describeDisk).join('\n'),
     };
   }
@@ -339,5 +343,5 @@ function describeReceipt(receipt: Receipt): string {
   }
 }
 
-/** A new cluster for one scenario file. */
+/** Creates a new cluster for one scenario file. */
 export const beginStory = (): Handlers => new Story().handlers();
