@@ -247,17 +247,26 @@ export class Keeping {
     this.#saving = last;
     const timer = setTimeout(() => last.abort(), limits.keptLeaveMs);
     void aborted(hurry).then(() => last.abort());
-    this.#work = this.#work.then(() => this.#saveAll(false, last.signal));
-    const isDone = await Promise.race([
-      this.#work.then(() => true),
-      aborted(last.signal).then(() => false),
-    ]);
+    // Published first, so that `-stop` reports the loss if this process is killed during the save.
+    const markUnfinished = () => {
+      for (const one of this.#ones) {
+        const { isCopy, problem } = one.view;
+        if (!isCopy && problem === null)
+          this.#tell(one, { problem: 'the final save has not finished' });
+      }
+    };
+    markUnfinished();
+    this.#work = this.#work.then(() => {
+      // A periodic save that was still running may have cleared it.
+      markUnfinished();
+      return this.#saveAll(false, last.signal);
+    });
+    await Promise.race([this.#work, aborted(last.signal)]);
+    if (last.signal.aborted) markUnfinished();
     clearTimeout(timer);
     this.#saving = null;
     for (const one of this.#ones) {
-      const { folder, isCopy, problem: why } = one.view;
-      if (!isDone && !isCopy && why === null) this.#tell(one, { problem: 'there was no time' });
-      const { problem } = one.view;
+      const { folder, problem } = one.view;
       if (problem !== null) note(`what changed last in "${folder}" was NOT SAVED: ${problem}`);
     }
   }
@@ -296,7 +305,7 @@ export class Keeping {
         // What a stop interrupts is done once more after it.
         if (!(isRunning && signal.aborted)) this.#tell(one, failureOf(error));
       }
-      if (!isRunning) continue;
+      if (!isRunning || signal.aborted) continue;
       const change = changeText(before, one.view);
       if (change !== null) this.#report(change, one);
       if (kept instanceof KeptFolder && one.view.problem === null)

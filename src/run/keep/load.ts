@@ -15,11 +15,9 @@ import { type Part, type Sealing, sumOf } from './packs.ts';
 import { setPermissions } from './permissions.ts';
 import { decodeList, type Entry, type Known, type SaveList } from './save-list.ts';
 import { at, scan, stampStepMs } from './scan.ts';
+import { filesPerTurn } from './slices.ts';
 
 export type Source = { readonly store: ObjectStore; readonly sealing: Sealing };
-
-/** The second supervisor process kills this one if its event loop is blocked for a few seconds. */
-const filesPerTurn = 500;
 
 /** @throws ERR_BACKUP_CORRUPT also for one that is not there. */
 export async function readObject({ sealing, store }: Source, name: string): Promise<Uint8Array> {
@@ -28,8 +26,11 @@ export async function readObject({ sealing, store }: Source, name: string): Prom
   throw new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" is missing in ${store.name}`);
 }
 
-export const readList = async (source: Source, name: string): Promise<SaveList> =>
-  decodeList(name, await readObject(source, name));
+export async function readList(source: Source, name: string): Promise<SaveList> {
+  const bytes = await readObject(source, name);
+  await turn();
+  return decodeList(name, bytes);
+}
 
 /** Writes a save into the empty folder `root`, and resolves with what this machine knows of its files then. */
 export async function load(

@@ -76,9 +76,9 @@ export function writeOwn(root: string, file: string, value: unknown): void {
 }
 
 /** The same for what is large, and written while a program keeps the disk busy. */
-export async function writeOwnSlowly(root: string, file: string, value: unknown): Promise<void> {
+export async function writeOwnSlowly(root: string, file: string, json: Uint8Array): Promise<void> {
   const [path, draft] = draftOf(root, file);
-  await writeFile(draft, JSON.stringify(value), { mode: 0o600, flush: true });
+  await writeFile(draft, json, { mode: 0o600, flush: true });
   renameSync(draft, path);
 }
 

@@ -1,7 +1,8 @@
 import { constants } from 'node:buffer';
-import { ClusterError, decodeText, limits, utf8 } from '../../base/index.ts';
+import { ClusterError, decodeText, limits } from '../../base/index.ts';
 import type { Part } from './packs.ts';
 import type { Found, Permissions } from './scan.ts';
+import { encodeInSlices } from './slices.ts';
 
 /** A file, folder or link as it was saved. */
 export type Entry = Omit<Found, 'bytes' | 'stamp'> & { readonly parts: readonly Part[] };
@@ -30,7 +31,8 @@ export type SaveList = {
 
 export const entryOf = ({ stamp: _, sums: __, ...entry }: Known): Entry => entry;
 
-export const encodeList = (list: SaveList): Uint8Array => utf8(JSON.stringify(list));
+export const encodeList = ({ entries, ...head }: SaveList): Promise<Uint8Array> =>
+  encodeInSlices(head, 'entries', entries);
 
 /** The largest object that is read. 0.2.0 wrote lists of any size that fits into a string. */
 export const keptObjectBytesMax = constants.MAX_STRING_LENGTH;

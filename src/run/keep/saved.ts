@@ -3,6 +3,7 @@ import { packsFolder } from './names.ts';
 import { modifiedAt, readOwn, removeOwn, writeOwnSlowly } from './own-files.ts';
 import type { ConsistentSave, Entry, Known } from './save-list.ts';
 import type { Permissions } from './scan.ts';
+import { encodeInSlices } from './slices.ts';
 
 /** A consistent save that is retained while newer saves are inconsistent. */
 export type Fallback = ConsistentSave & { readonly packs: readonly string[] };
@@ -35,9 +36,9 @@ export function readSaved(root: string): Saved | null {
   return saved && { ...saved, asOf: saved.asOf ?? modifiedAt(root, 'saved') };
 }
 
-export async function writeSaved(root: string, saved: Saved): Promise<void> {
+export async function writeSaved(root: string, { known, ...head }: Saved): Promise<void> {
   try {
-    await writeOwnSlowly(root, 'saved', saved);
+    await writeOwnSlowly(root, 'saved', await encodeInSlices(head, 'known', known));
   } catch {
     // An outdated record would be mistaken for the latest save.
     removeOwn(root, 'saved');

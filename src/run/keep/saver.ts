@@ -61,8 +61,11 @@ export async function save(place: Place, request: SaveRequest): Promise<Saved> {
   const isReusable =
     last !== null && !isForced && lostObjects === 0 && isDeepStrictEqual(last.root, permissions);
   if (isReusable && last.isConsistent && matches(found, known)) return { ...last, asOf };
+  await turn();
   checkListSize(root, found);
+  await turn();
   const { files, isConsistent } = await upload(place, processes, { found, known, lost });
+  await turn();
   const state = { isConsistent, asOf, root: permissions, known: files };
   if (isReusable && last.isConsistent === isConsistent && sameFiles(last.known, files)) {
     return { ...last, ...state };
@@ -106,7 +109,7 @@ async function publish(
   const stored = await listPacks(store);
   if (![...packsOf(known)].every((pack) => stored.has(pack))) throw vanished();
   const name = await nextName();
-  const body = encodeList({
+  const body = await encodeList({
     format: 1,
     savedAt: new Date().toISOString(),
     isConsistent,

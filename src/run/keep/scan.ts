@@ -10,6 +10,7 @@ import {
 import { setImmediate as turn } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
 import { codeOf } from '../folder.ts';
+import { filesPerTurn } from './slices.ts';
 
 export type Permissions = { readonly mode: number; readonly uid: number; readonly gid: number };
 
@@ -119,7 +120,7 @@ export async function scan(
         `"${root}" holds more than ${limits.keptFilesMax} files`,
       );
     }
-    if (all.length % 1000 === 0) await turn();
+    if (all.length % filesPerTurn === 0) await turn();
   }
   return all;
 }

@@ -84,3 +84,16 @@ it('-before-save copies excluded data into the first save, and its failure after
   await there.start();
   expect(readFileSync(join(there.root, 'copy'), 'utf8')).toBe('data');
 });
+
+it('reports the data as not saved until the final save has finished', async () => {
+  const { folder, state } = aRun('shop');
+  folder.make();
+  const commands = { save: 'true', load: null };
+  const plan = { places: [], commands, beforeSave: null, cwd: state, env: {}, lastStart: null };
+  const keeping = new Keeping(folder, plan);
+  await keeping.prepare(null, () => undefined, never);
+  const leaving = keeping.leave(() => undefined, never);
+  expect(keptViews(folder)[0]?.problem).toBe('the final save has not finished');
+  await leaving;
+  expect(keptViews(folder)[0]?.problem).toBeNull();
+});

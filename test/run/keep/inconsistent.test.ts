@@ -79,7 +79,7 @@ it('offers only the newest save if the consistent one is incomplete', async () =
 it('finds the consistent save among the lists that 0.2.0 wrote', async () => {
   const { folder, saved, store } = await torn(60_000, 60_000);
   const { lastConsistent: _, root: __, ...list } = await readList({ store, sealing }, saved.name);
-  await store.create(saved.name, sealing.seal(saved.name, encodeList(list)));
+  await store.create(saved.name, sealing.seal(saved.name, await encodeList(list)));
   const there = folder('there');
   await there.start();
   expect(contents(there.root)).toBe('consistent');

@@ -42,7 +42,7 @@ const entry = (path, kind, more) => ({
   parts: [],
   ...more,
 });
-const list = encodeList({
+const list = await encodeList({
   format: 1,
   savedAt: '2024-01-01T00:00:00.000Z',
   isConsistent: true,
