@@ -35,6 +35,7 @@ const onlyByName: ReadonlySet<string> = new Set([
   'hostile',
   'immortal',
   'keys',
+  'kill-in-snapshot',
   'memory',
   'registry-down',
   'replicas',

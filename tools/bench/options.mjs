@@ -13,7 +13,7 @@ Three nodes on loopback, data on disk, fsync on; each case in rounds; one table 
   --together          loads all at the same time, not in turns: on a busy machine "node us" compares best so
   --dist FOLDER       a build other than this checkout's: a checkout that is built, or its dist
   --failovers N       kills and stops of the leader (default 30; of a peer's a third)
-  --files-part P      of the files of the large cases, and of services, for a quick look (default 1)
+  --files-part P      scales the files, services and watches of the large cases, for a quick run (default 1)
   --every BYTES       put-snapshot: a snapshot after so many bytes of log (default 40000000; 0: the node's own measure)
   --load go|node      what drives doozer's frames (default go, if it is there)
   --node-args="..."   words for node before doozerd, such as --cpu-prof

@@ -2,6 +2,8 @@
 import { backupCases } from './backup.mjs';
 import { failoverCases } from './failover.mjs';
 import { gatewayCases } from './gateway.mjs';
+import { growthCases } from './growth.mjs';
+import { httpWatchesCase } from './http-watches.mjs';
 import { idleCase } from './idle.mjs';
 import { keysCase } from './keys.mjs';
 import { largeCases } from './large.mjs';
@@ -15,6 +17,7 @@ import { stalledCases } from './stalled.mjs';
 import { stallsCase } from './stalls.mjs';
 import { trafficCases } from './traffic.mjs';
 import { watchCases } from './watching.mjs';
+import { webViewCases } from './web-view.mjs';
 
 /**
  * A case: { name, about, systems, metrics, open, rounds? }. `open(stage)` makes things ready for one contender and
@@ -37,6 +40,9 @@ export const cases = [
   ...gatewayCases,
   keysCase,
   ...replicaCases,
+  ...growthCases,
+  httpWatchesCase,
+  ...webViewCases,
   idleCase,
   microCase,
 ];

@@ -1,0 +1,129 @@
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { connect } from '../../src/connect/index.ts';
+import { numbersGiven } from '../support/options.ts';
+import { type Doozerd, freePorts, type Scratch, top } from '../support/processes.ts';
+import type { Story } from '../support/story.ts';
+import { expect, pause, until } from '../support/wait.ts';
+
+const writerCount = 32;
+const valueBytes = 100;
+/** The layout of the files that make-folder.mjs writes. */
+const filesPerDirectory = 1000;
+const killDelayMsMax = 1500;
+const makeFolder = join(top, 'tools', 'bench', 'programs', 'make-folder.mjs');
+
+/** Each writer sets one file to increasing numbers. */
+type Writer = { readonly path: string; sent: number; acknowledged: number };
+
+const connectTo = (address: string) => connect({ addresses: [address], openTimeoutMs: 120_000 });
+
+export async function drill(
+  scratch: Scratch,
+  story: Story,
+  words: readonly string[],
+): Promise<void> {
+  const defaults = { kills: 10, files: 300_000, every: 4_000_000 };
+  const { kills, files, every } = numbersGiven(words, defaults);
+  const [port] = await freePorts(1);
+  const address = `127.0.0.1:${port}`;
+  const data = join(scratch.folder, 'data');
+  const draft = join(data, 'snapshots', 'next.part');
+  const plan = { folder: data, address, files, valueBytes, tail: 1000, snapshot: true };
+  await promisify(execFile)(process.execPath, [
+    makeFolder,
+    JSON.stringify(plan),
+  ]);
+  const writers = Array.from({ length: writerCount }, (_, n) => ({
+    path: `/written/by-${n}`,
+    sent: 0,
+    acknowledged: 0,
+  }));
+  const release = writeLauncher(scratch.folder, every);
+  const restart = async (): Promise<Doozerd> => {
+    const args = ['-l', address, '-w', 'false', '-data', data];
+    const node = scratch.doozerd(address, args, [], release);
+    await verify(address, writers, files);
+    return node;
+  };
+
+  let node = await restart();
+  let interrupted = 0;
+  for (let kill = 1; kill <= kills; kill++) {
+    const stop = new AbortController();
+    const killDuringSnapshot = async (): Promise<void> => {
+      await until('a snapshot', 40_000, () => existsSync(draft) || null, 1);
+      await pause(Math.random() ** 2 * killDelayMsMax);
+      stop.abort();
+      await node.kill();
+    };
+    await Promise.all([
+      killDuringSnapshot(),
+      ...writers.map((writer) => write(address, writer, stop.signal)),
+    ]);
+    const isInterrupted = existsSync(draft);
+    if (isInterrupted) interrupted++;
+    story.tell(`kill ${kill}: the snapshot was ${isInterrupted ? 'incomplete' : 'complete'}`);
+    node = await restart();
+  }
+  const writes = writers.reduce((sum, writer) => sum + writer.acknowledged, 0);
+  story.figure(
+    `${interrupted} of ${kills} kills interrupted a snapshot; none of ${writes} writes was lost`,
+  );
+}
+
+/** Writes a doozerd that takes frequent snapshots. It loads dist/src, because the bundle does not export the limits. */
+function writeLauncher(folder: string, everyBytes: number): string {
+  const release = join(folder, 'release');
+  const urlOf = (name: string) => JSON.stringify(new URL(`../../src/${name}/index.js`, import.meta.url));
+  const lines = [
+    `const { limits } = await import(${urlOf('base')});`,
+    `Object.assign(limits, { snapshotEveryBytes: ${everyBytes}, logKeptBytes: ${everyBytes / 8} });`,
+    `const { runDoozerd } = await import(${urlOf('cli')});`,
+    'await runDoozerd(process.argv.slice(2));',
+  ];
+  mkdirSync(join(release, 'bin'), { recursive: true });
+  writeFileSync(join(release, 'package.json'), '{ "type": "module" }');
+  writeFileSync(join(release, 'bin', 'doozerd.js'), lines.join('\n'));
+  return release;
+}
+
+async function write(address: string, writer: Writer, stop: AbortSignal): Promise<void> {
+  const client = await connectTo(address);
+  try {
+    while (!stop.aborted) {
+      const n = ++writer.sent;
+      await client.set(writer.path, `${n}:`.padEnd(valueBytes, 'x'), -1, { signal: stop });
+      writer.acknowledged = n;
+    }
+  } catch (error) {
+    if (!stop.aborted) throw error;
+  } finally {
+    await client.close();
+  }
+}
+
+async function verify(address: string, writers: readonly Writer[], files: number): Promise<void> {
+  const client = await connectTo(address);
+  try {
+    for (const { path, sent, acknowledged } of writers) {
+      const file = await client.get(path);
+      const n = file === null ? 0 : Number.parseInt(Buffer.from(file.body).toString(), 10);
+      expect(
+        n >= acknowledged && n <= sent,
+        `${path} is from ${acknowledged} to ${sent}, not ${n}`,
+      );
+    }
+    for (let n = 0; n < files; n += filesPerDirectory) {
+      const directory = `/bench/group-${String(n / filesPerDirectory).padStart(4, '0')}`;
+      const stat = await client.stat(directory);
+      const count = stat !== null && 'count' in stat ? stat.count : 0;
+      const expected = Math.min(filesPerDirectory, files - n);
+      expect(count === expected, `${directory} has ${expected} files, not ${count}`);
+    }
+  } finally {
+    await client.close();
+  }
+}
