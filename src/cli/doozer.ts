@@ -3,31 +3,27 @@ import type { ConnectOptions, TlsFiles } from '../connect/index.ts';
 import { cleanUri, uriAt } from '../naming/index.ts';
 import { Complaint, status, withHelp } from './complaint.ts';
 import { ignoreDebugSignal } from './debug-signal.ts';
-import {
-  defaultUri,
-  doozerFlags,
-  doozerFlagTable,
-  doozerProgram,
-  takesArguments,
-  usageText,
-  verbHelp,
-} from './doozer-help.ts';
+import { doozerProgram, takesArguments, usageText, verbHelp } from './doozer-help.ts';
 import { errorJson, errorText, lineOf, statusAfter } from './errors.ts';
 import { escaping } from './escaping.ts';
+import { kindsOf } from './flag-table.ts';
 import { isOn, lastGiven, type ParsedFlags, parseGoFlags } from './go-flags.ts';
 import { nearest } from './nearest.ts';
-import { numberFlags, numberOf } from './numbers.ts';
+import { numberOf } from './numbers.ts';
 import { jsonLine } from './output.ts';
 import { hideSecrets, nameProcess } from './process-name.ts';
+import { defaultUri } from './shared-flags.ts';
 import { processSignals } from './signals.ts';
 import { ClosedOutput, orInterrupted, processTerminal, type Terminal } from './terminal.ts';
 import { tlsVariables, variable } from './variables.ts';
 import { argumentsOf, flagParserOf, type Verb, type VerbContext } from './verb.ts';
-import { verbs } from './verbs.ts';
+import { doozerFlagTable, verbs } from './verbs.ts';
 import { releaseVersion } from './version.ts';
 
 /** How long a command looks for a node: a cluster that is just being started is waited for. */
 const openTimeoutMs = 4000;
+
+const doozerFlags = kindsOf(doozerFlagTable);
 
 /** Runs `doozer` with the words after its name and leaves the exit status in `process.exitCode`. */
 export async function runDoozer(argv: readonly string[]): Promise<void> {
@@ -139,10 +135,10 @@ const parseFlags = (words: readonly string[], verb: Verb | undefined) =>
 function readFlags(words: readonly string[], verb?: Verb): ParsedFlags {
   const flags = parseFlags(words, verb);
   if (flags.kind === 'bad') throw new Complaint(withHelp('doozer', flags.reason));
-  const command = verb?.name ?? flags.rest[0];
-  for (const name of numberFlags) {
-    // There it is a duration.
-    if (name !== 'start' || command !== 'run') numberOf(flags, name);
+  const command = verb ?? verbs.find(({ name }) => name === flags.rest[0]);
+  for (const flag of doozerFlagTable) {
+    const own = command?.flags?.find(({ name }) => name === flag.name);
+    (own ?? flag).validate?.(flags);
   }
   return flags;
 }

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import type { FlagKinds } from './go-flags.ts';
+import type { FlagKinds, ParsedFlags } from './go-flags.ts';
 
 /** One flag of `doozer` or `doozerd`: what parsing, help, man pages and completion go by. */
 export type Flag = {
@@ -9,7 +9,9 @@ export type Flag = {
   readonly value: string | null;
   /** One sentence, without capital and full stop. */
   readonly text: string;
-  /** The commands that use it. Default: all. */
+  /** Runs before the command does anything. @throws Complaint if the flag was given with an invalid value. */
+  readonly validate?: (flags: Pick<ParsedFlags, 'given'>) => void;
+  /** The commands that declare the flag, filled in by `flagTableOf`. Absent for a global flag. */
   readonly verbs?: readonly string[];
   /** What it is when it is not given, where the text does not say it. */
   readonly byDefault?: string | undefined;

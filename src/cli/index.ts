@@ -1,9 +1,9 @@
 export { runDoozer } from './doozer.ts';
-export { doozerFlagTable, doozerNotes } from './doozer-help.ts';
+export { doozerNotes } from './doozer-help.ts';
 export { runDoozerd } from './doozerd.ts';
 export { doozerdFlagTable, doozerdNotes } from './doozerd-help.ts';
 export { restoreFlags } from './doozerd-restore.ts';
 export type { Flag } from './flag-table.ts';
 export { argumentsOf, type Verb } from './verb.ts';
-export { verbs } from './verbs.ts';
+export { doozerFlagTable, verbs } from './verbs.ts';
 export { releaseVersion } from './version.ts';

@@ -44,7 +44,10 @@ const numbers = {
   begin: whole,
 } as const;
 
-export const numberFlags = Object.keys(numbers) as (keyof typeof numbers)[];
+/** Returns the `validate` function of a numeric flag. */
+export function numberValidator(name: keyof typeof numbers) {
+  return (flags: Pick<ParsedFlags, 'given'>): void => void numberOf(flags, name);
+}
 
 /** What stands behind the flag `name`, durations in ms; `null`: it was not given. @throws Complaint. */
 export function numberOf(

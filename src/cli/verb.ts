@@ -1,6 +1,7 @@
 import type { ClusterError } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import type { ConnectOptions } from '../connect/index.ts';
+import type { Flag } from './flag-table.ts';
 import {
   type ParsedFlags,
   parseFlagsOfProgram,
@@ -62,6 +63,8 @@ export type Verb = {
   readonly usage?: string;
   /** What an argument may be, by its name: for completion. Paths, globs and programs need no list. */
   readonly words?: Readonly<Record<string, readonly string[]>>;
+  /** The flags that the command reads, besides the global ones. */
+  readonly flags?: readonly Flag[];
   /** One line for the list of commands. */
   readonly summary: string;
   /** What `doozer help` adds to usage and summary. */

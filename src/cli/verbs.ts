@@ -28,6 +28,7 @@ import { txn } from './commands/txn.ts';
 import { wait } from './commands/wait.ts';
 import { watch } from './commands/watch.ts';
 import { add, del, nop, set, touch } from './commands/write.ts';
+import { flagTableOf } from './doozer-help.ts';
 import type { Verb } from './verb.ts';
 
 /** Every command of `doozer`, as the list of commands shows them. */
@@ -70,3 +71,5 @@ export const verbs: readonly Verb[] = [
   wait,
   watch,
 ];
+
+export const doozerFlagTable = flagTableOf(verbs);

@@ -1,10 +1,9 @@
 import fc from 'fast-check';
-import { doozerFlagTable } from '../../src/cli/doozer-help.ts';
 import { folderCommands } from '../../src/cli/doozerd-folder.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd-help.ts';
 import type { Flag } from '../../src/cli/flag-table.ts';
 import type { Verb } from '../../src/cli/verb.ts';
-import { verbs } from '../../src/cli/verbs.ts';
+import { doozerFlagTable, verbs } from '../../src/cli/verbs.ts';
 
 /** Whatever a keyboard, a script gone wrong, or malice may put in a word; systems end words at NUL. */
 const anything = fc.oneof(

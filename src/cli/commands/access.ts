@@ -12,6 +12,7 @@ import {
 import { dropOld, newSecret, renew, unknownClient } from '../access/renew.ts';
 import { Complaint, status } from '../complaint.ts';
 import { jsonLine } from '../output.ts';
+import { forceFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 const actions: Readonly<Record<string, (context: VerbContext, text: string) => Promise<void>>> = {
@@ -28,6 +29,11 @@ export const access: Verb = {
   hasActions: true,
   usage: '[add|change NAME -read GLOB -write GLOB | remove NAME | renew NAME | drop-old NAME]',
   words: { action: Object.keys(actions) },
+  flags: [
+    { name: 'read', value: 'glob', text: 'what the client may read; may be repeated' },
+    { name: 'write', value: 'glob', text: 'what it may write, and read; may be repeated' },
+    forceFlag,
+  ],
   summary: 'give clients secrets of their own, with rights',
   help: `Without an action, prints who has a secret of its own, what it may read and write (and so read, too), and when and from
 where it was last seen, to within ten minutes. All this needs the read-write secret of the nodes.

@@ -4,6 +4,7 @@ import { get, put } from '../backup/files.ts';
 import { backupStatus } from '../backup/status.ts';
 import { init, list } from '../backup/store.ts';
 import { Complaint, status } from '../complaint.ts';
+import { atFlag, backupKeyFlag, yesFlag } from '../shared-flags.ts';
 import type { Verb } from '../verb.ts';
 
 const actions: Readonly<Record<string, Action>> = {
@@ -23,6 +24,16 @@ export const backup: Verb = {
   hasActions: true,
   usage: 'init STORE | status | list STORE | get STORE GLOB | put | encrypt STORE',
   words: { action: names },
+  flags: [
+    atFlag,
+    {
+      name: 'c',
+      value: 'name',
+      text: 'the cluster in the store, by its name or id; needed where there are several',
+    },
+    backupKeyFlag,
+    yesFlag,
+  ],
   summary: 'see how the backup is, and bring files back',
   help: `A store is a folder or s3://BUCKET/PREFIX. What was encrypted needs -backup-key FILE.
 

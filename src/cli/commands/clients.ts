@@ -18,6 +18,7 @@ type From = { readonly address: string; readonly port: number | null };
 export const clients: Verb = {
   name: 'clients',
   args: ['[address]'],
+  flags: [{ name: 'close', value: null, text: 'close the connections instead' }],
   summary: 'show who is connected, or close connections',
   help: `Prints who is connected to the members and replicas: a line for each address and program, the address with the most connections
 first. With <address> a line for each connection from there, the busiest first. It takes a second, in which requests are counted.

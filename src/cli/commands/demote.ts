@@ -10,11 +10,13 @@ import {
   votersOf,
   waitUntil,
 } from '../operators/members.ts';
+import { forceFlag, timeoutFlag } from '../shared-flags.ts';
 import type { Verb } from '../verb.ts';
 
 export const demote: Verb = {
   name: 'demote',
   args: ['node'],
+  flags: [timeoutFlag, forceFlag],
   summary: 'take the vote from a member',
   help: `Deletes the slot that a voter holds, so that there is a voter less, and waits until it is a parked spare: it stays,
 and votes again only if it is promoted. To have another one vote in its place: doozer promote OTHER SLOT. A leader hands

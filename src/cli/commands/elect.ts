@@ -2,12 +2,23 @@ import { status } from '../complaint.ts';
 import { lastGiven } from '../go-flags.ts';
 import { folderOf, holdHelp, runUnder, whoAmI } from '../hold.ts';
 import { bytesField } from '../output.ts';
+import { graceFlag, lengthFlag, timeoutFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 export const elect: Verb = {
   name: 'elect',
   args: ['name', '[program...]'],
   usage: '<name> [-- <program> [args]]',
+  flags: [
+    timeoutFlag,
+    lengthFlag,
+    graceFlag,
+    {
+      name: 'value',
+      value: 'text',
+      text: 'what the leader publishes (default host name and process)',
+    },
+  ],
   summary: 'run a program as leader, or print who leads',
   help: `Stands for the office <name>, runs the program once elected, and resigns when it ends. <name> is a path, a folder
 of the office's own, or a bare name, which means /election/<name>. Candidates are elected in the order in which they came.

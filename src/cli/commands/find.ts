@@ -5,6 +5,7 @@ import { type Json, jsonLine } from '../output.ts';
 import { canBe, slashHint } from '../path-argument.ts';
 import { showing } from '../progress.ts';
 import { byHelp } from '../records.ts';
+import { revisionFlag } from '../shared-flags.ts';
 import type { Verb } from '../verb.ts';
 
 /** Lines gathered before they are written together. */
@@ -13,6 +14,7 @@ const linesTogether = 256;
 export const find: Verb = {
   name: 'find',
   args: ['path'],
+  flags: [revisionFlag],
   summary: 'list a tree',
   help: `Prints <path> and the path of every file and directory below it, one a line: parents before what is
 in them, names in byte order, all as of one revision.

@@ -4,12 +4,53 @@ import { ClusterError } from '../../base/index.ts';
 import { whyNoName } from '../../services/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { allGiven, lastGiven } from '../go-flags.ts';
+import { adminFlag } from '../shared-flags.ts';
 import type { Terminal } from '../terminal.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 export const gateway: Verb = {
   name: 'gateway',
   args: [],
+  flags: [
+    { name: 'l', value: 'addr', text: 'listen there for HTTP, HOST:PORT or :80; may be repeated' },
+    { name: 'tls', value: 'addr', text: 'listen there for HTTP with TLS; may be repeated' },
+    {
+      name: 'tlscert',
+      value: 'file',
+      text: 'a certificate for -tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced while it runs',
+    },
+    {
+      name: 'tlskey',
+      value: 'file',
+      text: 'the key of each -tlscert, in the same order; may be replaced while it runs',
+    },
+    {
+      name: 'trust',
+      value: 'addr',
+      text: 'address or network of a proxy before it, whose X-Forwarded headers are passed on; may be repeated',
+    },
+    {
+      name: 'implicit',
+      value: 'clients',
+      text: 'clients that may use NAME.localhost and NAME.service.DOMAIN: private (default), loopback, none, all, or an address or network; may be repeated',
+    },
+    {
+      name: 'dns',
+      value: 'addr',
+      text: 'answer DNS there over UDP and TCP, HOST:PORT; may be repeated',
+    },
+    {
+      name: 'table',
+      value: 'file',
+      text: 'keeps the services, for a start while the cluster is unreachable; one for each cluster (default gateway-table in $STATE_DIRECTORY, $XDG_STATE_HOME/doozer or ~/.local/state/doozer)',
+    },
+    {
+      name: 'domain',
+      value: 'name',
+      text: 'services are called NAME.service.DOMAIN (default doozer)',
+    },
+    adminFlag,
+  ],
   summary: 'route HTTP requests and DNS queries to services by name',
   help: `Follows which instances of services there are, and answers also while the cluster does not. It runs until SIGTERM or
 SIGINT; as many as wanted may run.

@@ -6,6 +6,7 @@ import { oldestOf, timeAt } from '../known-history.ts';
 import { columns, spanText } from '../operators/table.ts';
 import { pathArgument } from '../path-argument.ts';
 import { byHelp, recordJson } from '../records.ts';
+import { atFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 import { parseWhen, whenWanted } from '../when.ts';
 import { printAsItWas } from './as-it-was.ts';
@@ -13,6 +14,19 @@ import { printAsItWas } from './as-it-was.ts';
 export const history: Verb = {
   name: 'history',
   args: ['path'],
+  flags: [
+    atFlag,
+    {
+      name: 'by',
+      value: 'name',
+      text: 'only what this client did, by its name or address; may be repeated',
+    },
+    {
+      name: 'since',
+      value: 'time',
+      text: 'only what was done since: 1h, 2d, or "2026-12-01 10:00"',
+    },
+  ],
   summary: 'show who changed what, and when',
   help: `Prints every change to the file at <path> and to all below it that the cluster remembers, the oldest first: when, at which
 revision, what was done, and who did it. A glob stands for itself, as in "doozer history '/config/*'".

@@ -4,9 +4,10 @@ import { heldKeysFile, keysFolder } from '../../paths/index.ts';
 import { leftIn, nextKeyOf, parseKeySpace } from '../../protocol/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { isOn, lastGiven } from '../go-flags.ts';
-import { numberOf } from '../numbers.ts';
+import { numberOf, numberValidator } from '../numbers.ts';
 import { columns } from '../operators/table.ts';
 import { type Json, jsonLine } from '../output.ts';
+import { startFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 /** Keys that are written together. */
@@ -15,6 +16,37 @@ const linesAtOnce = 10_000;
 export const keys: Verb = {
   name: 'keys',
   args: ['[space]'],
+  flags: [
+    {
+      name: 'n',
+      value: 'count',
+      text: 'how many keys to take (default 1)',
+      validate: numberValidator('n'),
+    },
+    {
+      name: 'form',
+      value: 'form',
+      text: 'what the keys of a new space are: uuid, number or short (default uuid)',
+    },
+    { ...startFlag, validate: numberValidator('start') },
+    {
+      name: 'skip',
+      value: 'number',
+      text: 'how many short keys are passed over after a restore (default 10000)',
+      validate: numberValidator('skip'),
+    },
+    {
+      name: 'begin',
+      value: 'number',
+      text: 'the next key of a short space, or the next epoch of a number space',
+      validate: numberValidator('begin'),
+    },
+    {
+      name: 'status',
+      value: null,
+      text: 'print how many keys were given and how many are left instead',
+    },
+  ],
   summary: 'take keys that nobody else ever gets',
   help: `Prints the next key of a space, or with -n as many as wanted, one a line. Nobody else gets them, whatever fails or is
 restored. The first call makes the space; its name has a-z, 0-9, ".", "_" and "-". The form is chosen then, for good:

@@ -14,11 +14,13 @@ import {
   waitUntil,
   whenThere,
 } from '../operators/members.ts';
+import { forceFlag, timeoutFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 export const kick: Verb = {
   name: 'kick',
   args: ['node'],
+  flags: [timeoutFlag, forceFlag],
   summary: 'take a member out of the cluster',
   help: `Removes a member, and waits until it is gone. Its slot is empty then: the next spare that keeps up takes it; to
 want fewer voters, demote it first. A leader hands over before. A process that still runs with that folder comes back as

@@ -1,10 +1,12 @@
 import { folderOf, holdHelp, runUnder, whoAmI } from '../hold.ts';
+import { graceFlag, lengthFlag, timeoutFlag } from '../shared-flags.ts';
 import type { Verb } from '../verb.ts';
 
 export const lock: Verb = {
   name: 'lock',
   args: ['name', 'program...'],
   usage: '<name> -- <program> [args]',
+  flags: [timeoutFlag, lengthFlag, graceFlag],
   summary: 'run a program that only one may run',
   help: `Waits until nobody else has the lock <name>, runs the program, and lets the lock go when it ends. <name> is a
 path, a folder of the lock's own, or a bare name, which means /lock/<name>. Those who wait get it in the order in which they came.

@@ -14,11 +14,13 @@ import {
   waitUntil,
   whenThere,
 } from '../operators/members.ts';
+import { forceFlag, timeoutFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 export const promote: Verb = {
   name: 'promote',
   args: ['node', '[slot]'],
+  flags: [timeoutFlag, forceFlag],
   summary: 'let a spare vote',
   help: `Names a spare in a slot under /ctl/cal, parked ones too, and waits until it votes. A node that was just started, and is not
 known yet, is waited for, too. Without <slot>: in an empty one,

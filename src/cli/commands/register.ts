@@ -1,11 +1,21 @@
 import { status } from '../complaint.ts';
 import { allGiven, lastGiven } from '../go-flags.ts';
 import { complaining, instanceOf } from '../instance.ts';
+import {
+  advertiseFlag,
+  checkFlag,
+  idFlag,
+  lengthFlag,
+  metaFlag,
+  portFlag,
+  tagFlag,
+} from '../shared-flags.ts';
 import type { Verb } from '../verb.ts';
 
 export const register: Verb = {
   name: 'register',
   args: ['service', 'address'],
+  flags: [lengthFlag, checkFlag, advertiseFlag, idFlag, tagFlag, portFlag, metaFlag],
   summary: 'keep a service registered while it is well',
   help: `Registers what runs at <address>, HOST:PORT, as an instance of <service>, so that others find it by this name. A port
 alone means this machine. It stays in the foreground, checks the service every two seconds, and says what changes on standard

@@ -20,6 +20,7 @@ import { Complaint, status } from '../complaint.ts';
 import { isOn, lastGiven } from '../go-flags.ts';
 import { columns } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
+import { tagFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 /** Others may write the same host's routes meanwhile, but not so often. */
@@ -28,6 +29,7 @@ const triesMax = 20;
 export const route: Verb = {
   name: 'route',
   args: ['[host/path]', '[service]'],
+  flags: [tagFlag, { name: 'remove', value: null, text: 'remove the route' }],
   summary: 'route requests for a host and path to a service',
   help: `Says to which service "doozer gateway" passes requests for a host, and for the paths below one of it. The longest path
 wins; "/api" takes /api and /api/x, and not /apix. The host "-" stands for every host without routes of its own.

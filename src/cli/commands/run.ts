@@ -1,9 +1,15 @@
 import { realpathSync, write } from 'node:fs';
-
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { ClusterError, limits, lineForShell, parseDuration, shown } from '../../base/index.ts';
+import {
+  ClusterError,
+  errorMessage,
+  limits,
+  lineForShell,
+  parseDuration,
+  shown,
+} from '../../base/index.ts';
 import type { RunFolder, RunView } from '../../run/index.ts';
 import { whyNoName } from '../../services/index.ts';
 import { Complaint, status } from '../complaint.ts';
@@ -24,6 +30,18 @@ import { restartAll } from '../run/restarts.ts';
 import { screenOf, stateText } from '../run/screen.ts';
 import { parseStopSignal } from '../run/stop-signal.ts';
 import { holdsSecret, leftOut, lineOfUnit, unitOf } from '../run/unit.ts';
+import {
+  advertiseFlag,
+  backupKeyFlag,
+  checkFlag,
+  graceFlag,
+  idFlag,
+  lengthFlag,
+  metaFlag,
+  portFlag,
+  startFlag,
+  tagFlag,
+} from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 const graceMsByDefault = 10_000;
@@ -34,6 +52,87 @@ export const run: Verb = {
   args: ['[name]', '[program...]'],
   usage: '[name] [-- program [args]]',
   hasProgram: true,
+  flags: [
+    lengthFlag,
+    graceFlag,
+    backupKeyFlag,
+    startFlag,
+    checkFlag,
+    { name: 'alive', value: 'check', text: 'how to check whether it hangs; then it is restarted' },
+    {
+      name: 'watchdog',
+      value: 'duration',
+      text: 'restart it when it has not touched the file $DOOZER_ALIVE for so long',
+    },
+    advertiseFlag,
+    idFlag,
+    tagFlag,
+    portFlag,
+    metaFlag,
+    {
+      name: 'local',
+      value: null,
+      text: 'keep the program alive on this machine; needs no cluster',
+    },
+    {
+      name: 'one',
+      value: null,
+      text: 'of all machines with the same command one runs the program, the others wait to take over',
+    },
+    { name: 'stop', value: null, text: 'stop the program for good' },
+    { name: 'restart', value: null, text: 'stop the program and start it again' },
+    {
+      name: 'unit',
+      value: null,
+      text: 'print a unit for systemd that does the same after each start of the machine',
+    },
+    {
+      name: 'stop-signal',
+      value: 'name',
+      text: 'the signal that asks the main process to exit, such as INT or QUIT (default TERM)',
+    },
+    { name: 'stop-time', value: 'duration', text: 'how long a stop may take (default 90s)' },
+    {
+      name: 'keep',
+      value: 'dir=store',
+      text: 'a folder that moves with the program, and the store through which it does; may be repeated',
+    },
+    {
+      name: 'from',
+      value: 'dir=store',
+      text: 'start one more, with a copy of what -keep has stored; nothing of it is saved',
+    },
+    {
+      name: 'exclude',
+      value: 'path',
+      text: 'a file or directory in the folder of -keep that is not saved; may be repeated',
+    },
+    {
+      name: 'choose',
+      value: 'choice',
+      text: 'select the data for a kept folder when the run asks: consistent, newest, local or store',
+    },
+    {
+      name: 'before-save',
+      value: 'command',
+      text: 'prepares the folder of -keep for a copy while the program runs; without it the program is paused for a moment',
+    },
+    {
+      name: 'save',
+      value: 'command',
+      text: 'instead of -keep: saves the data, every minute and after a stop',
+    },
+    {
+      name: 'load',
+      value: 'command',
+      text: 'loads what -save has saved, on a machine that was not the last one to run the program; needs -one',
+    },
+    {
+      name: 'state',
+      value: 'folder',
+      text: 'the folder of the state of runs on this machine (default ~/.local/state/doozer)',
+    },
+  ],
   summary: 'keep a program alive',
   help: `Keeps a program alive under a name:
 
@@ -240,7 +339,7 @@ function makeFolder(folder: RunFolder): void {
     // It has run before, and finds room for most of its notes: a full disk is no reason to stay away.
     if (folder.read('keeper')) return;
     const way = '-state FOLDER names another place';
-    throw new Complaint(`Error: cannot note anything: ${(error as Error).message}; ${way}`);
+    throw new Complaint(`Error: cannot note anything: ${errorMessage(error)}; ${way}`);
   }
 }
 

@@ -17,6 +17,7 @@ import { Complaint, status } from '../complaint.ts';
 import { lastGiven } from '../go-flags.ts';
 import { columns, spanText } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
+import { adminFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
 /** How long a gateway may take for its table. */
@@ -27,6 +28,14 @@ type Services = ReadonlyMap<string, readonly ListedInstance[]>;
 export const services: Verb = {
   name: 'services',
   args: ['[service]', '[instance]'],
+  flags: [
+    adminFlag,
+    {
+      name: 'weight',
+      value: 'number',
+      text: 'its share of requests: 0 for none, 100 as usual, 1000 at most',
+    },
+  ],
   summary: 'print services and their instances',
   help: `Prints all services, those with trouble last; or the instances of one: where each is, how, and for how long.
 

@@ -7,6 +7,7 @@ import {
   memberNamed,
   targetHelp,
 } from '../operators/members.ts';
+import { forceFlag, timeoutFlag } from '../shared-flags.ts';
 import type { Verb } from '../verb.ts';
 
 const isVoting = ({ part }: Member): boolean => part === 'voter';
@@ -14,6 +15,7 @@ const isVoting = ({ part }: Member): boolean => part === 'voter';
 export const transfer: Verb = {
   name: 'transfer',
   args: ['[node]'],
+  flags: [timeoutFlag, forceFlag],
   summary: 'let another voter lead',
   help: `Hands leadership to <node>, or to the voter that is furthest, and waits until it leads. Requests wait a moment; none
 is lost.

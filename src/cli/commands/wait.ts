@@ -3,11 +3,13 @@ import { durationText, signalAfter } from '../durations.ts';
 import { noteSlash } from '../path-argument.ts';
 import { goesOnHelp, whileNoting } from '../reachable.ts';
 import { globAndRecordHelp, recordJson, recordOf } from '../records.ts';
+import { revisionFlag, timeoutFlag } from '../shared-flags.ts';
 import type { Verb } from '../verb.ts';
 
 export const wait: Verb = {
   name: 'wait',
   args: ['glob'],
+  flags: [revisionFlag, timeoutFlag],
   summary: 'wait for one change',
   help: `Prints one record: the first change to a file that matches <glob>, at the current revision or later.
 

@@ -4,11 +4,13 @@ import { status } from '../complaint.ts';
 import { noteSlash } from '../path-argument.ts';
 import { goesOnHelp, whileNoting } from '../reachable.ts';
 import { globAndRecordHelp, recordJson, recordOf } from '../records.ts';
+import { revisionFlag } from '../shared-flags.ts';
 import type { Verb } from '../verb.ts';
 
 export const watch: Verb = {
   name: 'watch',
   args: ['glob'],
+  flags: [revisionFlag],
   summary: 'print changes as they happen',
   help: `Prints a record for every change to a file that matches <glob>, from the current revision on, until it is
 interrupted. When the node it is connected to is lost it goes on with another, and no record is missing

@@ -1,16 +1,19 @@
 // Commands that write one file.
+
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { isOn } from '../go-flags.ts';
 import { numberOf, revisionArgument } from '../numbers.ts';
 import { pathArgument } from '../path-argument.ts';
+import { leaseFlag, yesFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 import { deleteTree } from './delete-tree.ts';
 
 export const add: Verb = {
   name: 'add',
   args: ['path'],
+  flags: [leaseFlag],
   summary: 'create a file',
   help: `Reads the body from standard input, to its end, and writes it to a new file at <path>.
 Fails with REV_MISMATCH, status 1, when there is a file already.
@@ -24,6 +27,7 @@ Prints the new revision. With -json: {"path": PATH, "revision": REV}.`,
 export const set: Verb = {
   name: 'set',
   args: ['path', 'rev'],
+  flags: [leaseFlag],
   summary: 'write a file',
   help: `Reads the body from standard input, to its end, and writes it to the file at <path>, if the file's
 revision is <rev> or less. With <rev> 0 there must be no such file; with -1 any revision will do.
@@ -82,6 +86,7 @@ export const del: Verb = {
   name: 'del',
   args: ['path', '[rev]'],
   usage: '<path> <rev>',
+  flags: [{ name: 'recursive', value: null, text: 'everything below the path, too' }, yesFlag],
   summary: 'delete a file, or everything below a folder',
   help: `Deletes the file at <path>, if its revision is <rev> or less; with -1 any revision will do.
 Fails with REV_MISMATCH, status 1, when the file changed since <rev>. A missing file is no error.

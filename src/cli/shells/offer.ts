@@ -1,7 +1,7 @@
 import { keyForms, logLevels } from '../../base/index.ts';
 import { accessFolder, keysFolder, type Path } from '../../paths/index.ts';
 import { servicesFolder } from '../../services/index.ts';
-import { doozerFlagTable } from '../doozer-help.ts';
+import { flagTableOf } from '../doozer-help.ts';
 import { folderCommands, folderOptions } from '../doozerd-folder.ts';
 import { doozerdFlagTable } from '../doozerd-help.ts';
 import { restoreFlags } from '../doozerd-restore.ts';
@@ -32,21 +32,22 @@ const nothing: Offer = { kind: 'words', words: [] };
 /** @param words  those after the program's name; the last, perhaps empty, is the one that is typed. */
 export function offerDoozer(words: readonly string[], verbs: readonly Verb[]): Offer {
   const typed = words.at(-1) ?? '';
-  const before = parseGoFlags(words.slice(0, -1), kindsOf(doozerFlagTable));
-  if (before.kind === 'bad') return offerValue(before, doozerFlagTable, typed);
+  const table = flagTableOf(verbs);
+  const before = parseGoFlags(words.slice(0, -1), kindsOf(table));
+  if (before.kind === 'bad') return offerValue(before, table, typed);
   const [name, ...rest] = before.rest;
   if (name === undefined) {
     return typed.startsWith('-')
-      ? beginning(typed, flagWords(doozerFlagTable))
+      ? beginning(typed, flagWords(table))
       : beginning(typed, verbWords(verbs));
   }
   const verb = verbs.find((known) => known.name === name);
   if (verb === undefined) return nothing;
-  const after = flagParserOf(verb)(rest, kindsOf(doozerFlagTable));
+  const after = flagParserOf(verb)(rest, kindsOf(table));
   const given = [...before.given, ...after.given];
-  if (after.kind === 'bad') return offerValue({ ...after, given }, doozerFlagTable, typed);
+  if (after.kind === 'bad') return offerValue({ ...after, given }, table, typed);
   if ((after.rest.length === 0 || verb.hasActions === true) && typed.startsWith('-')) {
-    const useful = doozerFlagTable.filter(({ verbs: users }) => users?.includes(name) ?? true);
+    const useful = table.filter(({ verbs: users }) => users?.includes(name) ?? true);
     return beginning(typed, flagWords(useful));
   }
   return offerArgument(verb, after.rest.length, { flags: { ...after, given }, typed, verbs });
