@@ -32,10 +32,7 @@ export async function drill(
   const data = join(scratch.folder, 'data');
   const draft = join(data, 'snapshots', 'next.part');
   const plan = { folder: data, address, files, valueBytes, tail: 1000, snapshot: true };
-  await promisify(execFile)(process.execPath, [
-    makeFolder,
-    JSON.stringify(plan),
-  ]);
+  await promisify(execFile)(process.execPath, [makeFolder, JSON.stringify(plan)]);
   const writers = Array.from({ length: writerCount }, (_, n) => ({
     path: `/written/by-${n}`,
     sent: 0,
@@ -77,7 +74,8 @@ export async function drill(
 /** Writes a doozerd that takes frequent snapshots. It loads dist/src, because the bundle does not export the limits. */
 function writeLauncher(folder: string, everyBytes: number): string {
   const release = join(folder, 'release');
-  const urlOf = (name: string) => JSON.stringify(new URL(`../../src/${name}/index.js`, import.meta.url));
+  const urlOf = (name: string) =>
+    JSON.stringify(new URL(`../../src/${name}/index.js`, import.meta.url));
   const lines = [
     `const { limits } = await import(${urlOf('base')});`,
     `Object.assign(limits, { snapshotEveryBytes: ${everyBytes}, logKeptBytes: ${everyBytes / 8} });`,

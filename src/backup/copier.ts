@@ -1,5 +1,12 @@
 // Copies what is committed into a store, beside a node that it cannot slow down.
-import { ClusterError, type Lineage, limits, logIndex, sameLineage } from '../base/index.ts';
+import {
+  backoffMs,
+  ClusterError,
+  type Lineage,
+  limits,
+  logIndex,
+  sameLineage,
+} from '../base/index.ts';
 import { pause } from '../client/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
 import { type BackupProgress, decodeEntry } from '../protocol/index.ts';
@@ -228,7 +235,7 @@ export class Copier {
       }
       this.#trouble = error.message;
       this.#failingSinceMs ??= this.#parts.clock.now();
-      return Math.min(limits.backupRetryMsMax, limits.backupRetryMsMin * 2 ** this.#failures++);
+      return backoffMs(this.#failures++, limits.backupRetryMsMin, limits.backupRetryMsMax);
     }
   }
 

@@ -1,3 +1,4 @@
+import { backoffMs } from './backoff.ts';
 import { limits } from './limits.ts';
 
 type Failures = {
@@ -34,8 +35,7 @@ export class Guesses {
     const before = this.#records.get(key);
     const fresh = before === undefined || nowMs - before.lastMs > limits.wrongSecretForgottenMs;
     const count = fresh ? 1 : before.count + 1;
-    const doublings = Math.min(count - 1, 30);
-    const delayMs = Math.min(limits.wrongSecretMsMax, limits.wrongSecretMsMin * 2 ** doublings);
+    const delayMs = backoffMs(count - 1, limits.wrongSecretMsMin, limits.wrongSecretMsMax);
     const pending = (before?.pendingUntilMs ?? []).filter((until) => until > nowMs);
     pending.push(nowMs + delayMs);
     // Taken out first, so that the map's order is that of the last failures.

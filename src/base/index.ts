@@ -2,6 +2,7 @@ export { isAbortSignal } from './abort-signal.ts';
 export type { Alarm, AlarmListener } from './alarms.ts';
 export { Alarms } from './alarms.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
+export { backoffMs } from './backoff.ts';
 export type { Brand } from './brand.ts';
 export {
   asciiAt,
@@ -101,7 +102,7 @@ export {
   parseRevisionMismatch,
 } from './refusal-details.ts';
 export { Ring } from './ring.ts';
-export { lineForShell } from './shell-line.ts';
+export { lineForShell, quoteForShell } from './shell-line.ts';
 export { bytesText } from './sizes.ts';
 export {
   blanks,
@@ -112,6 +113,7 @@ export {
   shown,
   trimmed,
 } from './text.ts';
+export { errorCodeOf, errorMessage } from './thrown.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';
 export { wakefulNow } from './wakeful-now.ts';

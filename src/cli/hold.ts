@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { limits } from '../base/index.ts';
+import { errorMessage, limits } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import { type Child, statusOfSignal } from './child.ts';
 import { Complaint, status } from './complaint.ts';
@@ -157,10 +157,7 @@ async function release<H extends Held>(
 ): Promise<void> {
   const done = new AbortController();
   const late = sleep(releaseMs, 'no answer', { signal: done.signal }).catch(() => null);
-  const released = plan.release(held).then(
-    () => null,
-    (error: unknown) => (error instanceof Error ? error.message : String(error)),
-  );
+  const released = plan.release(held).then(() => null, errorMessage);
   const why = await Promise.race([released, late]);
   done.abort();
   if (why === null) return;

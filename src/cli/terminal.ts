@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { fstatSync, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
-import { ClusterError } from '../base/index.ts';
+import { ClusterError, errorMessage } from '../base/index.ts';
 import { type Child, startChild } from './child.ts';
 import { Complaint, status } from './complaint.ts';
 import { withoutSecrets } from './process-name.ts';
@@ -120,7 +120,7 @@ async function inputOf(stream: AsyncIterable<unknown>, bytesMax: number): Promis
       if (bytes > bytesMax) break;
     }
   } catch (error) {
-    throw new Complaint(`Error: Cannot read standard input: ${(error as Error).message}`);
+    throw new Complaint(`Error: Cannot read standard input: ${errorMessage(error)}`);
   }
   if (bytes <= bytesMax) return Buffer.concat(chunks);
   throw new ClusterError(

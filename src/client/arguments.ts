@@ -1,4 +1,4 @@
-import { ClusterError, limits, utf8 } from '../base/index.ts';
+import { ClusterError, errorMessage, limits, utf8 } from '../base/index.ts';
 import { decodeRequests, encodeRequests, type NativeRequest } from '../protocol/client/index.ts';
 import { sessionless } from './session.ts';
 
@@ -44,7 +44,7 @@ export function checkReadable(action: string, request: object): void {
   try {
     decodeRequests(encodeRequests([{ ...request, ...sessionless, tag: 1 } as NativeRequest]));
   } catch (error) {
-    throw new TypeError(`${action}: ${(error as Error).message}`, { cause: error });
+    throw new TypeError(`${action}: ${errorMessage(error)}`, { cause: error });
   }
 }
 

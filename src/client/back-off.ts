@@ -1,4 +1,4 @@
-import type { Prng } from '../base/index.ts';
+import { backoffMs, type Prng } from '../base/index.ts';
 
 const firstMs = 50;
 const longestMs = 1000;
@@ -8,6 +8,6 @@ const longestMs = 1000;
  * doubles from 50 ms to a second, so that a thousand clients of one dead node come back spread out.
  */
 export function pauseMs(n: number, prng: Prng): number {
-  const spanMs = Math.min(longestMs, firstMs * 2 ** Math.min(n, 16));
+  const spanMs = backoffMs(n, firstMs, longestMs);
   return spanMs / 2 + prng.below(spanMs / 2);
 }

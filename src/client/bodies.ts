@@ -1,4 +1,4 @@
-import type { LeaseId, Revision } from '../base/index.ts';
+import { errorMessage, type LeaseId, type Revision } from '../base/index.ts';
 import type { NativeEvent, NativeFile, WrittenBy } from '../protocol/client/index.ts';
 import type { Added } from './added.ts';
 
@@ -24,7 +24,7 @@ export abstract class BodyReader {
     try {
       return JSON.parse(this.text()) as Value;
     } catch (cause) {
-      throw new SyntaxError(`The body is no JSON: ${(cause as Error).message}`, { cause });
+      throw new SyntaxError(`The body is no JSON: ${errorMessage(cause)}`, { cause });
     }
   }
 

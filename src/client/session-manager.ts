@@ -1,4 +1,4 @@
-import { ClusterError, limits } from '../base/index.ts';
+import { backoffMs, ClusterError, limits } from '../base/index.ts';
 import type { Timer } from '../ports/index.ts';
 import { pauseMs } from './back-off.ts';
 import { Call, type CallParts } from './call.ts';
@@ -119,7 +119,7 @@ export class SessionManager implements Numbers {
       request: { kind: 'grant', lengthMs, window },
       retry: 'repeat',
       // A node that swallows it leaves those who wait time for another node.
-      timeoutMs: Math.min(this.#options.timeoutMs / 2, firstTryMs * 2 ** this.#pauses),
+      timeoutMs: backoffMs(this.#pauses, firstTryMs, this.#options.timeoutMs / 2),
     });
     this.#opening = opening;
     opening.start().then(

@@ -7,7 +7,7 @@ import {
   type ProofReport,
   type Turn,
 } from '../backup/index.ts';
-import { type Alarms, limits } from '../base/index.ts';
+import { type Alarms, backoffMs, limits } from '../base/index.ts';
 import type { Clock, Logger, Timer, TlsTexts } from '../ports/index.ts';
 import type { BackupProgress } from '../protocol/index.ts';
 import type { BackupOptions } from './options.ts';
@@ -81,7 +81,7 @@ export class CopierProcess {
   readonly #parts: CopierProcessParts;
   #child: ChildProcess | null = null;
   #isStopped = false;
-  #againMs = againMsMin;
+  #restarts = 0;
   #flushed: () => void = () => {};
   #successor: CopierReport['successor'] = null;
   #latest: CopierNews = { kind: 'report', report: noReport, store: '', keyFingerprint: null };
@@ -112,14 +112,11 @@ export class CopierProcess {
       this.#child = null;
       this.#flushed();
       if (this.#isStopped) return;
-      logger.error(
-        { how: String(how), againMs: this.#againMs },
-        'the copier ended: it is started again',
-      );
-      clock.after(this.#againMs, () => {
+      const againMs = backoffMs(this.#restarts++, againMsMin, againMsMax);
+      logger.error({ how: String(how), againMs }, 'the copier ended: it is started again');
+      clock.after(againMs, () => {
         if (!this.#isStopped) this.start();
       });
-      this.#againMs = Math.min(2 * this.#againMs, againMsMax);
     };
     child.on('error', over);
     child.on('exit', (status, signal) => over(signal ?? status));
@@ -174,7 +171,7 @@ export class CopierProcess {
   #received(message: FromCopier): void {
     if (message.kind === 'flushed') return this.#flushed();
     if (message.kind !== 'report') return;
-    if (message.report.trouble === null) this.#againMs = againMsMin;
+    if (message.report.trouble === null) this.#restarts = 0;
     this.#latest = message;
     this.#expectReport();
     this.#publish(message);

@@ -11,7 +11,7 @@ import {
   storedEnd,
   type Vault,
 } from '../backup/index.ts';
-import { ClusterError, type Lineage } from '../base/index.ts';
+import { ClusterError, errorMessage, type Lineage } from '../base/index.ts';
 import { type ConnectOptions, connect } from '../connect/index.ts';
 import { beginEpoch, type EpochPlan, type KnownEpochs } from '../life/index.ts';
 import {
@@ -151,7 +151,7 @@ export async function whoAnswers(
     }
   } catch (error) {
     if (error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER') return null;
-    return error instanceof Error ? error.message : String(error);
+    return errorMessage(error);
   }
 }
 

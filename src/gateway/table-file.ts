@@ -1,6 +1,6 @@
 import { mkdir, open, readdir, readFile, rename, stat, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { limits } from '../base/index.ts';
+import { errorMessage, limits } from '../base/index.ts';
 import { onAbort, pause } from '../client/index.ts';
 import { codeOf } from '../platform/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
@@ -35,7 +35,7 @@ export class TableFile {
       why = table;
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return null;
-      why = (error as Error).message;
+      why = errorMessage(error);
     }
     this.#logger.error({ file: this.#path, reason: why }, 'the table on the disk is not used');
     return null;
@@ -67,7 +67,7 @@ export class TableFile {
     try {
       if (saved !== null) await replaceFile(this.#path, tableText(saved));
     } catch (error) {
-      trouble = (error as Error).message;
+      trouble = errorMessage(error);
     }
     if (trouble === this.#trouble) return;
     this.#trouble = trouble;

@@ -1,4 +1,4 @@
-import { bytesText, ClusterError, type Lineage, type NodeId } from '../base/index.ts';
+import { bytesText, ClusterError, errorMessage, type Lineage, type NodeId } from '../base/index.ts';
 import { type Health, type Members, pause } from '../client/index.ts';
 import { askLed } from './ask.ts';
 import type { LifeParts } from './types.ts';
@@ -53,7 +53,7 @@ export async function attach(
       const timeoutMs = Math.max(attemptMsMin, Math.min(attemptMs, leftMs));
       return await join(life, plan, timeoutMs, signal);
     } catch (cause) {
-      const last = cause instanceof Error ? cause.message : String(cause);
+      const last = errorMessage(cause);
       if (isFinal(cause)) {
         const hint =
           cause.code === 'ERR_ACCESS_DENIED'

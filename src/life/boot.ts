@@ -1,5 +1,5 @@
 // A node that holds nothing and knows a boot cluster: it finds its cluster there, or founds it.
-import { ClusterError, type NodeId } from '../base/index.ts';
+import { ClusterError, errorMessage, type NodeId } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import { claimFounding, type NameEntry, type Names, parseUri, readNames } from '../naming/index.ts';
 import type { TlsFiles } from '../ports/index.ts';
@@ -168,7 +168,7 @@ function outOfReach({ addresses }: BootCluster, self: string, error: unknown): s
   const hint = addresses.includes(self)
     ? '; this node is named in it itself: start the first node of a boot cluster without -b'
     : '';
-  const why = error instanceof Error ? error.message : String(error);
+  const why = errorMessage(error);
   return `for the boot cluster at ${addresses.join(', ')} (${why})${hint}`;
 }
 

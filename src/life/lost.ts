@@ -1,5 +1,11 @@
 // A folder that lost what its node promised, or a part of what it held: the node comes back as another.
-import { ClusterError, epochText, type Lineage, lineForShell } from '../base/index.ts';
+import {
+  ClusterError,
+  epochText,
+  errorMessage,
+  type Lineage,
+  lineForShell,
+} from '../base/index.ts';
 import type { RejoinNote, Wal } from '../wal/index.ts';
 import { ask } from './ask.ts';
 import { rejoinNote } from './removal.ts';
@@ -50,7 +56,7 @@ export async function noteAfterLoss(
       return note;
     } catch (error) {
       if (error instanceof ClusterError && error.code === 'ERR_DISK_CORRUPT') throw error;
-      const last = error instanceof Error ? error.message : String(error);
+      const last = errorMessage(error);
       if (clock.now() + betweenMs >= endMs) {
         const why = `no majority answered at ${addresses.join(', ')}: ${last}`;
         throw unattended(options, cause, why);

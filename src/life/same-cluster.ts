@@ -1,5 +1,5 @@
 // A node that was once started without -a has founded a cluster of its own. With -a it must not go on as if nothing were.
-import { ClusterError, type Lineage } from '../base/index.ts';
+import { ClusterError, type Lineage, quoteForShell } from '../base/index.ts';
 import type { Node } from '../node/index.ts';
 import { askOnly } from './ask.ts';
 import { hintsOf, type LifeParts } from './types.ts';
@@ -54,10 +54,10 @@ export async function checkSameCluster(
     logger.error({ error: other.message }, 'told to look for its cluster where another one is');
     return;
   }
-  const folder = `${dataFolder}`.replaceAll("'", `'\\''`);
+  const move = `mv ${quoteForShell(`${dataFolder}`)} ${quoteForShell(`${dataFolder}.old`)}`;
   throw new ClusterError(
     'ERR_WRONG_CLUSTER',
-    `Cannot go on: data folder "${dataFolder}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that one with an empty folder, move this one away and start again: mv '${folder}' '${folder}.old'. To go on with this one, start without -a and -seed`,
+    `Cannot go on: data folder "${dataFolder}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that one with an empty folder, move this one away and start again: ${move}. To go on with this one, start without -a and -seed`,
     { cause: other },
   );
 }

@@ -5,6 +5,7 @@ import { createRequire } from 'node:module';
 import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { errorMessage } from '../base/index.ts';
 import { plain } from '../platform/index.ts';
 
 /** A file that the page is made of, as it travels. */
@@ -70,7 +71,7 @@ export class Assets {
       asset = this.get(name);
     } catch (error) {
       // No file descriptor left, perhaps: it can be asked for again.
-      return plain(response, 503, `${(error as Error).message}\n`);
+      return plain(response, 503, `${errorMessage(error)}\n`);
     }
     if (asset === null) return plain(response, 404, '');
     const { type, etag } = asset;

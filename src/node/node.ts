@@ -1,4 +1,11 @@
-import { ClusterError, type LeaseId, limits, type NodeId, type Revision } from '../base/index.ts';
+import {
+  ClusterError,
+  errorMessage,
+  type LeaseId,
+  limits,
+  type NodeId,
+  type Revision,
+} from '../base/index.ts';
 import type { Glob } from '../paths/index.ts';
 import type { Timer } from '../ports/index.ts';
 import { type BackupProgress, peerVersionFor } from '../protocol/index.ts';
@@ -415,7 +422,7 @@ export class Node {
 
   /** Once. Nothing is stepped or promised from here on. */
   #fatal(error: unknown): void {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = errorMessage(error);
     this.#parts.logger.error({ error: text }, 'this node cannot go on');
     if (this.#end === 'stopped') return;
     this.#end = 'stopped';

@@ -1,4 +1,11 @@
-import { type LogIndex, limits, logIndex, type NodeId, noIndex } from '../base/index.ts';
+import {
+  errorMessage,
+  type LogIndex,
+  limits,
+  logIndex,
+  type NodeId,
+  noIndex,
+} from '../base/index.ts';
 import type { Clock, SnapshotSource, SnapshotStore } from '../ports/index.ts';
 import type { NodeMessage } from '../protocol/index.ts';
 import type { Message, ProgressView, SnapshotMeta } from '../raft/index.ts';
@@ -177,7 +184,7 @@ export class SnapshotSender {
       }
     } catch (error) {
       // Nothing durable depends on it: another leader, or the next snapshot, will do.
-      const text = error instanceof Error ? error.message : String(error);
+      const text = errorMessage(error);
       logger.error({ to, error: text }, 'snapshot cannot be read');
       snapshotWriter.writeAgain();
       return false;

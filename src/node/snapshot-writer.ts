@@ -1,4 +1,4 @@
-import { isDiskFull, type LogIndex, limits, noIndex } from '../base/index.ts';
+import { errorMessage, isDiskFull, type LogIndex, limits, noIndex } from '../base/index.ts';
 import type { Clock, SnapshotSink, SnapshotStore } from '../ports/index.ts';
 import { encodedEntryLength } from '../protocol/index.ts';
 import type { Entry, SnapshotMeta } from '../raft/index.ts';
@@ -268,7 +268,7 @@ export class SnapshotWriter {
       const figures = await writeState(state, sink, clock, () => this.#isStopped);
       if (figures !== null) logger.info({ index }, 'the condemned state is kept in "damaged"');
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
+      const text = errorMessage(error);
       logger.error({ index, error: text }, 'the condemned state cannot be kept');
       await sink?.abort().catch(() => {});
     }

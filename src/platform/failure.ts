@@ -1,11 +1,11 @@
 import { constants } from 'node:os';
-import { ClusterError } from '../base/index.ts';
+import { ClusterError, errorCodeOf, errorMessage } from '../base/index.ts';
 
 /** The `code` of a system error, or an empty text. Node has no name for a quota that is reached. */
 export function codeOf(error: unknown): string {
-  if (!(error instanceof Error) || !('code' in error)) return '';
-  if ('errno' in error && error.errno === -constants.errno.EDQUOT) return 'EDQUOT';
-  return typeof error.code === 'string' ? error.code : '';
+  const isQuota =
+    error instanceof Error && 'errno' in error && error.errno === -constants.errno.EDQUOT;
+  return isQuota ? 'EDQUOT' : errorCodeOf(error);
 }
 
 const foreign = 'the whole data folder has to belong to the user that runs doozerd';
@@ -29,10 +29,6 @@ export function diskFailed(operation: string, path: string, cause: unknown): Clu
   if (codeOf(cause) === 'EDQUOT') Object.assign(cause as Error, { code: 'EDQUOT' });
   const code = codeOf(cause);
   const next = advice[code];
-  const why = code
-    ? `${code}${next ? `; ${next}` : ''}`
-    : cause instanceof Error
-      ? cause.message
-      : String(cause);
+  const why = code ? `${code}${next ? `; ${next}` : ''}` : errorMessage(cause);
   return new ClusterError('ERR_DISK_FAILED', `Cannot ${operation} "${path}": ${why}`, { cause });
 }

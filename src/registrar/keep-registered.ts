@@ -1,4 +1,4 @@
-import type { ClusterError } from '../base/index.ts';
+import { type ClusterError, errorMessage } from '../base/index.ts';
 import { type Client, type InstanceOptions, onAbort, type Registration } from '../client/index.ts';
 import type { ConnectOptions } from '../connect/index.ts';
 import { type Check, runCheck } from './check.ts';
@@ -57,7 +57,7 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
       }
       return check && (await runCheck(check, at, { name: plan.place, signal: ended }));
     } catch (error) {
-      return (error as Error).message;
+      return errorMessage(error);
     }
   };
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { limits } from '../base/index.ts';
+import { backoffMs, limits } from '../base/index.ts';
 import { aborted } from './aborted.ts';
 import { aliveFile, createAliveFile, removeAliveFile } from './alive-file.ts';
 import { type Claim, claim, programName } from './claim.ts';
@@ -354,7 +354,7 @@ export class Keeper {
   async #pause(): Promise<void> {
     this.#failures += 1;
     const { respawnMsMax, respawnMsMin } = limits;
-    const longest = Math.min(respawnMsMax, respawnMsMin * 2 ** (this.#failures - 2));
+    const longest = backoffMs(this.#failures - 2, respawnMsMin, respawnMsMax);
     const pauseMs = this.#failures === 1 ? 0 : longest * (0.5 + Math.random() / 2);
     if (pauseMs === 0) return;
     this.#tell({ nextStart: new Date(Date.now() + pauseMs).toISOString() });

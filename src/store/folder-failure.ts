@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { ClusterError } from '../base/index.ts';
+import { ClusterError, errorCodeOf } from '../base/index.ts';
 import { refused, unreachable } from './failure.ts';
 
 /** What a refusal of the file system means, in words for people. */
@@ -35,7 +35,7 @@ export function folderFailure(root: string, cause: unknown): unknown {
 
 /** The `code` of a system error, or an empty text. Node has no name for a quota that is reached. */
 export function codeOf(error: unknown): string {
-  if (!(error instanceof Error) || !('code' in error)) return '';
-  if ('errno' in error && error.errno === -constants.errno.EDQUOT) return 'EDQUOT';
-  return typeof error.code === 'string' ? error.code : '';
+  const isQuota =
+    error instanceof Error && 'errno' in error && error.errno === -constants.errno.EDQUOT;
+  return isQuota ? 'EDQUOT' : errorCodeOf(error);
 }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
-import { ClusterError, limits, textOf } from '../base/index.ts';
+import { backoffMs, ClusterError, limits, textOf } from '../base/index.ts';
 import { type Bucket, encoded, encryptionHeader, placeOf, urlOf } from './bucket.ts';
 import type { Credentials } from './credential-values.ts';
 import type { CredentialSource } from './credentials.ts';
@@ -82,8 +82,8 @@ export class S3Calls {
       if (tried === null) continue;
       if ('status' in tried) return tried;
       isSent ||= tried.isSent && call.method !== 'GET';
-      const pauseMs = limits.storePauseMsMin * 2 ** (tries - 1);
-      const waitMs = Math.random() * Math.min(pauseMs, limits.storePauseMsMax);
+      const pauseMs = backoffMs(tries - 1, limits.storePauseMsMin, limits.storePauseMsMax);
+      const waitMs = Math.random() * pauseMs;
       if (!tried.isPassing || tries >= limits.storeTriesMax || performance.now() + waitMs > until)
         throw this.#error(call, tried, tries, isSent);
       await pause(waitMs);

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { decodeText, trimmed } from '../base/index.ts';
+import { decodeText, errorCodeOf, trimmed } from '../base/index.ts';
 import type { Env } from './env.ts';
 
 type Settings = ReadonlyMap<string, string>;
@@ -30,7 +30,7 @@ export async function readProfile(
       if (text !== null) return parseIni(text);
       unreadable.push(`${path} is not in UTF-8`);
     } catch (error) {
-      const code = error instanceof Error && 'code' in error ? String(error.code) : 'unknown';
+      const code = errorCodeOf(error) || 'unknown';
       if (code !== 'ENOENT' && code !== 'ENOTDIR') unreadable.push(`${path}: ${code}`);
     }
     return new Map();

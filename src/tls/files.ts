@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
-import { ClusterError, decodeText, limits } from '../base/index.ts';
+import { ClusterError, decodeText, errorCodeOf, limits } from '../base/index.ts';
 import type { TlsFiles } from '../ports/index.ts';
 
 /** A file with its text, both for messages about it. */
@@ -88,7 +88,7 @@ export function signOfFiles(files: TlsFiles): string {
           closeSync(fd);
         }
       } catch (error) {
-        return String((error as NodeJS.ErrnoException).code);
+        return errorCodeOf(error);
       }
     })
     .join('|');

@@ -1,6 +1,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
+import { errorMessage } from '../base/index.ts';
 import { cannotUse, type ReadFiles, type TextFile } from './files.ts';
 
 /** Checked PEM texts: what they hold is whole and fits together. */
@@ -67,7 +68,7 @@ export function checkMaterial(texts: ReadFiles, demands: Demands, nowMs: number)
   try {
     createSecureContext({ cert: cert.text, key: key.text, ...(ca !== null && { ca: ca.text }) });
   } catch (error) {
-    throw cannotUse(cert.path, `OpenSSL says: ${(error as Error).message}`, error);
+    throw cannotUse(cert.path, `OpenSSL says: ${errorMessage(error)}`, error);
   }
   return { ca: ca?.text ?? null, cert: cert.text, key: key.text, leaf, endsAtMs };
 }

@@ -1,4 +1,4 @@
-import { parseDuration, shown } from '../../base/index.ts';
+import { errorMessage, parseDuration, shown } from '../../base/index.ts';
 import type { RunPlan } from '../../run/index.ts';
 import { allGiven, isOn, lastGiven, type ParsedFlags } from '../go-flags.ts';
 import { misused } from './misused.ts';
@@ -44,7 +44,7 @@ export async function checksOf(
       const parsed = parseCheck(text);
       return parsed && (() => runCheck(parsed, at));
     } catch (error) {
-      throw misused((error as Error).message);
+      throw misused(errorMessage(error));
     }
   };
   const isWell = askerOf(check ?? 'tcp', place ?? here);

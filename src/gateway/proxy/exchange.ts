@@ -5,7 +5,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { type InternalErrors, limits } from '../../base/index.ts';
+import { errorCodeOf, type InternalErrors, limits } from '../../base/index.ts';
 import type { Clock } from '../../ports/index.ts';
 import { RequestBody } from './body.ts';
 import type { Head } from './head.ts';
@@ -225,7 +225,7 @@ export class Exchange {
     if (!wasSent) return this.#next();
     if (!this.#canRepeat() || !service.mayRepeat()) {
       // So begin the codes of Node's parser.
-      const isNoHttp = (error as NodeJS.ErrnoException).code?.startsWith('HPE_') === true;
+      const isNoHttp = errorCodeOf(error).startsWith('HPE_');
       const what = isNoHttp ? noHttp : 'gave no answer';
       return this.#refuse(502, `The service ${what}. It may have done what was asked for.`);
     }

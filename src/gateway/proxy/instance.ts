@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { limits } from '../../base/index.ts';
+import { backoffMs, limits } from '../../base/index.ts';
 import type { Endpoint } from '../../services/index.ts';
 import { knock } from '../knock.ts';
 import { Connections } from './connections.ts';
@@ -84,7 +84,7 @@ export class ProxiedInstance {
     // Requests that were under way say nothing new.
     if (!isEnough || nowMs < this.#outUntilMs) return 0;
     const { leftOutMsMax, leftOutMsMin } = this.#times;
-    const ms = Math.min(leftOutMsMin * 2 ** this.#timesOut, leftOutMsMax);
+    const ms = backoffMs(this.#timesOut, leftOutMsMin, leftOutMsMax);
     this.#timesOut++;
     this.#outUntilMs = nowMs + ms;
     return ms;
