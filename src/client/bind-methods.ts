@@ -24,5 +24,5 @@ const methodNames = (prototype: object): PropertyKey[] =>
   );
 
 /** `paths.map(client.delete)` also passes an index and the array, which are neither a guard nor options. */
-const isArrayCallback = (args: readonly unknown[]): boolean =>
+export const isArrayCallback = (args: readonly unknown[]): boolean =>
   typeof args[1] === 'number' && Array.isArray(args[2]) && args[2][args[1]] === args[0];

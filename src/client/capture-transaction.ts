@@ -2,7 +2,7 @@
 import { isRecord, limits, noLease, shown } from '../base/index.ts';
 import { transactionBytes } from '../protocol/client/index.ts';
 import { frameOverheadBytes, tooLarge } from './arguments.ts';
-import { callRules, isCondition, isLease, useCompare } from './option-rules.ts';
+import { asksForExpiry, callRules, isCondition, useCompare } from './option-rules.ts';
 import { captureOptions, type OptionRules } from './options.ts';
 import type { Branches, Compare, Operation, Transaction } from './transaction.ts';
 import type { CallOptions } from './types.ts';
@@ -57,7 +57,7 @@ export function captureTransaction(
   return { branches, size, bounds: options };
 }
 
-/** Conditions and leases belong in the transaction. A shared `lease` is harmless if every new file has a lease. */
+/** Conditions and leases belong in the transaction. A `ttl` is harmless if every new file has a lease. */
 const optionRulesFor = (parts: readonly Part[]): OptionRules<keyof CallOptions> => ({
   ...callRules,
   unsupported: (name, value) => {
@@ -69,7 +69,9 @@ const optionRulesFor = (parts: readonly Part[]): OptionRules<keyof CallOptions> 
     if (isCondition(name, value) && !parts.includes(value as Part)) return useCompare;
     const lacksLease = (part: Part): boolean =>
       (part.kind === 'set' || part.kind === 'create') && part.lease === noLease;
-    return isLease(name) && parts.some(lacksLease) ? 'pass it to put() or create()' : undefined;
+    return asksForExpiry(name) && parts.some(lacksLease)
+      ? 'pass it to put() or create()'
+      : undefined;
   },
 });
 

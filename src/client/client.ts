@@ -42,6 +42,7 @@ import {
   readRules,
   serviceRules,
   tryLockRules,
+  waitRules,
   watchRules,
 } from './option-rules.ts';
 import { captureOptions, checkOptionNames, type OptionRules } from './options.ts';
@@ -572,7 +573,7 @@ export class Client {
    */
   async wait(glob: string, from: number, options: WaitOptions = {}): Promise<Event> {
     const action = `Cannot wait for ${aText(glob, 'glob')}`;
-    return this.#within(action, captureOptions(options, callRules), (bounds) =>
+    return this.#within(action, captureOptions(options, waitRules), (bounds) =>
       this.#watches.first(action, glob, from, bounds),
     );
   }

@@ -14,7 +14,9 @@ export function isCondition(name: string, value: unknown): boolean {
   );
 }
 
-export const isLease = (name: string): boolean => intendedOption(name, ['lease']) !== null;
+/** `lease` itself is exempt: programs share one options object with the methods that take it. */
+export const asksForExpiry = (name: string): boolean =>
+  name !== 'lease' && intendedOption(name, ['lease']) !== null;
 
 const aCompare = 'a compare in a transaction, such as when.changed() or when.absent()';
 export const useCompare = `use ${aCompare}`;
@@ -24,13 +26,15 @@ export const otherConditions = (name: string, value: unknown): string | undefine
   isCondition(name, value) ? `use "guard", or ${aCompare}` : undefined;
 
 export const counterTerms = (name: string, value: unknown): string | undefined =>
-  isLease(name) ? 'a counter cannot be given a lease' : otherConditions(name, value);
+  asksForExpiry(name) ? 'a counter cannot be given a lease' : otherConditions(name, value);
 
 /** A numbered file is always new, so `ifAbsent` holds. */
 export const creationTerms = (name: string, value: unknown): string | undefined =>
   name !== 'ifAbsent' && isCondition(name, value) ? useCompare : undefined;
 
 export const callRules = { names: bounds } as const satisfies OptionRules;
+
+export const waitRules = { names: bounds, waitsForever: true } as const satisfies OptionRules;
 
 export const loopRules = { names: ['signal'] } as const satisfies OptionRules;
 
@@ -88,11 +92,6 @@ export const serviceRules = { names: ['tag', ...bounds] } as const satisfies Opt
 export const instanceRules = {
   names: ['address', 'id', 'ports', 'tags', 'version', 'meta', 'state', 'reason', 'lengthMs'],
   unrelated: ['port', 'stage', 'stats'],
-  // An endpoint that `service` returned has a weight, and all of these fields.
-  unsupported: (name, _, given) =>
-    name === 'weight' && !['id', 'ports', 'meta', 'state'].every((field) => field in given)
-      ? 'set it with "doozer services -weight"'
-      : undefined,
 } as const satisfies OptionRules;
 
 export const disconnectRules = {

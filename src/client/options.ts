@@ -6,10 +6,12 @@ export type OptionRules<Name extends string = string> = {
   readonly names: readonly Name[];
   /** Reject every other property, as these methods did in all releases. */
   readonly isStrict?: true;
+  /** The method has no default timeout, so a number in place of the options must not be ignored. */
+  readonly waitsForever?: true;
   /** Common property names that only resemble an option. */
   readonly unrelated?: readonly string[];
   /** Returns advice if the method cannot do what the property `name` asks for. */
-  readonly unsupported?: (name: string, value: unknown, given: object) => string | undefined;
+  readonly unsupported?: (name: string, value: unknown) => string | undefined;
 };
 
 /** Fails to compile if `Options` gains an option that the rules do not name, which would be dropped. */
@@ -29,10 +31,7 @@ export function captureOptions<Options extends object, Name extends string>(
   rules: OptionRules<Name> & Naming<NoInfer<Options>, NoInfer<Name>>,
 ): Options {
   const captured: Record<string, unknown> = {};
-  // Programs write `isUrgent && { timeoutMs }`.
-  if (given === undefined || given === null || (given as unknown) === false) {
-    return captured as Options;
-  }
+  if (given === undefined || isStrayArgument(given, rules)) return captured as Options;
   checkIsOptions(given, rules.names);
   for (const name of rules.names) {
     const value = (given as Properties)[name];
@@ -68,7 +67,7 @@ function adviceFor(
   const intended = intendedOption(name, names);
   // `false` asks for the default, except where the default is to keep a lease alive or to wait.
   if (value === false && intended !== 'keep' && name !== 'wait') return undefined;
-  if (intended === null) return unsupported?.(name, value, given);
+  if (intended === null) return unsupported?.(name, value);
   return given[intended] === undefined ? `did you mean "${intended}"?` : undefined;
 }
 
@@ -76,6 +75,23 @@ function adviceFor(
 const isFieldOfResult = (name: string, given: Properties): boolean =>
   (name === 'revision' || name === 'at') &&
   ['path', 'body', 'value', 'file', 'kind', 'succeeded'].some((field) => field in given);
+
+/** The options that a bare number or string in place of the options object could be meant as. */
+const bareOptions: Readonly<Record<string, readonly string[]>> = {
+  number: ['revision', 'from', 'lease', 'guard', 'lengthMs', 'port', 'waitMs'],
+  string: ['tag', 'body', 'after', 'uri', 'address'],
+};
+
+/**
+ * Whether `given` is neither options nor the value of one. Programs write `isUrgent && { timeoutMs }`, and pass methods
+ * as callbacks, as in `process.on('SIGTERM', lease.revoke)`.
+ */
+function isStrayArgument(given: unknown, rules: OptionRules): boolean {
+  if (!given) return true;
+  if (typeof given === 'object' || rules.isStrict) return false;
+  if (typeof given === 'number' && rules.waitsForever) return false;
+  return !bareOptions[typeof given]?.some((name) => rules.names.includes(name));
+}
 
 function checkIsOptions(given: unknown, names: readonly string[]): void {
   if (typeof given !== 'object' || Array.isArray(given)) {

@@ -9,6 +9,7 @@ import {
   relations,
 } from '../protocol/client/index.ts';
 import { aBody, aText, aWhole } from './arguments.ts';
+import { isArrayCallback } from './bind-methods.ts';
 import { FileContent } from './bodies.ts';
 import { heldLease, idOf, type Lease } from './lease.ts';
 import { counterTerms, creationTerms, otherConditions } from './option-rules.ts';
@@ -161,11 +162,13 @@ export const put = (
 };
 
 /** Deletes a file. */
-export const del = (path: string, terms: Pick<WriteTerms, 'guard'> = {}): OperationOf<'delete'> => {
+export function del(path: string, terms: Pick<WriteTerms, 'guard'> = {}): OperationOf<'delete'> {
+  // biome-ignore lint/complexity/noArguments: the array that `map` passes is not part of the signature
+  if (isArrayCallback([...arguments])) return del(path);
   refuseRevision(path, terms);
   const { guard } = captureOptions(terms, delRules);
   return { kind: 'delete', path: aPath(path), rev: aWhole(guard ?? -1, 'guard') };
-};
+}
 
 /** Makes a file with a name of its own, as `Client.create`. */
 export const create = (

@@ -19,7 +19,7 @@ describe('a mistake that could change the outcome', () => {
     [(c) => c.transact({ ifTrue, signal }), 'pass it in the second argument'],
     [(c) => c.transact({ ifTrue }, { compares }), 'pass it in the first argument'],
     [(c) => c.transact({ ifTrue }, { guard: compares[0] }), 'use a compare'],
-    [(c) => c.transact({ ifTrue }, { lease: 1 }), 'pass it to put()'],
+    [(c) => c.transact({ ifTrue }, { ttl: 1 }), 'pass it to put()'],
     [(c) => c.transact({ compares: compares[0], ifTrue }), '"compares" must be an array'],
     [(c) => c.transact(ifTrue), 'not an array'],
     [(c) => c.transact(ifTrue[0]), 'Expected a transaction'],
@@ -33,7 +33,7 @@ describe('a mistake that could change the outcome', () => {
     [(c) => c.create('/a/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
     [(c) => c.count('/a', 1, { gaurd: 0 }), 'did you mean "guard"?'],
     [(c) => c.count('/a', 1, { ifRevision: 1 }), 'use "guard"'],
-    [(c) => c.count('/a', 1, { lease: 1 }), 'cannot be given a lease'],
+    [(c) => c.count('/a', 1, { ttl: 1 }), 'cannot be given a lease'],
     [(c) => c.get('/a', { rev: 1 }), 'did you mean "revision"?'],
     [(c) => c.get('/a', 1), 'not a number'],
     [(c) => c.get('/a', { local: 'false' }), '"local" must be true or false'],
@@ -48,7 +48,8 @@ describe('a mistake that could change the outcome', () => {
     [(c) => c.resumeLock({ path: '/a/1', token: '1', lease: 1 }), 'token must be a whole number'],
     [(c) => c.service('a', { tags: ['blue'] }), 'did you mean "tag"?'],
     [(c) => c.register('a', { address, tag: 'blue' }), 'did you mean "tags"?'],
-    [(c) => c.register('a', { address, weight: 5 }), 'doozer services -weight'],
+    [(c) => c.service('a', 'blue'), 'not a string'],
+    [(c) => c.wait('/a', 1, 5000), 'not a number'],
     [(c) => c.admin.disconnect('10.0.0.5', { prot: 80 }), 'did you mean "port"?'],
     [() => put('/a', '', { ifNotExists: true }), 'did you mean "ifAbsent"?'],
     [() => put('/a', '', { ifAbsent: true, guard: 5 }), 'only one of'],
@@ -81,6 +82,30 @@ describe('a harmless property', () => {
       service: 'a',
     });
     expect(await client.get('/a', false)).not.toBeNull();
+  });
+
+  it('is ignored by a method that has no such option', async () => {
+    const { client } = begin();
+    const shared = { lease: await client.grant(5000), signal };
+    expect(await client.count('/n', 1, shared)).toMatchObject({ value: 1 });
+    expect(await client.transact({ ifTrue }, shared)).toMatchObject({ succeeded: true });
+    expect(await client.register('a', { address, weight: 5 })).toMatchObject({ service: 'a' });
+  });
+
+  it.each(['SIGTERM', 7, 0, '', true, () => {}])(
+    'or callback argument is ignored: %s',
+    async (stray) => {
+      const { client } = begin();
+      const lock = await client.lock('/l');
+      await lock.release(stray);
+      expect(await client.get(lock.path)).toBeNull();
+      await expect(client.revision(stray)).resolves.toBeGreaterThan(0);
+    },
+  );
+
+  it('from map() is ignored by del', () => {
+    expect(['/a', '/b'].map(del)).toEqual([del('/a'), del('/b')]);
+    expect(() => del('/a', 1)).toThrow('not a number');
   });
 
   it('of a result or a handle is ignored', async () => {
