@@ -12,6 +12,8 @@ type Listener = { readonly pid: number; readonly name: string; readonly isInCont
 const forwarder =
   /^(?:docker|com\.docker|rootless|conmon|podman|containerd|slirp4netns|pasta|gvproxy|vpnkit|lima|ssh$|OrbStack)/;
 
+const containerClient = /^(?:docker|podman|nerdctl)/;
+
 /** A container is no descendant of the `docker run` that started it. */
 const mayServeProgram = ({ isInContainer, name }: Listener): boolean =>
   isInContainer === true || forwarder.test(name);
@@ -43,7 +45,10 @@ export class PortOwner {
     }
     if (this.#isStillOurs?.() === true) return null;
     const listeners = await findListeners(this.#port);
-    const own = findOwn().find(({ pid }) => listeners.some((one) => one.pid === pid));
+    const processes = findOwn();
+    const own =
+      processes.find(({ pid }) => listeners.some((one) => one.pid === pid)) ??
+      (await findServer(processes));
     if (own !== undefined) {
       this.#wasTaken = false;
       this.#isStillOurs = () => isAlive(own);
@@ -60,6 +65,23 @@ export class PortOwner {
   }
 }
 
+/**
+ * Returns one of `processes` that listens elsewhere or runs a container. The holder of the port is then
+ * taken for a proxy in front of it.
+ */
+async function findServer(processes: readonly Process[]): Promise<Process | undefined> {
+  if (!hasProc) {
+    const listeners = await listenersFromLsof('-iTCP');
+    return processes.find(({ pid }) => listeners.some((one) => one.pid === pid));
+  }
+  const sockets = [...(await tcpListeners(null)), ...(await unixListeners())];
+  for (const one of processes) {
+    if (containerClient.test(await nameOf(one.pid)) || (await holdsAny(one.pid, sockets)))
+      return one;
+  }
+  return undefined;
+}
+
 function acceptsConnections(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host: 'localhost', port, timeout: limits.checkTimeoutMs });
@@ -73,37 +95,57 @@ function acceptsConnections(port: number): Promise<boolean> {
 
 /** Returns the processes that listen on a TCP port, as far as this user may see them. */
 async function findListeners(port: number): Promise<readonly Listener[]> {
-  if (!hasProc) return listenersFromLsof(port);
-  const sockets = [
-    ...(await listeningSockets('tcp', port)),
-    ...(await listeningSockets('tcp6', port)),
-  ];
+  if (!hasProc) return listenersFromLsof(`-iTCP:${port}`);
+  const sockets = await tcpListeners(port);
   const listeners: Listener[] = [];
   for (const { pid } of sockets.length === 0 ? [] : allProcesses()) {
-    const fds = await readdir(`/proc/${pid}/fd`).catch(() => []);
-    const links = await Promise.all(
-      fds.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')),
-    );
-    if (!links.some((link) => sockets.includes(link))) continue;
-    const name = await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => '');
+    if (!(await holdsAny(pid, sockets))) continue;
     const isInContainer = (await pidNamespace(pid)) !== (await pidNamespace('self'));
-    listeners.push({ pid, name: name.trim(), isInContainer });
+    listeners.push({ pid, name: await nameOf(pid), isInContainer });
   }
   return listeners;
 }
 
+async function holdsAny(pid: number, sockets: readonly string[]): Promise<boolean> {
+  const fds = await readdir(`/proc/${pid}/fd`).catch(() => []);
+  const links = await Promise.all(
+    fds.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')),
+  );
+  return links.some((link) => sockets.includes(link));
+}
+
+const nameOf = async (pid: number): Promise<string> =>
+  (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => '')).trim();
+
 const pidNamespace = (pid: number | 'self'): Promise<string> =>
   readlink(`/proc/${pid}/ns/pid`).catch(() => '');
 
-/** Returns the sockets as /proc/PID/fd names them. */
-async function listeningSockets(table: string, port: number): Promise<readonly string[]> {
+/** `null`: on any port. */
+async function tcpListeners(port: number | null): Promise<readonly string[]> {
+  const select = ([, local = '', , state, , , , , , inode]: readonly string[]) => {
+    const isOnPort = port === null || Number.parseInt(local.split(':')[1] ?? '', 16) === port;
+    return state === '0A' && isOnPort ? inode : undefined;
+  };
+  return [...(await socketsIn('tcp', select)), ...(await socketsIn('tcp6', select))];
+}
+
+/** Omits abstract sockets, because every program inherits one as its claim. */
+const unixListeners = (): Promise<readonly string[]> =>
+  socketsIn('unix', ([, , , flags, , , inode, path = '@']) =>
+    flags === '00010000' && !path.startsWith('@') ? inode : undefined,
+  );
+
+/** Returns the sockets whose inode `select` returns, as /proc/PID/fd names them. */
+async function socketsIn(
+  table: string,
+  select: (fields: readonly string[]) => string | undefined,
+): Promise<readonly string[]> {
   const sockets: string[] = [];
   const input = createReadStream(`/proc/net/${table}`);
   try {
     for await (const line of createInterface({ input })) {
-      const [, local = '', , state, , , , , , inode] = line.trim().split(/\s+/);
-      const isOnPort = Number.parseInt(local.split(':')[1] ?? '', 16) === port;
-      if (state === '0A' && isOnPort) sockets.push(`socket:[${inode}]`);
+      const inode = select(line.trim().split(/\s+/));
+      if (inode !== undefined) sockets.push(`socket:[${inode}]`);
     }
   } catch {
     // A kernel without IPv6 has no such table.
@@ -111,8 +153,8 @@ async function listeningSockets(table: string, port: number): Promise<readonly s
   return sockets;
 }
 
-function listenersFromLsof(port: number): Promise<readonly Listener[]> {
-  const args = ['-nP', `-iTCP:${port}`, '-sTCP:LISTEN', '-Fpc'];
+function listenersFromLsof(filter: string): Promise<readonly Listener[]> {
+  const args = ['-nP', filter, '-sTCP:LISTEN', '-Fpc'];
   const env = { ...process.env, PATH: `${process.env['PATH'] ?? '/usr/bin'}:/usr/sbin` };
   return new Promise((resolve) => {
     execFile('lsof', args, { env, timeout: limits.checkTimeoutMs }, (_error, output) => {

@@ -39,6 +39,18 @@ describe('a port that another process holds', () => {
     await until(() => health()?.state === 'passing', 'its health');
   });
 
+  it.runIf(process.platform === 'linux').each([
+    ['a port', `require('net').createServer().listen(0, 'localhost')`],
+    ['a Unix socket', `require('net').createServer().listen(process.argv[1])`],
+    ['a container', `process.title = 'docker'; setInterval(() => {}, 1000)`],
+  ])('passes as a proxy if the program serves through %s', async (_, script) => {
+    const { port } = await listen();
+    const run = aRun();
+    run.start([process.execPath, '-e', script, join(run.state, 'socket')], '-port', String(port));
+    await until(() => run.now()?.record?.health?.state === 'passing', 'its health');
+    expect(run.now().record.deaths).toBe(0);
+  });
+
   it('is detected when it was taken after the start', async () => {
     const { port, server } = await listen();
     await once(server.close(), 'close');
