@@ -76,6 +76,23 @@ export function throughShell(env: Environment, words: readonly string[]) {
   return { env: shellEnv, launcher: `${envProgram} ${args}${guard}` };
 }
 
+/** A program with arguments and redirections, but no second command. */
+const simpleCommand = /^\s*([\w./][\w./-]*)(?:[ \t](?:[<>]&|[^;&|()`\n])*)?$/;
+
+/**
+ * Prepares a shell to run a user's command line. Only a simple command can be given the variables
+ * that the shell drops.
+ */
+export function lineThroughShell(env: Environment, line: string) {
+  const [, program] = simpleCommand.exec(line) ?? [];
+  if (program === undefined) return { env, script: line };
+  const { env: shellEnv, launcher } = throughShell(env, [program]);
+  if (launcher === '') return { env, script: line };
+  // A builtin or keyword has no path, and env cannot run it.
+  const script = `case $(command -v ${program}) in\n*/*) ${launcher} ${line}\n;;\n*) ${line}\n;;\nesac`;
+  return { env: shellEnv, script };
+}
+
 let hasSplitOption: boolean | null = null;
 
 /** BusyBox has no `env -S`. */

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { runCommand } from '../../src/run/keep/command.ts';
 import { aRun, until } from './runs.ts';
 
 const env = {
@@ -37,6 +38,19 @@ it('passes variables of any name to the program, also after the supervisor was r
   const count = starts().length;
   await until(() => starts().length > count + 1, 'a start by the new supervisor');
   expectAll(starts()[count]);
+});
+
+it.each([
+  ['printenv spring.profiles.active >out 2>&1 # comment', 'prod\n'],
+  ['echo "$status" >out', 'mine\n'],
+  ['cd . && printenv status >out', 'mine\n'],
+])('passes variables to a -save or -load command: %s', async (line, expected) => {
+  const { folder, state } = aRun();
+  folder.make();
+  const given = { 'spring.profiles.active': 'prod', status: 'mine' };
+  const command = { option: '-save', line, cwd: state, env: given, msMax: 30_000 };
+  await runCommand(folder, command, new AbortController().signal);
+  expect(readFileSync(join(state, 'out'), 'utf8')).toBe(expected);
 });
 
 it.runIf(existsSync('/proc/self'))('keeps the values out of the process list', async () => {

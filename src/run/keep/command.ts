@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { lineThroughShell, originalEnvironment } from '../environment.ts';
 import type { RunFolder } from '../folder.ts';
 import { endRun, processAt } from '../processes.ts';
 import { keeperVariables } from '../second.ts';
@@ -37,11 +38,12 @@ export async function runCommand(
   const end = (leader: number | undefined) =>
     endRun({ leader: leader === undefined ? null : processAt(leader), mark, name: mark }, 0);
   await end(undefined);
-  const given: Record<string, string | undefined> = { ...process.env, ...env };
+  const given: Record<string, string | undefined> = { ...originalEnvironment(), ...env };
   for (const name of keeperVariables) delete given[name];
-  const child = spawn('/bin/sh', ['-c', line], {
+  const shell = lineThroughShell(given, line);
+  const child = spawn('/bin/sh', ['-c', shell.script], {
     cwd,
-    env: { ...given, DOOZER_COMMAND_ID: mark },
+    env: { ...shell.env, DOOZER_COMMAND_ID: mark },
     detached: true,
     stdio: ['ignore', 'ignore', 'pipe'],
   });
