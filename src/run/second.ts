@@ -43,7 +43,9 @@ while :; do
       seen=$beat silent=0
     else
       silent=$((silent + 1))
-      [ $silent -ge ${silentLooks} ] && kill -9 "$pid"
+      if [ $silent -ge ${silentLooks} ] && kill -9 "$pid" && [ $silent = ${silentLooks} ]; then
+        echo "doozer: killed supervisor $pid, which did not respond for ${silentLooks / 2} s; a new one takes over" >&2 &
+      fi
     fi
     continue
   fi

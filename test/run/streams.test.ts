@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { lastLines } from '../../src/run/index.ts';
+import { processWith } from '../../src/run/processes.ts';
 import { readRecord } from '../../src/run/record.ts';
 import { launcher } from '../cli/program.ts';
 import { aRun, until } from './runs.ts';
@@ -51,6 +52,31 @@ it('lets the program write without any supervisor, and prints that output later'
   await until(() => said.output.includes('watches over') && said.errors !== '', 'the output');
   expect(withoutNotes(said.output) === numbers(300_000)).toBe(true);
   expect([said.errors, run.pid()]).toEqual(['last\n', before.pid]);
+});
+
+it.runIf(process.platform === 'linux' && spawnSync('perl', ['-e', '1']).status === 0)(
+  'prints a large write that Node follows with process.exit()',
+  async () => {
+    const script = `process.stdout.write('123456789\\n'.repeat(50000)); process.exit(78)`;
+    const { exit, said } = aRun().start([process.execPath, '-e', script]);
+    await exit;
+    expect(withoutNotes(said.output).length).toBe(500_000);
+  },
+);
+
+it('replaces a relay that was killed', async () => {
+  const run = aRun();
+  const go = join(run.state, 'go');
+  const script = 'until [ -e "$0" ]; do sleep 0.05; done; seq 3; exit 78';
+  const { exit, said } = run.start(['sh', '-c', script, go]);
+  await until(() => run.pid() > 0, 'the program');
+  const relay = () => processWith(`relay-${run.folder.mark().slice(-32)}-stdout`)?.pid;
+  const first = relay();
+  process.kill(-first, 'SIGKILL');
+  await until(() => ![first, undefined].includes(relay()), 'the next relay');
+  writeFileSync(go, '');
+  await exit;
+  expect(said.output).toMatch(/^doozer: web is started\n1\n2\n3\ndoozer: web ended with status 78/);
 });
 
 it('does not block the program while nothing reads the output', async () => {

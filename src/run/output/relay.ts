@@ -1,9 +1,11 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { closeSync, constants, fchmodSync, openSync, rmSync } from 'node:fs';
 import { spawned } from '../spawned.ts';
 
 const blockBytes = 64 * 1024;
 const blocksPerOpen = 512;
+/** Linux lets a user have 64 MiB in pipes before it shrinks new ones. */
+const pipeBytes = 512 * 1024;
 
 /** The most that a relay appends to a file before it opens the path again. */
 export const relayBytesMax = blockBytes * blocksPerOpen;
@@ -43,19 +45,59 @@ export type Relay = {
 export function startRelay(file: string, title: string): Relay | null {
   const pipe = openPipe(`${file}.fifo`);
   if (pipe === null) return null;
+  const first = spawnRelay(pipe.read, file, title);
+  if (first === null) {
+    closeSync(pipe.read);
+    closeSync(pipe.write);
+    return null;
+  }
+  // Holding the read end spares the program a SIGPIPE while a killed relay is replaced.
+  const supervise = async (): Promise<void> => {
+    let relay: Promise<boolean> | null = first;
+    while (relay !== null && (await relay)) relay = spawnRelay(pipe.read, file, title);
+    closeSync(pipe.read);
+  };
+  return { fd: pipe.write, exited: supervise() };
+}
+
+/** Resolves when the relay exits, with true if it was killed. Returns null if it cannot start. */
+function spawnRelay(input: number, file: string, title: string): Promise<boolean> | null {
   const child = spawned(['/bin/sh', '-c', 'eval "$LOOP"', title], {
     cwd: '/',
     env: { ...relayEnv(), LOOP: script, SPOOL: file },
     detached: true,
-    stdio: [pipe.read, 'ignore', 'ignore'],
+    stdio: [input, 'ignore', 'ignore'],
   });
-  closeSync(pipe.read);
-  if (child?.pid === undefined) {
-    closeSync(pipe.write);
-    return null;
-  }
+  if (child?.pid === undefined) return null;
+  const { pid } = child;
   child.unref();
-  return { fd: pipe.write, exited: new Promise((resolve) => child.once('exit', () => resolve())) };
+  return new Promise((resolve) => {
+    child.once('exit', (_status, signal) => {
+      if (signal !== null) killGroup(pid);
+      resolve(signal !== null);
+    });
+  });
+}
+
+/** A dd that outlived its shell would compete with the next relay, and reorder the output. */
+function killGroup(leader: number): void {
+  try {
+    process.kill(-leader, 'SIGKILL');
+  } catch {
+    // No process is left in the group.
+  }
+}
+
+/**
+ * Node discards what a pipe has not accepted at `process.exit()`, and a pipe holds 64 KiB by default.
+ * Node has no fcntl, so this needs Perl. Best effort.
+ */
+function enlargePipe(fd: number): void {
+  const setPipeSize = 1031;
+  spawnSync('perl', ['-e', `fcntl STDOUT, ${setPipeSize}, ${pipeBytes}`], {
+    env: relayEnv(),
+    stdio: ['ignore', fd, 'ignore'],
+  });
 }
 
 /** Node's own pipes are sockets, which a program cannot open as /dev/stderr. */
@@ -68,8 +110,11 @@ function openPipe(path: string): { readonly read: number; readonly write: number
     const pipe = { read: openSync(path, 'r'), write: openSync(path, 'w') };
     closeSync(both);
     rmSync(path);
-    // A program that drops root must still be able to open /dev/stderr. The pipe has no name any more.
-    if (process.platform === 'linux') fchmodSync(pipe.write, 0o622);
+    if (process.platform === 'linux') {
+      // A program that drops root must still be able to open /dev/stderr. The pipe has no name any more.
+      fchmodSync(pipe.write, 0o622);
+      enlargePipe(pipe.write);
+    }
     return pipe;
   } catch {
     return null;
