@@ -2,23 +2,23 @@ import { isGlobText, type Path, parsePath, rootPath } from './path.ts';
 import { Wildcards } from './wildcards.ts';
 
 /**
- * A pattern over whole paths. `?` is one character but not `/`, `*` any run without `/`, `**` any
- * run; there are no classes and no escapes. So `/**` matches every path, `/` included, and `/a/**`
- * does not match `/a`.
+ * A pattern that matches whole paths. `?` matches one character other than `/`, `*` matches any
+ * sequence without `/`, and `**` matches any sequence. There are no character classes or escapes.
+ * `/**` matches every path including `/`, and `/a/**` does not match `/a`.
  */
 export class Glob {
   readonly text: string;
-  /** The one path that matches, when the pattern holds no wildcard. */
+  /** The only matching path, if the pattern has no wildcard. */
   readonly exact: Path | null;
-  /** What every match begins with: the text before the first wildcard. */
+  /** The literal text before the first wildcard. */
   readonly head: string;
-  /** The lowest directory that every match lies in (the root lies in itself). */
+  /** The deepest directory that contains every match. The root counts as containing itself. */
   readonly prefix: Path;
-  /** What every match ends with: the text after the last wildcard. */
+  /** The literal text after the last wildcard. */
   readonly #tail: string;
   /** The part between `head` and `#tail`, which starts and ends with a wildcard. */
   readonly #middle: Wildcards;
-  /** The part after `head`; created by the first `mayBegin`. */
+  /** The part after `head`, compiled on first use. */
   #rest: Wildcards | null = null;
 
   constructor(text: string) {
@@ -63,13 +63,13 @@ export class Glob {
 const callCost = 16;
 
 /**
- * `text` as a pattern, or `null` when it is none: the same grammar as a path, with `*` and `?`
- * allowed anywhere in a name. How long it may be is the caller's to check.
+ * Compiles a glob, or returns `null` if it is invalid. The grammar is that of a path, with `*` and
+ * `?` allowed in names. The caller checks the length.
  */
 export const compileGlob = (text: string): Glob | null =>
   isGlobText(text) ? new Glob(text) : null;
 
-/** The last directory that `head` names in full. */
+/** Returns the deepest directory that `head` spells out completely. */
 function directoryOf(head: string): Path {
   const at = head.lastIndexOf('/');
   return at <= 0 ? rootPath : (head.slice(0, at) as Path);

@@ -1,17 +1,17 @@
 import { asciiAt, assert, type Brand } from '../base/index.ts';
 
-/** An absolute path: `/`, or one or more of `/NAME`. Checked once, where it enters. */
+/** An absolute path: `/`, or one or more `/NAME` segments. Validated once, on input. */
 export type Path = Brand<string, 'Path'>;
 
 export const rootPath = '/' as Path;
 
 /**
- * What a name may hold. Doozer's own are letters, digits, `.` and `-`.
- * Departs from doozerd: also `_ : @ + = ~ ,`, none of them special in a glob.
+ * The characters allowed in a name. The original doozerd allows letters, digits, `.` and `-`. This
+ * adds `_ : @ + = ~ ,`, none of which is special in a glob.
  */
 const nameCharacters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_:@+=~,';
 const slash = 0x2f;
-/** For messages. */
+/** Describes the path syntax in error messages. */
 export const pathForm =
   'a path is "/" or names of letters, digits and ". - _ : @ + = ~ ,", each after one "/"';
 
@@ -24,7 +24,10 @@ function tableOf(characters: string): Uint8Array {
 const inName = tableOf(nameCharacters);
 const inGlobName = tableOf(`${nameCharacters}*?`);
 
-/** Names of at least one character of `table`, each after one slash; or the root alone. */
+/**
+ * Returns true for the root, or for non-empty names of characters in `table`, each preceded by one
+ * slash.
+ */
 function isAbsolute(text: string, table: Uint8Array): boolean {
   if (text === '/') return true;
   if (text.length === 0) return false;
@@ -37,45 +40,45 @@ function isAbsolute(text: string, table: Uint8Array): boolean {
   return previous !== slash;
 }
 
-/** Whether `text` is a path in which names may also hold `*` and `?`. */
+/** Returns true if `text` is a valid path when `*` and `?` are also allowed in names. */
 export const isGlobText = (text: string): boolean => isAbsolute(text, inGlobName);
 
 /**
- * `text` as a path, or `null` when it is none: not absolute, an empty name, a character that no
- * name may hold. Case matters; `.` and `..` are ordinary names. How long it may be is the caller's
- * to check, since that bound belongs to the cluster.
+ * Validates a path. Returns `null` if it is not absolute, or has an empty name or an invalid
+ * character. Paths are case-sensitive, and `.` and `..` are ordinary names. The caller checks the
+ * length, because that limit is a cluster setting.
  */
 export const parsePath = (text: string): Path | null =>
   isAbsolute(text, inName) ? (text as Path) : null;
 
-/** As `parsePath`, for callers that know. */
+/** Like `parsePath`, but asserts that the path is valid. */
 export function path(text: string): Path {
   assert(isAbsolute(text, inName), `a path is "/" or names after slashes, not "${text}"`);
   return text as Path;
 }
 
-/** The directory that `path` stands in, or `null` for the root. */
+/** Returns the parent directory, or `null` for the root. */
 export function parentOf(path: Path): Path | null {
   if (path === rootPath) return null;
   const at = path.lastIndexOf('/');
   return at === 0 ? rootPath : (path.slice(0, at) as Path);
 }
 
-/** What follows the last slash; empty for the root. */
+/** Returns the last segment, which is empty for the root. */
 export const nameOf = (path: Path): string => path.slice(path.lastIndexOf('/') + 1);
 
-/** The path of `name` in the directory `parent`. `name` is the last part of a checked path. */
+/** Joins a directory and a name. `name` must come from a validated path. */
 export const childOf = (parent: Path, name: string): Path =>
   (parent === rootPath ? `/${name}` : `${parent}/${name}`) as Path;
 
-/** Every directory above `path`, the nearest first, the root last. */
+/** Returns all ancestors of `path`, from its parent up to the root. */
 export function ancestorsOf(path: Path): Path[] {
   const ancestors: Path[] = [];
   for (let at = parentOf(path); at !== null; at = parentOf(at)) ancestors.push(at);
   return ancestors;
 }
 
-/** Whether `path` lies below the directory `above`, at any depth. */
+/** Returns true if `path` is a descendant of the directory `above`. */
 export const isBelow = (path: Path, above: Path): boolean =>
   above === rootPath
     ? path !== rootPath
@@ -86,11 +89,10 @@ export const isBelow = (path: Path, above: Path): boolean =>
         : path.slice(0, above.length) === above);
 
 /**
- * Walk order: depth first, the names of a directory by their bytes. So `/a/b` comes before `/a-b`
- * although `-` is less than `/`: a slash is taken as less than any character of a name.
+ * Compares paths in walk order: depth first, with the names in a directory sorted bytewise. A slash
+ * sorts before every other character, so `/a/b` precedes `/a-b`.
  *
- * Under this order the paths below a directory, and more generally all paths that begin with the
- * same text, stand together.
+ * In this order, paths with a common prefix are contiguous, and so is every subtree.
  */
 export function comparePaths(a: Path, b: Path): number {
   const at = commonPrefixLength(a, b);
@@ -116,7 +118,7 @@ export function commonPrefixLength(a: string, b: string): number {
   return at;
 }
 
-/** The same for a path in bytes, of which no text need be made. */
+/** Like `comparePaths`, but reads the first path from bytes without creating a string. */
 export function comparePathAt(bytes: Uint8Array, at: number, length: number, b: Path): number {
   const both = Math.min(length, b.length);
   for (let i = 0; i < both; i++) {
@@ -127,20 +129,21 @@ export function comparePathAt(bytes: Uint8Array, at: number, length: number, b: 
   return length - b.length;
 }
 
-/** A path that stands in bytes. */
+/** A path stored as a range of bytes. */
 export type PathPlace = {
   readonly bytes: Uint8Array;
   readonly at: number;
   readonly length: number;
 };
 
-/** The path at a place where one was found. */
+/** Decodes a byte range that is known to contain a valid path. */
 export const pathAt = ({ bytes, at, length }: PathPlace): Path =>
   asciiAt(bytes, at, length) as Path;
 
 /**
- * Whether at `next` there is a path in the directory of the one at `last`, and after it. `nameAt`: where the name of
- * `last` begins in it. No text is made: so a snapshot is read in half the time.
+ * Returns true if `next` is a valid path in the same directory as `last` and sorts after it.
+ * `nameAt` is the offset of the last segment within `last`. Avoiding strings here halves the time
+ * to load a snapshot.
  */
 export function isNextBeside(last: PathPlace, nameAt: number, next: PathPlace): boolean {
   const both = Math.min(last.length, next.length);
@@ -154,8 +157,8 @@ export function isNextBeside(last: PathPlace, nameAt: number, next: PathPlace): 
 }
 
 /**
- * A place in walk order after everything below `path` and before whatever follows it. It is only
- * good for seeking, since no name holds the character it ends with.
+ * Returns a key that sorts after all descendants of `path` and before any later path. It ends in an
+ * invalid character, so it is only usable for seeking.
  */
 export const endOfSubtree = (path: Path): Path =>
   (path === rootPath ? '/\x7f' : `${path}/\x7f`) as Path;

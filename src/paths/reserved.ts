@@ -2,23 +2,23 @@ import { type NodeId, parseNodeId } from '../base/index.ts';
 import { childOf, isBelow, nameOf, type Path, parentOf, path } from './path.ts';
 
 /*
- * The map of /ctl:
+ * The layout of /ctl:
  *
- *   /ctl/name              the cluster's name             written when it is founded
- *   /ctl/node/ID/NAME      what node ID says of itself    written by the node, gone with the member
- *   /ctl/cal/SLOT          a wanted voter                 made by operators, filled by the cluster
- *   /ctl/ns/CLUSTER/ID     an address of CLUSTER          the name service
- *   /ctl/boot/CLUSTER      who founds CLUSTER             the name service
- *   /ctl/kept/CLUSTER/ID   whose folder holds CLUSTER     the name service
- *   /ctl/access/NAME       what the client called NAME may do, and the hash of its secret
- *   /ctl/seen/NAME         when and from where it was seen last
- *   /ctl/keys/SPACE        which keys of SPACE were given
- *   /ctl/keys/HELD         since it was written, nobody knows which keys others were given
- *   /ctl/epoch             the index with which this epoch of the cluster begins; in the first there is none
- *   /ctl/err               why the last operation was refused
+ * - /ctl/name: the cluster's name, written at bootstrap
+ * - /ctl/node/ID/NAME: information that node ID publishes, deleted when it is removed
+ * - /ctl/cal/SLOT: a voter slot, created by operators and filled by the cluster
+ * - /ctl/ns/CLUSTER/ID: an address of CLUSTER (name service)
+ * - /ctl/boot/CLUSTER: the node that bootstraps CLUSTER (name service)
+ * - /ctl/kept/CLUSTER/ID: a node whose data directory holds CLUSTER (name service)
+ * - /ctl/access/NAME: the permissions and secret hash of client NAME
+ * - /ctl/seen/NAME: when and from where that client was last seen
+ * - /ctl/keys/SPACE: the keys issued in SPACE
+ * - /ctl/keys/HELD: marks that it is unknown which keys have been issued elsewhere
+ * - /ctl/epoch: the first index of the current epoch; absent in the first epoch
+ * - /ctl/err: why the last operation was rejected
  *
- * Slots are checked when they are written, and below /ctl/keys only requests for keys write. Everything else may be written
- * by clients as in doozerd, and but for /ctl/epoch steers nothing.
+ * Writes to slots are validated, and only key requests can write below /ctl/keys. As in the
+ * original doozerd, clients may write the other files, of which only /ctl/epoch affects behaviour.
  */
 
 export const controlFolder: Path = path('/ctl');
@@ -28,22 +28,22 @@ export const slotsFolder: Path = path('/ctl/cal');
 export const nameServiceFolder: Path = path('/ctl/ns');
 export const bootFolder: Path = path('/ctl/boot');
 const keptFolder: Path = path('/ctl/kept');
-/** Leases granted before it are not renewed. */
+/** Leases granted before the current epoch are not renewed. */
 export const epochFile: Path = path('/ctl/epoch');
 export const errorFile: Path = path('/ctl/err');
-/** Only operators see these two. */
+/** Only operators can read this directory and the next. */
 export const accessFolder: Path = path('/ctl/access');
 export const seenFolder: Path = path('/ctl/seen');
-/** Only requests for keys write there. */
+/** Only key requests can write here. */
 export const keysFolder: Path = path('/ctl/keys');
-/** No space has this name: theirs are in lower case. */
+/** Cannot collide with a key space, because their names are lower case. */
 export const heldKeysFile: Path = path('/ctl/keys/HELD');
 
 export const isInKeys = (file: Path): boolean => file === keysFolder || isBelow(file, keysFolder);
-/** `space` is one name. */
+/** `space` must be a single path segment. */
 export const keySpaceFile = (space: string): Path => childOf(keysFolder, space);
 
-/** The files that a node keeps below its own folder. */
+/** The files that a node publishes in /ctl/node/ID. */
 export const nodeFileNames = [
   'addr',
   'applied',
@@ -54,29 +54,32 @@ export const nodeFileNames = [
   'writable',
 ] as const;
 
-/** A file directly in /ctl/cal. */
+/** Returns true for a file directly in /ctl/cal. */
 export const isSlot = (file: Path): boolean => parentOf(file) === slotsFolder;
-/** /ctl/cal or anything below it: what a write to it holds is checked. */
+/** Returns true for /ctl/cal and its descendants, where writes are validated. */
 export const isInSlots = (file: Path): boolean =>
   file === slotsFolder || isBelow(file, slotsFolder);
-/** `name` is one name, such as `0`. */
+/** `name` must be a single path segment, such as `0`. */
 export const slotPath = (name: string): Path => path(`${slotsFolder}/${name}`);
 export const slotName = (slot: Path): string => nameOf(slot);
 
 export const nodeFolder = (id: NodeId): Path => childOf(nodesFolder, id);
-/** `name` is one name, such as `addr`. */
+/** `name` must be a single path segment, such as `addr`. */
 export const nodeFile = (id: NodeId, name: string): Path => path(`${nodesFolder}/${id}/${name}`);
-/** The node whose folder is `folder`, or `null` when it is no node's. */
+/** Returns the ID in /ctl/node/ID, or `null` for any other path. */
 export const nodeOfFolder = (folder: Path): NodeId | null =>
   parentOf(folder) === nodesFolder ? parseNodeId(nameOf(folder)) : null;
 
-/** Where the members of `cluster` announce their addresses. */
+/** Returns the directory where the members of `cluster` announce their addresses. */
 export const nameServiceFolderOf = (cluster: string): Path =>
   path(`${nameServiceFolder}/${cluster}`);
 export const nameServiceFile = (cluster: string, id: NodeId): Path =>
   path(`${nameServiceFolder}/${cluster}/${id}`);
 export const bootFile = (cluster: string): Path => path(`${bootFolder}/${cluster}`);
-/** Nodes of `cluster` whose folders hold its data, running or not. Not in doozerd. */
+/**
+ * Returns the directory that lists the nodes, running or not, that have `cluster`'s data on disk.
+ * The original doozerd has no such directory.
+ */
 export const keptFolderOf = (cluster: string): Path => path(`${keptFolder}/${cluster}`);
 export const keptFile = (cluster: string, id: string): Path =>
   path(`${keptFolder}/${cluster}/${id}`);

@@ -1,12 +1,15 @@
-/** Revisions are safe whole numbers: 16 digits hold each of them, and sort as they count. */
+/**
+ * Revisions are safe integers, so 16 digits fit any of them. Zero padding makes the names sort
+ * numerically.
+ */
 const suffixDigits = 16;
 
-/** The name of a file that is created at `revision` under `prefix`; perhaps no path, if that is none. */
+/** Returns the path of a sequential file created at `revision`. The result is not validated. */
 export const sequencePath = (prefix: string, revision: number): string =>
   `${prefix}${String(revision).padStart(suffixDigits, '0')}`;
 
 /**
- * Stands for all those names: a pattern that matches it matches each of them. No name holds its last characters, so that
- * only wildcards take them.
+ * Returns a placeholder for all sequential paths with this prefix. `#` is invalid in names, so only
+ * a wildcard can match the suffix, and a glob that matches the placeholder matches every such path.
  */
 export const anySequencePath = (prefix: string): string => `${prefix}${'#'.repeat(suffixDigits)}`;

@@ -13,7 +13,10 @@ const questionMark = 0x3f;
 class Positions {
   #text = '';
   #words = 0;
-  /** One row per ASCII code: where the text has that character. The row of `?`: any but a slash. */
+  /**
+   * One row per ASCII code, with the positions of that character. The row for `?` has every
+   * position except slashes.
+   */
   #rows = new Int32Array(0);
   /** The reachable positions. Only the words from `#low` to `#high` count. */
   #reached = new Int32Array(0);
@@ -40,7 +43,10 @@ class Positions {
     return 32 * this.#low + 31 - Math.clz32(bits & -bits);
   }
 
-  /** Takes one character or `?`, and may drop positions after `last`. Returns false if none is left. */
+  /**
+   * Consumes a literal character or `?`, and may drop positions after `last`. Returns false if no
+   * position remains.
+   */
   takeCharacter(code: number, last: number): boolean {
     const rows = this.#rows;
     const reached = this.#reached;
@@ -62,7 +68,7 @@ class Positions {
     return low <= high;
   }
 
-  /** Takes `*`. Adding a position to a run of ones carries it to the end of that name. */
+  /** Consumes `*`. Adding a position to a run of one bits carries it to the end of that name. */
   takeStar(last: number): void {
     const rows = this.#rows;
     const reached = this.#reached;
@@ -82,7 +88,7 @@ class Positions {
     this.#high = word - 1;
   }
 
-  /** Takes `**`: every position from the first on becomes reachable. */
+  /** Consumes `**`, which makes every position from the first onwards reachable. */
   takeDoubleStar(last: number): void {
     const reached = this.#reached;
     const high = last >>> 5;

@@ -1,11 +1,17 @@
 import { Ring } from '../base/index.ts';
 
-/** Fine enough for times that people think in; a number for each second of a month would be megabytes. */
+/**
+ * Limits the number of samples. This is precise enough for retention times, and one sample per
+ * second for a month would take megabytes.
+ */
 const stepsMax = 1000;
 
 type Noted = { readonly at: number; readonly value: number };
 
-/** What a number that rises was `ago` notes earlier, or up to a thousandth of that time before. */
+/**
+ * A delay line for an increasing number: returns its value from `ago` calls earlier, or up to 0.1 %
+ * more.
+ */
 export class Earlier {
   readonly #ago: number;
   readonly #step: number;
@@ -18,7 +24,7 @@ export class Earlier {
     this.#step = Math.max(1, Math.floor(ago / stepsMax));
   }
 
-  /** Notes `value`, and gives what was noted then; 0: nothing was yet. */
+  /** Records `value` and returns the delayed value, which is 0 until `ago` calls have passed. */
   note(value: number): number {
     const now = this.#now++;
     const last = this.#noted.at(this.#noted.end - 1);

@@ -7,30 +7,36 @@ import { PastViews } from './past-views.ts';
 import { type PinStep, Pins } from './pins.ts';
 
 export type HistoryOptions = {
-  /** `sweep` forgets the views of revisions that are this far behind the newest, and older ones, */
+  /** `sweep` evicts the views that are at least this many revisions behind the latest. */
   readonly revisionsMax: number;
-  /** and those of revisions that were followed by others so many sweeps ago. Absent: however old they are. */
+  /**
+   * `sweep` also evicts views that were superseded this many sweeps ago. By default there is no age
+   * limit.
+   */
   readonly viewSweeps?: number | undefined;
-  /** Beyond so many remembered bytes the oldest views are forgotten at once. Pinned views may take half. */
+  /**
+   * Above this size, the oldest views are evicted immediately. Pinned views may use up to half of
+   * it.
+   */
   readonly bytesMax: number;
-  /** Events outlive their views by so many sweeps, */
+  /** How many sweeps an event is retained after its view is evicted. */
   readonly eventSweeps: number;
-  /** and by so many bytes at most. */
+  /** The size limit for events whose views have been evicted. */
   readonly eventBytesMax: number;
 };
 
-/** What an event and its view keep in memory beside path and bodies: a view, and the file that was there. An estimate. */
+/** Estimated memory per revision besides the path and bodies: its view and the replaced file. */
 const viewBytes = 512;
-/** The same of an event whose view is forgotten. */
+/** The same estimate for an event whose view has been evicted. */
 const eventBytes = 256;
 
 /**
- * The recent past of one node: for every revision since the oldest the view it led to, and, from further
- * back, its event. It begins at the snapshot that this node loaded; what is older was never here.
+ * A node's recent history: a view of the tree for each recent revision, and events for a longer
+ * period. It starts at the snapshot that the node loaded.
  *
- * Views may cost more than events, and their number is what the operator sets. Events are kept for a
- * time besides: whoever watches a busy cluster and loses his node needs those of the seconds until he has
- * found another one, however many they are.
+ * Views can cost more than events, and the operator configures how many are kept. Events are also
+ * retained by time, because a client that watches a busy cluster and loses its node needs every
+ * event until it has reconnected to another.
  */
 export class History {
   readonly #options: HistoryOptions;
@@ -38,14 +44,14 @@ export class History {
   #views: PastViews | null = null;
   #pins = new Pins(0);
   #oldest = 0;
-  /** Of the revisions that have views, and of the events before those. */
+  /** The size of the revisions that have views, and of the older events. */
   #bytes = 0;
   #eventBytes = 0;
-  /** The newest revision, and the oldest one that had a view, at earlier sweeps. */
+  /** The latest revision and the oldest readable revision, as of earlier sweeps. */
   #newestThen: Earlier | null = null;
   #oldestThen = new Earlier(0);
   #current: TreeState | null = null;
-  /** The first revision that is answered with it. */
+  /** The first revision that is served from the current state. */
   #currentFrom = 0;
 
   constructor(options: HistoryOptions) {
@@ -55,8 +61,8 @@ export class History {
   }
 
   /**
-   * Begins anew at `state`: its revision is readable and its event known, nothing before. What was
-   * remembered is forgotten, since there may be a gap between.
+   * Resets the history to the revision and last event of `state`. Everything older is discarded,
+   * because there may be a gap.
    */
   start(state: TreeState): void {
     const { lastEvent, revision } = state;
@@ -73,8 +79,8 @@ export class History {
   }
 
   /**
-   * Adds the events of one change and the state it led to. A read at any of their revisions is
-   * answered with that: what happens together is seen together.
+   * Adds the events of one change and the resulting state. A read at any of their revisions returns
+   * that state, so the change appears atomic.
    */
   push(state: TreeState, events: readonly Event[]): void {
     const before = this.current;
@@ -91,30 +97,29 @@ export class History {
       this.#past.push(this.#currentFrom, before);
       this.#currentFrom = before.revision + 1;
     }
-    // Also after a change without events: it may be one of leases.
+    // A change without events can still modify leases.
     this.#current = state;
     this.#pins.update(this.#oldest, this.#bytes - bytesBefore);
     const bytesMax = this.#options.bytesMax - this.#pins.bytes;
     while (this.#bytes > bytesMax && this.#oldest < newest) this.#forgetView();
   }
 
-  /** The newest state. */
   get current(): TreeState {
     assert(this.#current !== null, 'history was started');
     return this.#current;
   }
 
-  /** The oldest readable revision; its event is remembered too. */
+  /** The oldest readable revision. Its event is also retained. */
   get oldest(): Revision {
     return this.#oldest as Revision;
   }
 
-  /** The oldest revision whose event is remembered, and those of all after it. */
+  /** The oldest revision whose event is retained. All later events are retained too. */
   get oldestEvent(): Revision {
     return this.#events.first as Revision;
   }
 
-  /** The view at a revision; less than 1 counts as 1. */
+  /** Returns the view at a revision. A revision below 1 is treated as 1. */
   viewAt(revision: number): View | 'compacted' | 'future' {
     const wanted = Math.max(1, revision);
     if (wanted > this.current.revision) return 'future';
@@ -142,22 +147,25 @@ export class History {
     this.#pins.hold(revision, view, step === 'begin', { oldest, bytes: this.#bytes });
   }
 
-  /** The event at a revision; less than 1 counts as 1. */
+  /** Returns the event at a revision. A revision below 1 is treated as 1. */
   eventAt(revision: number): Event | 'compacted' | 'future' {
     const wanted = Math.max(1, revision);
     if (wanted > this.current.revision) return 'future';
     return this.#events.at(wanted) ?? 'compacted';
   }
 
-  /** The last event that left no file at `path`; 0: none is remembered. */
+  /**
+   * Returns the revision of the last retained event that left no file at `path`, or 0 if there is
+   * none.
+   */
   goneAt(path: Path): number {
     return this.#events.goneAt(path);
   }
 
   /**
-   * All events at `revision` (less than 1 counts as 1) and later, in order; none if it is in the
-   * future. For use at once: who reads in slices asks `eventAt` and may be told that history moved
-   * on.
+   * Returns the events from `revision` onwards, in order. A revision below 1 is treated as 1. The
+   * result must be consumed synchronously. To read in slices, use `eventAt`, which reports
+   * compaction.
    */
   eventsFrom(revision: number): Iterable<Event> | 'compacted' {
     return this.eventAt(revision) === 'compacted' ? 'compacted' : this.#from(Math.max(1, revision));
@@ -173,9 +181,9 @@ export class History {
   }
 
   /**
-   * Forgets the views of revisions that are `revisionsMax` behind the newest or older than `viewSweeps`, and events
-   * whose views went `eventSweeps` sweeps ago. The owner calls it once a second, as doozerd did; between two
-   * sweeps only the bytes are bounded.
+   * Evicts views beyond `revisionsMax` or `viewSweeps`, and events whose views were evicted
+   * `eventSweeps` sweeps ago. The owner calls this once a second, like the original doozerd.
+   * Between sweeps, only the byte limits apply.
    */
   sweep(): void {
     this.#keepViews(this.#options.revisionsMax);
@@ -193,8 +201,9 @@ export class History {
   }
 
   /**
-   * More revisions are on their way, at once, than are kept: no view that is here will be. Kept till
-   * then, a long log that is replayed would fill the memory with views that nobody has seen.
+   * Evicts all views but the latest. Call this when more revisions are about to be applied than the
+   * history retains. Otherwise, replaying a long log would fill memory with views that are never
+   * read.
    */
   outrun(): void {
     this.#keepViews(1);

@@ -14,8 +14,8 @@ import {
 export type { EventWatcher };
 
 /**
- * The result of searching history. `work`: the matching it took, in the units of `Glob.cost`.
- * `next`: the first revision that was not examined.
+ * The result of searching history. `work` is the matching cost in the units of `Glob.cost`, and
+ * `next` is the first revision that was not examined.
  */
 export type PastEvent =
   | { readonly kind: 'found'; readonly event: Event; readonly work: number }

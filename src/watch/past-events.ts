@@ -10,16 +10,17 @@ import {
 } from '../tree/index.ts';
 
 /**
- * The event of each revision of the recent past. Most have written a file, which is in memory anyway and says all
- * but what was there before: they are made again when somebody asks. There may be hundreds of thousands.
+ * Stores the event of each recent revision. There can be hundreds of thousands, so most are rebuilt
+ * on demand: a write event consists of the written file, which is already in memory, and the file
+ * that it replaced.
  */
 export class PastEvents {
   readonly #traces: Ring<Trace>;
-  /** Of those that are made again. */
+  /** The replaced file of each event that is rebuilt on demand. */
   readonly #before: Ring<File>;
-  /** To look at an old event again costs more than to remember how much it keeps in memory. */
+  /** Caches each event's size, which is cheaper than reading an old event again. */
   readonly #sizes: Ring<number>;
-  /** The last events that left no file at their path, by it. */
+  /** By path, the revision of the last event that left no file there. */
   readonly #gone = new Map<Path, number>();
 
   constructor(first: number) {
@@ -28,12 +29,12 @@ export class PastEvents {
     this.#sizes = new Ring(first);
   }
 
-  /** The oldest revision whose event is remembered. */
+  /** The oldest revision whose event is retained. */
   get first(): number {
     return this.#traces.first;
   }
 
-  /** `null`: before the first event there was none. */
+  /** `event` is `null` for the initial revision, which has no event. */
   push(event: Event | null): void {
     const { trace, before } = event === null ? noTrace : traceOf(event);
     if (event !== null && event.kind !== 'set') this.#gone.set(event.path, event.revision);
@@ -47,21 +48,24 @@ export class PastEvents {
     return trace === null ? null : eventOf(trace, this.#before.at(revision));
   }
 
-  /** The last event that left no file at `path`; 0: none is remembered. */
+  /**
+   * Returns the revision of the last retained event that left no file at `path`, or 0 if there is
+   * none.
+   */
   goneAt(path: Path): number {
     return this.#gone.get(path) ?? 0;
   }
 
-  /** How many bytes path and bodies have. */
+  /** Returns the combined size of the event's path and bodies, in bytes. */
   sizeAt(revision: number): number {
     return must(this.#sizes.at(revision), 'only what is remembered has a size');
   }
 
-  /** Forgets the oldest. */
+  /** Evicts the oldest event. */
   shift(): void {
     const { first } = this;
     const trace = this.#traces.at(first);
-    // Nearly all are files that were written, and need no look.
+    // Most traces are written files, which need no lookup in `#gone`.
     const left = trace !== null && 'kind' in trace ? trace.path : null;
     if (left !== null && this.#gone.get(left) === first) this.#gone.delete(left);
     this.#traces.shift();

@@ -3,44 +3,50 @@ import type { View, WholeView } from '../tree/index.ts';
 
 export type PastView = WholeView & Pick<View, 'leases'>;
 
-/** So many views that somebody asked for are kept: each may know all that was written since. */
+/** The number of requested views to cache. Each may retain every write since its revision. */
 const askedMax = 64;
 
-/** A view that is kept answers for at most so many revisions after it. */
+/** A stored view serves as the base for at most this many later revisions. */
 const laterMax = 64;
 
 type Kept = {
-  /** The first revision that is answered with it: what happened together is seen together. */
+  /** The first revision that this view serves. The revisions of one change share a view. */
   readonly from: number;
-  /** Nobody else has its map of files, so nobody walks through that. */
+  /** Has a private file map, which no reader iterates. */
   readonly view: WholeView;
 };
 
 /**
- * The views of revisions that were the newest once. Most revisions write over one file and change nothing else:
- * their view is an older one and so many writes, which costs nothing until somebody asks. So of a row of those only
- * the first is kept.
+ * The views of past revisions. Most revisions only overwrite one file, so their view can be derived
+ * on demand from an older view and a number of writes. Only the first view in a run of such
+ * revisions is stored.
  */
 export class PastViews {
   readonly #kept: Ring<Kept>;
-  /** Those somebody asked for: who lists a directory step by step is to find the view that he knows. */
+  /**
+   * Caches requested views, so that a client that pages through a directory gets the same view each
+   * time.
+   */
   readonly #asked = new Map<number, PastView>();
   readonly #leases: View['leases'];
 
-  /** @param leases  of all views. Old ones would keep every answer that a session was given since. */
+  /**
+   * @param leases shared by all views. Old lease maps would retain every response sent to a session
+   * since.
+   */
   constructor(view: WholeView, leases: View['leases']) {
     this.#leases = leases;
     this.#kept = new Ring(0, { from: view.revision, view: ownCopy(view) });
   }
 
-  /** The next view, which answers for all revisions from `from` to its own. */
+  /** Adds the next view, which serves the revisions from `from` up to its own. */
   push(from: number, view: WholeView): void {
     const last = this.#kept.at(this.#kept.end - 1);
     if (last !== null && from === view.revision && isFoundFrom(last.view, view)) return;
     this.#kept.push({ from, view: ownCopy(view) });
   }
 
-  /** The view at a revision that was pushed and not forgotten. */
+  /** Returns the view at a revision that has been pushed and not evicted. */
   at(revision: number): PastView {
     const { view } = this.#keptAt(this.#nthFor(revision));
     const later = Math.max(0, revision - view.revision);
@@ -51,7 +57,7 @@ export class PastViews {
       directories: view.directories.forReader(),
       leases: this.#leases,
     };
-    // In the order in which they were asked for.
+    // Reinsert the view to maintain LRU order.
     this.#asked.delete(at);
     this.#asked.set(at, asked);
     if (this.#asked.size > askedMax) this.#asked.delete([...this.#asked.keys()][0] ?? at);
@@ -63,7 +69,7 @@ export class PastViews {
     return { revision, files, directories, leases: this.#leases };
   }
 
-  /** The oldest revision, which this is, will not be asked for any more. */
+  /** Evicts `revision`, which must be the oldest. */
   forget(revision: number): void {
     this.#asked.delete(revision);
     while (this.#kept.first + 1 < this.#kept.end) {
@@ -77,7 +83,7 @@ export class PastViews {
     while (this.#kept.first < this.#kept.end) this.#kept.shift();
   }
 
-  /** The last one that is kept and does not begin after `revision`. */
+  /** Returns the position of the last stored view that starts at or before `revision`. */
   #nthFor(revision: number): number {
     let low = this.#kept.first;
     let high = this.#kept.end;

@@ -7,23 +7,28 @@ import type { PastView } from './past-views.ts';
  */
 export type PinStep = 'begin' | 'continue' | 'end';
 
-/** While the history retains the writes anyway, a pinned view takes them in once per so many. */
+/**
+ * While the history still retains the writes, a pinned view absorbs them in batches of this size.
+ */
 const lagMax = 512;
 
 /** The oldest revision that is readable without a pin, and the bytes of the history from there on. */
 type Retained = { readonly oldest: number; readonly bytes: number };
 
 type Pin = {
-  /** The view answers for this revision and up to its own: a transaction is seen as a whole. */
+  /**
+   * The view serves the revisions from this one up to its own, so that a transaction appears
+   * atomic.
+   */
   from: number;
   readonly view: PastView;
-  /** The listings that have begun and not ended. */
+  /** The number of listings in progress. */
   listings: number;
   /** Sweeps since the view was last read. */
   idleSweeps: number;
   /** An upper bound on what the view still retains through the undo log. */
   lagBytes: number;
-  /** What the pin counted at the last update. */
+  /** The pin's size at the last update. */
   bytes: number;
 };
 
@@ -43,7 +48,7 @@ export class Pins {
     this.#bytesMax = bytesMax;
   }
 
-  /** What the pinned views retain. A value that several of them share counts for each. */
+  /** The bytes that the pinned views retain. A shared value is counted once per view. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -135,7 +140,10 @@ export class Pins {
     return null;
   }
 
-  /** Prefers a pin without listings, then one that its listing can still take again. */
+  /**
+   * Evicts one pin, preferably one without listings, or else one whose revision is still readable
+   * without it.
+   */
   #evict(oldest: number): void {
     const all = [...this.#pins.values()];
     const pin =

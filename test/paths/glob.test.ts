@@ -7,7 +7,7 @@ const glob = (text: string) => must(compileGlob(text), `"${text}" is a glob`);
 
 describe('compileGlob()', () => {
   for (const text of ['/', '/a', '/*', '/**', '/a*b?/c', '/?', '/***', '/a/**/b', '/_*:@+=~,']) {
-    test(`takes ${text}`, () => {
+    test(`accepts ${text}`, () => {
       expect(glob(text).text).toBe(text);
     });
   }
@@ -24,13 +24,13 @@ describe('compileGlob()', () => {
     '/\\*',
     '/**/',
   ]) {
-    test(`refuses ${JSON.stringify(text)}`, () => {
+    test(`rejects ${JSON.stringify(text)}`, () => {
       expect(compileGlob(text)).toBe(null);
     });
   }
 });
 
-// The table of the specification, 4.2, and what follows from it.
+// Each row has a glob, paths that match it and paths that do not.
 const table: readonly [text: string, yes: string, no: string][] = [
   ['/**', '/ /a /a/b /a/b/c', ''],
   ['/*', '/ /a /abc', '/a/b /abc/d'],
@@ -69,7 +69,7 @@ describe('matches()', () => {
     });
   }
 
-  /** What the specification says, word by word, and slowly. */
+  /** A slow but obviously correct reference matcher. */
   function slowly(pattern: string, text: string): boolean {
     if (pattern === '') return text === '';
     if (pattern.startsWith('**')) {
@@ -92,7 +92,7 @@ describe('matches()', () => {
   const part = (letters: string) =>
     fc.string({ unit: fc.constantFrom(...letters.split('')), minLength: 1, maxLength: 8 });
 
-  test('agrees with the specification taken literally', () => {
+  test('agrees with the reference matcher', () => {
     let matched = 0;
     fc.assert(
       fc.property(part('ab/**?'), part('ab/'), (pattern, text) => {
@@ -106,7 +106,7 @@ describe('matches()', () => {
     expect(matched).toBeGreaterThan(50);
   });
 
-  test('what matches begins with the head and lies in the prefix', () => {
+  test('every match starts with the head and is below the prefix', () => {
     fc.assert(
       fc.property(part('ab/*?'), part('ab/'), (pattern, text) => {
         const [compiled, checked] = [compileGlob(`/${pattern}`), parsePath(`/${text}`)];
@@ -135,7 +135,7 @@ describe('matches()', () => {
     return ends;
   }
 
-  test('long patterns agree with a table of all prefixes, as does mayBegin()', () => {
+  test('matches() and mayBegin() agree with a dynamic-programming matcher on long patterns', () => {
     const pairs = [
       ['a', 'a'],
       ['aaaaaaaa', 'aaaaaaaa'],
@@ -171,14 +171,14 @@ describe('matches()', () => {
     }
   });
 
-  test('takes no exponential time', () => {
+  test('does not take exponential time', () => {
     const hostile = glob(`/${'*a'.repeat(500)}*b`);
     expect(hostile.matches(path(`/${'a'.repeat(2000)}`))).toBe(false);
     expect(glob(`/${'**a'.repeat(300)}b*`).matches(path(`/${'a'.repeat(2000)}`))).toBe(false);
   });
 });
 
-test('head, prefix and exact say what need not be searched', () => {
+test('head, prefix and exact describe the literal start of the glob', () => {
   const seen = ['/', '/a/b', '/a/b*', '/a/b*/c', '/a/**', '/*', '/a?/b'].map((text) => {
     const { head, prefix, exact } = glob(text);
     return [head, prefix, exact];

@@ -32,7 +32,7 @@ const anyPath = fc
 describe('parsePath()', () => {
   const good = ['/', '/a', '/a/b', '/A-Z.0', '/.', '/..', '/a/../b', '/_:@+=~,', '/ctl/cal/0'];
   for (const text of good) {
-    test(`takes ${text}`, () => {
+    test(`accepts ${text}`, () => {
       expect(parsePath(text)).toBe(text);
     });
   }
@@ -52,13 +52,13 @@ describe('parsePath()', () => {
     '/a/b/',
   ];
   for (const text of [...bad, '/a\x7f', '/a\n', '\x7f', '/€', '/a%', '/(', ' /a']) {
-    test(`refuses ${JSON.stringify(text)}`, () => {
+    test(`rejects ${JSON.stringify(text)}`, () => {
       expect(parsePath(text)).toBe(null);
       expect(() => path(text)).toThrow(/a path is/);
     });
   }
 
-  test('takes the characters of names and no other', () => {
+  test('accepts exactly the characters allowed in names', () => {
     const taken: string[] = [];
     for (let code = 0; code < 300; code++) {
       const character = String.fromCharCode(code);
@@ -70,7 +70,7 @@ describe('parsePath()', () => {
   });
 });
 
-test('the parts of a path make it up again', () => {
+test('a joined path splits back into its parent and name', () => {
   fc.assert(
     fc.property(anyPath, name, (parent, last) => {
       const child = childOf(parent, last);
@@ -89,7 +89,7 @@ test('the root has no parent, no name and no ancestors', () => {
   expect(ancestorsOf(path('/a/b'))).toEqual(['/a', '/']);
 });
 
-test('isBelow() knows a directory from a name that begins alike', () => {
+test('isBelow() distinguishes a descendant from a sibling with the same prefix', () => {
   expect(isBelow(path('/ab'), path('/a'))).toBe(false);
   expect(isBelow(path('/a/b'), path('/a'))).toBe(true);
   expect(isBelow(path('/a'), path('/a'))).toBe(false);
@@ -97,7 +97,7 @@ test('isBelow() knows a directory from a name that begins alike', () => {
 });
 
 describe('walk order', () => {
-  test('goes depth first, names by their bytes', () => {
+  test('sorts depth first, and names bytewise', () => {
     const sorted = [
       '/',
       '/A',
@@ -115,7 +115,7 @@ describe('walk order', () => {
     expect(sorted.map(path).reverse().sort(comparePaths)).toEqual(sorted);
   });
 
-  test('is the order of a walk that sorts the names of each directory', () => {
+  test('matches a walk that sorts the names in each directory', () => {
     const byNames = (a: string, b: string): number => {
       const [x, y] = [a.split('/'), b.split('/')];
       for (let i = 1; i < Math.max(x.length, y.length); i++) {
@@ -134,7 +134,7 @@ describe('walk order', () => {
     );
   });
 
-  test('what is below a directory stands before its end, what follows after', () => {
+  test('only descendants sort between a directory and its endOfSubtree()', () => {
     fc.assert(
       fc.property(anyPath, anyPath, (directory, other) => {
         const inside =
@@ -145,9 +145,9 @@ describe('walk order', () => {
   });
 });
 
-describe('the map of /ctl', () => {
+describe('the layout of /ctl', () => {
   const id = nodeId('ABCDEFGHIJKLMN27');
-  test('says where things are', () => {
+  test('builds the reserved paths', () => {
     expect(slotPath('3')).toBe('/ctl/cal/3');
     expect(slotName(path('/ctl/cal/3'))).toBe('3');
     expect(nodeFile(id, 'addr')).toBe('/ctl/node/ABCDEFGHIJKLMN27/addr');
@@ -157,7 +157,7 @@ describe('the map of /ctl', () => {
     expect(() => slotPath('a b')).toThrow();
   });
 
-  test('knows whose folder it is', () => {
+  test('extracts the node id from a node directory', () => {
     expect(nodeOfFolder(nodeFolder(id))).toBe(id);
     expect(nodeOfFolder(path('/ctl/node/x'))).toBe(null);
     expect(nodeOfFolder(path(`/ctl/${id}`))).toBe(null);
@@ -176,7 +176,7 @@ describe('the map of /ctl', () => {
   });
 });
 
-test('what comes next in a directory is found in bytes as in texts', () => {
+test('the bytewise sibling check agrees with the string functions', () => {
   const unit = fc.constantFrom('/', '/', 'a', 'b', '-', '~', '!', '\u00e9');
   const rest = fc.string({ unit, maxLength: 5 });
   const placeOf = (text, before) => {

@@ -28,7 +28,7 @@ const revisionsOf = (events: Iterable<Event> | 'compacted') =>
   events === 'compacted' ? events : [...events].map(({ revision }) => revision as number);
 
 describe('history', () => {
-  test('gives the view and the event of every revision since it began', () => {
+  test('returns the view and event of every revision since it started', () => {
     const { history, write } = recorded();
     write(30);
     for (let revision = 1; revision <= 30; revision++) {
@@ -42,7 +42,7 @@ describe('history', () => {
     expect(revisionsOf(history.eventsFrom(31))).toEqual([]);
   });
 
-  test('counts a revision below 1 as 1', () => {
+  test('treats a revision below 1 as 1', () => {
     const { history, write } = recorded();
     expect(history.viewAt(0)).toBe('future');
     write(2);
@@ -52,7 +52,7 @@ describe('history', () => {
     }
   });
 
-  test('answers a read inside a change of several events at its end', () => {
+  test('returns the final state for any revision within a multi-event change', () => {
     const { driver, history, push } = recorded();
     push(driver.members({ voters: 'A' }));
     push(driver.found({ '/a': '', '/b': '', '/c': '' }));
@@ -60,7 +60,7 @@ describe('history', () => {
     expect(revisionsOf(history.eventsFrom(2))).toEqual([2, 3]);
   });
 
-  test('has the newest view of a revision, also after entries that took none', () => {
+  test('returns the latest state after an entry that does not advance the revision', () => {
     const { driver, history, push, write } = recorded();
     write(1);
     push(driver.take({ kind: 'nothing' }, 77));
@@ -68,7 +68,7 @@ describe('history', () => {
     expect(history.current).toBe(driver.state);
   });
 
-  test('refuses a gap', () => {
+  test('rejects a gap', () => {
     const { driver, history } = recorded();
     driver.set('/lost');
     const { state, events } = driver.set('/a');
@@ -76,12 +76,12 @@ describe('history', () => {
     expect(() => history.push(state, [])).toThrow('T1');
   });
 
-  test('a sweep forgets what is revisionsMax behind, and only a sweep does', () => {
+  test('evicts revisions beyond revisionsMax, but only in a sweep', () => {
     const { history, write } = recorded({ ...roomy, revisionsMax: 20 });
     write(60);
     expect(history.oldest).toBe(0);
     history.sweep();
-    // Specification 4.6: everything up to current - hist is dropped.
+    // Everything up to current - revisionsMax is evicted.
     expect(history.oldest).toBe(41);
     expect(history.viewAt(40)).toBe('compacted');
     expect(history.eventsFrom(40)).toBe('compacted');
@@ -92,7 +92,7 @@ describe('history', () => {
     expect(history.viewAt(41)).toBe('compacted');
   });
 
-  test('outrun, it keeps the newest, which is true in any case, and goes on from there', () => {
+  test('keeps only the latest view when past views are evicted, and continues from it', () => {
     const { history, write } = recorded({ ...roomy, revisionsMax: 20 });
     write(10);
     history.outrun();
@@ -105,7 +105,7 @@ describe('history', () => {
     expect(history.viewAt(10)).toMatchObject({ revision: 10 });
   });
 
-  test('keeps right through thousands of revisions and sweeps', () => {
+  test('stays consistent over thousands of revisions and sweeps', () => {
     const { history, write } = recorded({ ...roomy, revisionsMax: 50 });
     for (let i = 0; i < 150; i++) {
       write(40);
@@ -120,7 +120,7 @@ describe('history', () => {
     }
   });
 
-  test('keeps what was the newest within a time, and what came after it', () => {
+  test('retains every view that was current within the last viewSweeps sweeps', () => {
     const { history, write } = recorded({ ...roomy, viewSweeps: 3, eventSweeps: 5 });
     const seen: number[][] = [];
     for (let i = 0; i < 8; i++) {
@@ -128,7 +128,7 @@ describe('history', () => {
       history.sweep();
       seen.push([history.oldest, history.oldestEvent]);
     }
-    // Three sweeps ago 10 was the newest.
+    // Revision 10 was the latest three sweeps ago.
     expect(seen.slice(0, 5)).toEqual([
       [0, 0],
       [0, 0],
@@ -139,7 +139,7 @@ describe('history', () => {
     expect(seen.at(-1)).toEqual([50, 0]);
   });
 
-  test('knows which paths an event left without a file, as long as it has the event', () => {
+  test('remembers when a file was deleted for as long as it retains the event', () => {
     const { driver, history, push, write } = recorded({ ...roomy, revisionsMax: 5 });
     write(1);
     push(driver.delete('/n/0'));
@@ -151,7 +151,7 @@ describe('history', () => {
     expect(goneAt()).toBe(0);
   });
 
-  test('long times are kept to a thousandth', () => {
+  test('applies a long retention time to within 0.1 %', () => {
     const { history, write } = recorded({ ...roomy, revisionsMax: 1e6, viewSweeps: 3000 });
     for (let i = 0; i < 6000; i++) {
       write(1);
@@ -161,7 +161,7 @@ describe('history', () => {
     expect(history.oldest).toBeLessThanOrEqual(6000 - 3000);
   });
 
-  test('events outlive their views, within their own bytes, and outrun ones do too', () => {
+  test('retains events after their views are evicted, up to eventBytesMax', () => {
     const options = { ...roomy, revisionsMax: 20, eventSweeps: 3, eventBytesMax: 50_000 };
     const { history, write } = recorded(options);
     write(60);
@@ -175,7 +175,7 @@ describe('history', () => {
     expect([history.oldest, history.oldestEvent]).toEqual([60, 60]);
     write(200, 'x'.repeat(1000));
     history.outrun();
-    // Each has its own thousand and that of the file before.
+    // Each event counts its own 1,000 bytes and those of the replaced file.
     expect(260 - history.oldestEvent).toBeGreaterThan(20);
     expect(260 - history.oldestEvent).toBeLessThan(25);
     write(1);
@@ -184,16 +184,16 @@ describe('history', () => {
     );
   });
 
-  test('beyond its bytes it forgets the oldest at once, but never the newest', () => {
+  test('evicts the oldest views immediately above bytesMax, but never the latest', () => {
     const { history, write } = recorded({ ...roomy, bytesMax: 100_000 });
-    // The body before counts too: another one may be kept by nothing else.
+    // The replaced body also counts, because only the history may still reference it.
     write(100, 'x'.repeat(4000));
     expect(history.current.revision - history.oldest).toBeLessThan(13);
     expect(history.current.revision - history.oldest).toBeGreaterThan(7);
     write(1, 'x'.repeat(200_000));
     expect(history.oldest).toBe(101);
     expect(history.eventAt(101)).toMatchObject({ revision: 101 });
-    // The next write to that file still holds it, as what was before.
+    // The next write to that file retains the large body as its previous value.
     write(5);
     expect(history.oldest).toBe(103);
     write(200);
@@ -201,7 +201,7 @@ describe('history', () => {
   });
 });
 
-test('after a snapshot history begins with the last event of the snapshot', () => {
+test('history starts with the last event of a loaded snapshot', () => {
   const endings: ((driver: Driver) => unknown)[] = [
     (driver) => driver.set('/a', 'new'),
     (driver) => driver.delete('/a'),

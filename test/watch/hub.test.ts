@@ -15,7 +15,7 @@ function world(revisionsMax = 1000) {
   const tasks = [];
   const hub = new Hub(history, (task) => tasks.push(task));
   const heard: string[] = [];
-  /** Answers with how to take the watch back. */
+  /** Returns a function that cancels the watch. */
   const watch = (text: string, from: number, name: string) =>
     hub.watch(glob(text), from, {
       event: ({ revision }) => heard.push(`${name}@${revision}`),
@@ -32,12 +32,12 @@ function world(revisionsMax = 1000) {
 }
 
 describe('a watch', () => {
-  test('on one of ten thousand exact paths costs the others nothing', () => {
+  test('on an exact path is not tested against writes to other paths', () => {
     const { driver, hub, heard, publish } = world();
     const asked: string[] = [];
     for (let i = 0; i < 10_000; i++) {
       const one = glob(`/n/${i}`);
-      // Whether the pattern is looked at is what is counted.
+      // Count how often the glob is evaluated.
       const { matches } = one;
       one.matches = (path) => {
         asked.push(path);
@@ -51,7 +51,7 @@ describe('a watch', () => {
     expect(asked.length).toBeLessThan(5);
   });
 
-  test('that is cancelled is delivered nothing, and may be cancelled again', () => {
+  test('receives nothing once cancelled, and can be cancelled twice', () => {
     const { driver, hub, watch, publish } = world();
     const [one, other] = [watch('/a', 1, 'one'), watch('/**', 1, 'other')];
     one();
@@ -62,7 +62,7 @@ describe('a watch', () => {
     expect(hub.size).toBe(0);
   });
 
-  test('may be cancelled by another one that hears of the same event', () => {
+  test('can be cancelled by another watcher during delivery of the same event', () => {
     const { driver, hub, watch, publish, heard } = world();
     const cancels: (() => void)[] = [];
     const event = () => {
@@ -78,8 +78,8 @@ describe('a watch', () => {
   });
 });
 
-describe('a look into the past', () => {
-  test('finds the first match, as far as it may look, and registers nobody', () => {
+describe('searching past events', () => {
+  test('finds the first match within the limit and registers no watcher', () => {
     const { driver, hub, publish } = world();
     for (const at of ['/a', '/b', '/b', '/c', '/a']) publish(driver.set(at));
     expect(hub.look(glob('/?'), 1, 10)).toMatchObject({ kind: 'found', event: { revision: 1 } });
@@ -88,12 +88,12 @@ describe('a look into the past', () => {
     expect(hub.look(glob('/c*'), 1, 3)).toEqual({ kind: 'none', next: 4 });
     expect(hub.look(glob('/c*'), 5, 3)).toEqual({ kind: 'none', next: 6 });
     expect(hub.look(glob('/c*'), 6, 3)).toEqual({ kind: 'none', next: 6 });
-    // Ahead of everything there is nothing to look at, and nowhere to go back to.
+    // A search from a future revision examines nothing and does not move backwards.
     expect(hub.look(glob('/c*'), 99, 3)).toEqual({ kind: 'none', next: 99 });
     expect(hub.size).toBe(0);
   });
 
-  test('for a file that stands since before, was never there or is gone since, is over at once', () => {
+  test('returns immediately for an exact path that has not changed since the start revision', () => {
     const { driver, hub, publish } = world();
     publish(driver.set('/a'));
     for (let i = 0; i < 50; i++) publish(driver.set('/b'));
@@ -105,7 +105,7 @@ describe('a look into the past', () => {
     expect(hub.look(glob('/a'), 53, 1)).toEqual({ kind: 'none', next: 54 });
   });
 
-  test('that comes too late is told so', () => {
+  test('reports a compacted start revision', () => {
     const { driver, history, hub, publish } = world(3);
     for (let i = 0; i < 9; i++) publish(driver.set('/a'));
     history.sweep();
@@ -114,7 +114,7 @@ describe('a look into the past', () => {
   });
 });
 
-test('a watcher that asks between an event and its delivery gets it once', () => {
+test('a watcher that registers between an event and its publication receives it once', () => {
   const { driver, history, hub, heard, watch } = world();
   const { state, events } = driver.set('/a');
   history.push(state, events);
@@ -159,7 +159,7 @@ test('every watch gets every matching event from its revision on, once, in order
   const paths = ['/a', '/a/b', '/b', '/ab', '/a/b/c', '/c'];
   const watch = fc.record({
     pattern: fc.constantFrom(...patterns),
-    /** Before, at or after the present. */
+    /** The start revision, relative to the current one. */
     ahead: fc.integer({ min: -6, max: 6 }),
   });
   const write = fc.record({ kind: fc.constant('write'), at: fc.constantFrom(...paths, '') });
@@ -205,7 +205,7 @@ test('every watch gets every matching event from its revision on, once, in order
 
 describe('many watches', () => {
   const longPath = `/${'a'.repeat(4000)}`;
-  /** No literal tells these apart, and each match against `longPath` is expensive. */
+  /** These globs share all their literals, and each match against `longPath` is expensive. */
   const expensive = (n) => `/**${'?'.repeat(1000 + n)}*`;
 
   function counted(text, counter) {
@@ -283,7 +283,7 @@ describe('many watches', () => {
     expect(delayed).toBeGreaterThan(0);
   });
 
-  test('of one pattern get an event in bounded portions, and can tell that they are delayed', () => {
+  test('on one glob receive an event in bounded batches, and can tell that they are delayed', () => {
     const { driver, hub, heard, publish, iterate } = world();
     let state = null;
     const subscribed = (given) => {
@@ -334,7 +334,7 @@ describe('many watches', () => {
     expect(hub.size).toBe(0);
   });
 
-  test('an expensive glob reads a long past in portions', () => {
+  test('an expensive glob reads a long history in batches', () => {
     const { driver, hub, heard, watch, publish, iterate } = world();
     for (let i = 0; i < 50; i++) publish(driver.set(longPath));
     const past = hub.look(glob(`${expensive(0)}b*`), 1, Number.POSITIVE_INFINITY);

@@ -1,4 +1,4 @@
-// Most revisions keep no view of their own, and are read all the same as they were.
+// Most revisions have no stored view, but must still read exactly as they were.
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
@@ -17,7 +17,7 @@ type Deed = {
   readonly n: number;
 };
 const deed: fc.Arbitrary<Deed> = fc.record({
-  // Mostly files written over: rows of revisions that are found from one view.
+  // Mostly overwrites, which produce runs of revisions derived from one view.
   kind: fc.constantFrom<Deed['kind']>(
     ...(['write', 'write', 'write', 'write', 'write', 'write', 'write'] as const),
     ...(['delete', 'refused', 'nop', 'grant', 'both', 'nothing', 'look'] as const),
@@ -30,7 +30,6 @@ const inView = ({ files, directories }: View) => ({
   directories: [...directories.entries()],
 });
 
-/** Does what `deed` says. */
 function act(driver: Driver, { kind, n }: Deed, body: string) {
   const at = path(`/f/${n}`);
   const set: Operation = { kind: 'set', path: at, body: utf8(body), guard: -1 };
@@ -54,14 +53,15 @@ function act(driver: Driver, { kind, n }: Deed, body: string) {
   }
 }
 
-test('a view of the past is what the tree was, whatever was done and read since', () => {
+test('a past view matches the tree at its revision, regardless of later writes and reads', () => {
   fc.assert(
     fc.property(fc.array(deed, { maxLength: 400, size: 'max' }), (deeds) => {
       const [driver, history] = [new Driver(undefined, false), new History(roomy)];
       driver.found({ '/f/1': 'first' }, {}, 2);
       history.start(driver.state);
       const was = new Map<number, ReturnType<typeof inView>>();
-      // The first revision that the newest view answers for; what takes no revision changes that view.
+      // The first revision that the latest view serves. An entry that takes no revision modifies
+      // that view.
       let from = driver.state.revision as number;
       const note = () => {
         for (let at = from; at <= driver.state.revision; at++) was.set(at, inView(driver.state));
@@ -85,7 +85,7 @@ test('a view of the past is what the tree was, whatever was done and read since'
   );
 });
 
-test('a view of the past has the newest leases', () => {
+test('a past view has the current leases', () => {
   const [driver, history] = [new Driver(undefined, false), new History(roomy)];
   driver.found({ '/f/1': 'first' }, {}, 2);
   history.start(driver.state);
@@ -98,7 +98,7 @@ test('a view of the past has the newest leases', () => {
   expect(past.leases.get(leaseKey(reply.lease))?.lengthMs).toBe(5000);
 });
 
-test('who comes back to a revision finds the view that he knows, and its place in it', () => {
+test('repeated reads of a revision return the same view, so cursors stay valid', () => {
   const [driver, history] = [new Driver(), new History({ ...roomy, revisionsMax: 200 })];
   history.start(driver.state);
   const write = (at: string) => {

@@ -31,7 +31,7 @@ describeScenarios(new URL('../scenarios/watch/', import.meta.url), () => {
   });
 
   return {
-    // hist N [sweeps=M]: history keeps N revisions, and events for M sweeps more; begins anew
+    // hist N [sweeps=M]: resets the history to keep N revisions, and events for M more sweeps
     hist: (d) => {
       history = new History({
         revisionsMax: Number(word(d, 0)),
@@ -49,7 +49,7 @@ describeScenarios(new URL('../scenarios/watch/', import.meta.url), () => {
     del: (d) => publish(driver.delete(word(d, 0))),
     // nop
     nop: () => publish(driver.command({ kind: 'nop' })),
-    // found [/PATH]...: one change with an event for each
+    // found [/PATH]...: bootstraps with these files, as one change with an event for each
     found: (d) => publish(driver.found(Object.fromEntries(d.words.map((at) => [at, 'x'])))),
     // watch NAME GLOB from=N
     watch: (d) => {
@@ -79,7 +79,7 @@ describeScenarios(new URL('../scenarios/watch/', import.meta.url), () => {
       history.sweep();
       return `oldest=${history.oldest}`;
     },
-    // install revisions=N: a snapshot arrives that is N revisions ahead
+    // install revisions=N: installs a snapshot that is N revisions ahead
     install: (d) => {
       for (let n = Number(d.args.get('revisions')); n > 0; n--) driver.set('/elsewhere');
       history.start(driver.state);
