@@ -475,7 +475,7 @@ export const raft = [
     source: 'openraft#1246; row 54',
     file: 'src/raft/state.js',
     edits: [
-      ['commitIndex: snapshot.index,', 'commitIndex: log.lastIndex,'],
+      ['options.isLogCommitted === true ? log.lastIndex : snapshot.index', 'log.lastIndex'],
       ['handedIndex: snapshot.index,', 'handedIndex: log.lastIndex,'],
     ],
   },
