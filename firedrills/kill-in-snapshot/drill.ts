@@ -2,6 +2,8 @@ import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { must } from '../../src/base/index.ts';
+import type { Client } from '../../src/client/index.ts';
 import { connect } from '../../src/connect/index.ts';
 import { numbersGiven } from '../support/options.ts';
 import { type Doozerd, freePorts, type Scratch, top } from '../support/processes.ts';
@@ -50,16 +52,17 @@ export async function drill(
   let interrupted = 0;
   for (let kill = 1; kill <= kills; kill++) {
     const stop = new AbortController();
+    const clients = await Promise.all(writers.map(() => connectTo(address)));
     const killDuringSnapshot = async (): Promise<void> => {
       await until('a snapshot', 40_000, () => existsSync(draft) || null, 1);
       await pause(Math.random() ** 2 * killDelayMsMax);
       stop.abort();
       await node.kill();
     };
-    await Promise.all([
-      killDuringSnapshot(),
-      ...writers.map((writer) => write(address, writer, stop.signal)),
-    ]);
+    const writing = writers.map((writer, n) =>
+      write(must(clients[n], 'a client'), writer, stop.signal),
+    );
+    await Promise.all([killDuringSnapshot(), ...writing]);
     const isInterrupted = existsSync(draft);
     if (isInterrupted) interrupted++;
     story.tell(`kill ${kill}: the snapshot was ${isInterrupted ? 'incomplete' : 'complete'}`);
@@ -88,8 +91,7 @@ function writeLauncher(folder: string, everyBytes: number): string {
   return release;
 }
 
-async function write(address: string, writer: Writer, stop: AbortSignal): Promise<void> {
-  const client = await connectTo(address);
+async function write(client: Client, writer: Writer, stop: AbortSignal): Promise<void> {
   try {
     while (!stop.aborted) {
       const n = ++writer.sent;

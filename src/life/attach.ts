@@ -1,4 +1,11 @@
-import { bytesText, ClusterError, errorMessage, type Lineage, type NodeId } from '../base/index.ts';
+import {
+  backoffMs,
+  bytesText,
+  ClusterError,
+  errorMessage,
+  type Lineage,
+  type NodeId,
+} from '../base/index.ts';
 import { type Health, type Members, pause } from '../client/index.ts';
 import { askLed } from './ask.ts';
 import type { LifeParts } from './types.ts';
@@ -44,9 +51,9 @@ export async function attach(
   const { clock } = world;
   const where = `Cannot attach to cluster "${options.clusterName}" through ${through.join(', ')}`;
   const endMs = clock.now() + withinMs;
-  let pauseMs = betweenMs;
   let isTold = false;
-  for (;;) {
+  for (let attempt = 0; ; attempt++) {
+    const pauseMs = backoffMs(attempt, betweenMs, betweenMsMax);
     try {
       if (plan.isOlderCopy()) throw new Error('its data folder is an older copy');
       const leftMs = Math.ceil(endMs - clock.now());
@@ -70,7 +77,6 @@ export async function attach(
       isTold = true;
     }
     await pause(clock, pauseMs, signal);
-    pauseMs = Math.min(2 * pauseMs, betweenMsMax);
   }
 }
 

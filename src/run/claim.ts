@@ -1,8 +1,7 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { assert } from '../base/index.ts';
-import { codeOf } from './folder.ts';
+import { assert, errorCodeOf } from '../base/index.ts';
 import { isAlive, processAt } from './processes.ts';
 
 /** A name that one process, and who inherits `fd` from it, has on this machine until they have all ended. */
@@ -31,7 +30,7 @@ export async function claim(name: string): Promise<Claim | null> {
     server.once('error', resolve);
     server.listen(`\0${name}`, () => resolve(null));
   });
-  if (codeOf(refusal) === 'EADDRINUSE') return null;
+  if (errorCodeOf(refusal) === 'EADDRINUSE') return null;
   if (refusal !== null) return noNames;
   server.unref();
   return { fd: fdOf(server), release: () => void server.close() };

@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { errorCodeOf } from '../base/index.ts';
 
 /**
  * Where programs of this user keep what has to be there again after a restart, and concerns this machine alone.
@@ -26,9 +27,6 @@ export function stateFolder(env: Readonly<Record<string, string | undefined>>): 
   const home = given?.startsWith('/') ? given : join(homedir(), '.local', 'state');
   return join(home, 'doozer');
 }
-
-export const codeOf = (error: unknown): string | undefined =>
-  (error as NodeJS.ErrnoException | null)?.code;
 
 /** Each file begins with room for all that it will hold. */
 const fileBytes = 8192;
@@ -68,7 +66,7 @@ export class RunFolder {
       accessSync(this.path, constants.R_OK + constants.X_OK);
       return false;
     } catch (error) {
-      return codeOf(error) === 'EACCES';
+      return errorCodeOf(error) === 'EACCES';
     }
   }
 
@@ -85,7 +83,7 @@ export class RunFolder {
       const [line = ''] = readFileSync(join(this.path, file), 'utf8').split('\n', 1);
       return line.trimEnd();
     } catch (error) {
-      if (codeOf(error) === 'ENOENT') return null;
+      if (errorCodeOf(error) === 'ENOENT') return null;
       throw error;
     }
   }
@@ -96,7 +94,7 @@ export class RunFolder {
       this.#put(file, line);
       return true;
     } catch (error) {
-      if (codeOf(error) !== 'ENOENT') return false;
+      if (errorCodeOf(error) !== 'ENOENT') return false;
     }
     try {
       this.make();
@@ -138,7 +136,7 @@ export function runNames(state: string): readonly string[] {
   try {
     return readdirSync(join(state, 'run')).sort();
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return [];
+    if (errorCodeOf(error) === 'ENOENT') return [];
     throw error;
   }
 }

@@ -5,6 +5,7 @@ import { onTestFinished } from 'vitest';
 import { order, RunFolder, viewOf } from '../../src/run/index.ts';
 import { processAt } from '../../src/run/processes.ts';
 import { startProgram } from '../cli/program.ts';
+import { until as poll } from '../support/until.ts';
 
 /** A machine's notes of its own, with one run, which is gone when the test ends. */
 export function aRun(name = 'web', env: Readonly<Record<string, string>> = {}) {
@@ -31,11 +32,5 @@ export function aRun(name = 'web', env: Readonly<Record<string, string>> = {}) {
 
 export const isThere = (pid: number): boolean => processAt(pid) !== null;
 
-/** Waits until `done`. Each look reads all processes, which would keep a processor busy. */
-export async function until(done: () => boolean, what: string): Promise<void> {
-  const deadline = Date.now() + 30_000;
-  while (!done()) {
-    if (Date.now() > deadline) throw new Error(`Waited half a minute for: ${what}`);
-    await new Promise((turn) => setTimeout(turn, 60));
-  }
-}
+/** Polls slowly, because most conditions here read the whole process table. */
+export const until = (done: () => boolean, what: string): Promise<void> => poll(done, what, 60);

@@ -1,10 +1,12 @@
 // Links to a node whose name has several addresses.
+
 import dns from 'node:dns';
 import { once } from 'node:events';
 import { syncBuiltinESMExports } from 'node:module';
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { nodeA, nodeB, Station, until } from './support.ts';
+import { until } from '../support/until.ts';
+import { nodeA, nodeB, Station } from './support.ts';
 
 const names: Record<string, string[]> = {
   refused: ['127.0.0.1', '127.0.0.2'],

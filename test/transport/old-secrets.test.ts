@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { PeerTransportOptions } from '../../src/transport/index.ts';
-import { nodeA, nodeB, peersOf, Station, until } from './support.ts';
+import { until } from '../support/until.ts';
+import { nodeA, nodeB, peersOf, Station } from './support.ts';
 
 type Secrets = Pick<PeerTransportOptions, 'secret' | 'oldSecret'>;
 

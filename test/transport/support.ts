@@ -1,7 +1,6 @@
 import type { RequestListener, Server } from 'node:http';
 import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { setTimeout as pause } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import type { BootNumber, Lineage, NodeId } from '../../src/base/index.ts';
 import { bootNumber, logIndex, noBytes, nodeId, prng, term } from '../../src/base/index.ts';
@@ -167,11 +166,6 @@ export const lineageOf = (clusterIdText: string, epoch = 1): Lineage => ({
   epoch,
   epochId: '',
 });
-
-/** Waits until `condition` holds; the test's own time limit ends it. */
-export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await pause(2);
-}
 
 export const peersOf = (...stations: Station[]) =>
   new Map(stations.map((station) => [station.id, station.address]));

@@ -1,20 +1,13 @@
 // Links between nodes over TLS: who is taken for a peer, and what is told of who is not.
+
 import { createServer as createTlsServer } from 'node:https';
 import { expect, test } from 'vitest';
 import { Alarms } from '../../src/base/index.ts';
 import { Certificates, clientTls } from '../../src/tls/index.ts';
 import type { PeerTransportOptions } from '../../src/transport/index.ts';
 import { pemFiles } from '../support/certificates.ts';
-import {
-  frameOf,
-  listLogger,
-  nodeA,
-  nodeB,
-  peersOf,
-  realClock,
-  Station,
-  until,
-} from './support.ts';
+import { until } from '../support/until.ts';
+import { frameOf, listLogger, nodeA, nodeB, peersOf, realClock, Station } from './support.ts';
 
 /** A node with this certificate and CA; `null`: plain TCP. Its address in hellos is where it listens. */
 async function station(

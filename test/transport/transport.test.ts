@@ -1,4 +1,5 @@
 // Kept whole: what links promise, one story after the other, on the same few sockets.
+
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer as createTcpServer, connect as dialTcp } from 'node:net';
@@ -8,6 +9,7 @@ import { bootNumber, limits } from '../../src/base/index.ts';
 import { encodePeerHello, encodePeerProof } from '../../src/protocol/index.ts';
 import type { PeerTransportOptions } from '../../src/transport/index.ts';
 import { peerUrlPath } from '../../src/transport/index.ts';
+import { until } from '../support/until.ts';
 import {
   frameOf,
   largeFrame,
@@ -18,7 +20,6 @@ import {
   peersOf,
   realClock,
   Station,
-  until,
 } from './support.ts';
 
 const station = (id: Station['id'], options: Partial<PeerTransportOptions> = {}, port = 0) =>

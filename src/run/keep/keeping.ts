@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, limits } from '../../base/index.ts';
+import { backoffMs, ClusterError, errorCodeOf, errorMessage, limits } from '../../base/index.ts';
 import { aborted } from '../aborted.ts';
 import type { Turn } from '../cluster.ts';
-import { codeOf, type RunFolder } from '../folder.ts';
+import type { RunFolder } from '../folder.ts';
 import { processesOf } from '../processes.ts';
 import { shellOf } from '../program.ts';
 import { ChoiceNeeded, clearAnswers, readAnswers } from './choices.ts';
@@ -42,10 +42,10 @@ const answerPollMs = 200;
 /** The first pause before a store that is away is asked again. */
 const againMs = 1000;
 const messageOf = (error: unknown): string => {
-  if (codeOf(error) === 'ENOSPC') {
+  if (errorCodeOf(error) === 'ENOSPC') {
     return 'its disk is full: a save needs room for what changed, a load for all that is loaded';
   }
-  return error instanceof Error ? error.message : String(error);
+  return errorMessage(error);
 };
 
 /** The data that goes where a program goes: made ready before it starts, saved while it runs and when it has ended. */
@@ -59,7 +59,7 @@ export class Keeping {
   #turn: Turn | null = null;
   /** What is being done with the data: one thing at a time. */
   #work: Promise<unknown> = Promise.resolve();
-  #pauseMs = againMs;
+  #retries = 0;
   #isStuck = false;
   #log: (line: string) => void = () => undefined;
 
@@ -144,7 +144,7 @@ export class Keeping {
     }
     this.#isStuck = false;
     if (signal.aborted) return false;
-    this.#pauseMs = againMs;
+    this.#retries = 0;
     this.#begin();
     return true;
   }
@@ -215,8 +215,9 @@ export class Keeping {
         logged = problem;
         if (isDone) return undefined;
       }
-      this.#isStuck = !(await this.#wait(this.#pauseMs, signal));
-      this.#pauseMs = Math.min(this.#pauseMs * 2, limits.keptPauseMsMax);
+      const pauseMs = backoffMs(this.#retries, againMs, limits.keptPauseMsMax);
+      this.#isStuck = !(await this.#wait(pauseMs, signal));
+      this.#retries++;
     }
   }
 

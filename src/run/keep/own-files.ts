@@ -15,7 +15,7 @@ import {
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { codeOf } from '../folder.ts';
+import { errorCodeOf } from '../../base/index.ts';
 import { hasProc } from '../processes.ts';
 import { applyPermissions, makeWritable, type PathPermissions } from './permissions.ts';
 import { at, isReserved, lostAndFound, ownFolder, permissionsOf } from './scan.ts';
@@ -57,7 +57,7 @@ export function readOwn<T>(root: string, file: string): T | null {
   try {
     return JSON.parse(readFileSync(ownPath(root, file), 'utf8')) as T;
   } catch (error) {
-    if (error instanceof SyntaxError || codeOf(error) === 'ENOENT') return null;
+    if (error instanceof SyntaxError || errorCodeOf(error) === 'ENOENT') return null;
     throw error;
   }
 }

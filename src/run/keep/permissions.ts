@@ -1,7 +1,8 @@
 // Restores modes and owners. Without root, a directory can only be moved or emptied while it is
 // writable, so read-only directories get their mode after they have been moved into place.
+
 import { chmodSync, lchownSync, lstatSync } from 'node:fs';
-import { codeOf } from '../folder.ts';
+import { errorCodeOf } from '../../base/index.ts';
 import type { SaveList } from './save-list.ts';
 import { at, type Permissions, permissionsOf } from './scan.ts';
 
@@ -41,7 +42,7 @@ export function applyPermissions(root: string, all: readonly PathPermissions[]):
     try {
       setPermissions(at(root, one.path), one);
     } catch (error) {
-      if (!['EPERM', 'EINVAL', 'ENOTSUP', 'ENOENT'].includes(codeOf(error) ?? '')) throw error;
+      if (!['EPERM', 'EINVAL', 'ENOTSUP', 'ENOENT'].includes(errorCodeOf(error))) throw error;
     }
   }
 }

@@ -1,9 +1,8 @@
 import { closeSync, lstatSync, openSync, readSync, rmSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { ClusterError, limits } from '../../base/index.ts';
+import { ClusterError, errorCodeOf, limits } from '../../base/index.ts';
 import type { ObjectStore } from '../../ports/index.ts';
-import { codeOf } from '../folder.ts';
 import type { Process } from '../processes.ts';
 import { copiesFolder, copyStill } from './copy.ts';
 import { packsFolder } from './names.ts';
@@ -253,10 +252,10 @@ function openFile(path: string | Buffer, name: string): number | null {
   try {
     return openSync(path, 'r');
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return null;
+    if (errorCodeOf(error) === 'ENOENT') return null;
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `cannot read "${shownPath(name)}": ${codeOf(error)}`,
+      `cannot read "${shownPath(name)}": ${errorCodeOf(error)}`,
     );
   }
 }

@@ -8,8 +8,7 @@ import {
   statSync,
 } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
-import { ClusterError, limits } from '../../base/index.ts';
-import { codeOf } from '../folder.ts';
+import { ClusterError, errorCodeOf, limits } from '../../base/index.ts';
 import { filesPerTurn } from './slices.ts';
 
 export type Permissions = { readonly mode: number; readonly uid: number; readonly gid: number };
@@ -55,7 +54,7 @@ export function isReserved(root: string, name: string): boolean {
     accessSync(at(root, name), constants.R_OK);
     return statSync(root).dev !== statSync(`${root}/..`).dev;
   } catch (error) {
-    return codeOf(error) === 'EACCES';
+    return errorCodeOf(error) === 'EACCES';
   }
 }
 
@@ -101,7 +100,7 @@ function unlessGone<T>(look: () => T, isNeeded = false): T | null {
   try {
     return look();
   } catch (error) {
-    if (!isNeeded && ['ENOENT', 'ENOTDIR'].includes(codeOf(error) ?? '')) return null;
+    if (!isNeeded && ['ENOENT', 'ENOTDIR'].includes(errorCodeOf(error))) return null;
     throw error;
   }
 }

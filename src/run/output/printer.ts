@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { codeOf } from '../folder.ts';
+import { backoffMs, errorCodeOf } from '../../base/index.ts';
 import type { Chunk, LineReader, Offsets } from './line-reader.ts';
 import type { Stream } from './spool.ts';
 
@@ -65,19 +65,18 @@ export class Printer {
   }
 
   async #write({ bytes, stream }: Chunk): Promise<void> {
-    let retryMs = 1;
+    let retries = 0;
     for (let at = 0; at < bytes.length && !this.#isClosed && !this.#broken.has(stream); ) {
       try {
         at += await this.#print(bytes.subarray(at), stream);
         this.#writes += 1;
-        retryMs = 1;
+        retries = 0;
       } catch (error) {
-        const code = codeOf(error);
+        const code = errorCodeOf(error);
         // A full disk may have space for the next chunk. After other errors the reader is gone.
         if (code === 'ENOSPC') return;
         if (code !== 'EAGAIN') this.#broken.add(stream);
-        await sleep(retryMs);
-        retryMs = Math.min(retryMsMax, retryMs * 2);
+        await sleep(backoffMs(retries++, 1, retryMsMax));
       }
     }
   }
