@@ -1,7 +1,9 @@
 // `doozer run -choose` and the exit status, with real processes.
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { readAnswers, writeAnswer } from '../../../src/run/keep/choices.ts';
 import { keptViews, writeViews } from '../../../src/run/keep/views.ts';
 import { aRun, until } from '../runs.ts';
 
@@ -32,4 +34,13 @@ it('exits 1 while the store is lost or saves are inconsistent, and prints a comm
 
   writeViews(run.folder, [{ ...view(), isConsistent: false }]);
   expect((await run.doozer('shop').exit).code).toBe(1);
+});
+
+it('ignores a choice that has expired', () => {
+  const { folder } = aRun('shop');
+  writeAnswer(folder, { id: 'question', options: [] }, 'local');
+  expect(readAnswers(folder)).toEqual({ question: 'local' });
+  const past = new Date(Date.now() - limits.keptChoiceMs - 1000);
+  utimesSync(join(folder.path, 'choices'), past, past);
+  expect(readAnswers(folder)).toEqual({});
 });
