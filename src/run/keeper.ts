@@ -61,9 +61,9 @@ type Over =
   | { readonly kind: 'order' }
   | { readonly kind: 'turn'; readonly why: string };
 
-/** How often output and orders are looked at, and how many looks make a beat for the second keeper. */
+/** How often output and orders are looked at, and how often the second keeper gets a beat. */
 const lookMs = 100;
-const looksPerBeat = 5;
+const beatMs = 500;
 /** So long after others were told that it drains a program is asked to end. */
 const drainMs = 1000;
 /** Who gets its turn sooner did not stand by. */
@@ -92,6 +92,7 @@ export class Keeper {
   #ordered = new AbortController();
   #stoppedAtMs: number | null = null;
   #looks = 0;
+  #beatAtMs = Number.NEGATIVE_INFINITY;
   #isOver = false;
   #leftBefore = '';
   /** Deaths in a row, without health between them. */
@@ -382,7 +383,10 @@ export class Keeper {
     if (isUnwell || this.#plan.kept?.isStuck === true) {
       this.#cluster?.turns?.offer();
     }
-    if (this.#looks++ % looksPerBeat !== 0) return;
+    this.#looks += 1;
+    // By time, not by count: on a busy machine five looks can take as long as the second keeper waits.
+    if (now - this.#beatAtMs < beatMs - lookMs / 2) return;
+    this.#beatAtMs = now;
     const isWritten = this.#beat();
     this.#second?.look(isWritten && this.#pace.isOnTimeSince(now - 1000));
   }
