@@ -1,4 +1,4 @@
-import { ClusterError } from '../base/index.ts';
+import { ClusterError, quoteForShell } from '../base/index.ts';
 import { supervisorShellEnvironment } from './environment.ts';
 import type { RunFolder } from './folder.ts';
 import { isAlive, type Process, processAt, signalTo } from './processes.ts';
@@ -162,5 +162,4 @@ function knownIn(text: string): Known | null {
 }
 
 /** Words as a shell reads them. */
-export const lineOf = (words: readonly string[]): string =>
-  words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
+export const lineOf = (words: readonly string[]): string => words.map(quoteForShell).join(' ');
