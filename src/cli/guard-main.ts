@@ -14,8 +14,10 @@ const [group, id = '', tenths] = process.argv.slice(2);
 const descendants = new Descendants(Number(group), holdMark(id));
 // `performance.now()` counts from the start of this process, so Node's start-up is part of the time.
 const killAtMs = Number(tenths) * 100;
-descendants.signal('SIGTERM');
-descendants.signal('SIGCONT');
+if (performance.now() < killAtMs) {
+  descendants.signal('SIGTERM');
+  descendants.signal('SIGCONT');
+}
 while (descendants.running().length > 0 && performance.now() < killAtMs + giveUpMs) {
   if (performance.now() >= killAtMs) descendants.signal('SIGKILL');
   await sleep(pollMs);

@@ -15,8 +15,8 @@ const used = 0.7;
 
 /**
  * Reads until this process is gone; any line before means that no time is left. `$1` is the program's group, `$2` its time in
- * tenths of a second, and the rest is the command that ends all descendants. The shell also kills the group itself, in case
- * Node starts too slowly or not at all.
+ * tenths of a second, and the rest is the command that ends all descendants. In case Node starts too slowly or not at all, the
+ * shell suspends the group at the deadline. It kills it only afterwards, because Node finds some descendants by their parents.
  */
 const script = `trap '' HUP INT QUIT TERM USR1 USR2
 group=$1 left=$2
@@ -27,7 +27,7 @@ while [ "$left" -gt 0 ] && kill -0 "-$group" 2>/dev/null; do
   sleep 0.1 2>/dev/null || { sleep 1; left=$((left - 9)); }
   left=$((left - 1))
 done
-kill -KILL "-$group" 2>/dev/null`;
+kill -STOP "-$group" 2>/dev/null && { wait; kill -KILL "-$group"; }`;
 
 /** Starts the guard: a shell in its own session, which needs far less memory than a second Node. */
 export function startGuard({ group, id }: NonNullable<Child['identity']>, graceMs: number): Guard {

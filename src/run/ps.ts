@@ -1,12 +1,11 @@
 // Lists processes with `ps`, for systems without /proc such as macOS.
 import { spawnSync } from 'node:child_process';
-import type { Process } from './processes.ts';
 
 /** `ps` can fail for a moment: the system is out of processes, or a Ctrl-C reached it too. */
 const attemptsMax = 3;
 
 /** Returns all processes, or only the one with `pid`. Zombies are left out. */
-export function processesOfPs(pid?: number): readonly Process[] {
+export function processesOfPs(pid?: number) {
   const selection = pid === undefined ? ['-A'] : ['-p', String(pid)];
   return ps(selection, ['pid', 'ppid', 'pgid', 'stat', 'lstart']).flatMap((line) => {
     const [id, parent, group, state = 'Z', ...date] = line.split(/\s+/);

@@ -78,12 +78,17 @@ for (const { isAvailable, launch, name } of systems) {
       expect(pids.filter(isThere)).toEqual([]);
     });
 
-    it('ends all descendants after kill -9 of doozer', async () => {
-      const { child, pids } = await start(['lock', '-grace', '1s'], family, stubborn, 3);
+    it.each([
+      ['SIGTERM', '50s', `trap 'echo TERM; exit' TERM; ${loop}`, 3],
+      ['SIGKILL', '100ms', `trap '' TERM; ${loop}`, 0],
+    ])('sends %s to all descendants after kill -9 of doozer', async (_name, grace, each, count) => {
+      const options = ['lock', '-length', '60s', '-grace', grace];
+      const { child, pids, terms } = await start(options, family, each, 3);
       const children = () => allProcesses().filter(({ parent }) => parent === child.pid);
       await until(() => children().length === 2, 'the guard');
       child.kill('SIGKILL');
       await until(() => !pids.some(isThere), 'the exit of all descendants');
+      await until(() => terms() === count, 'their output');
     });
   });
 }
