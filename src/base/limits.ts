@@ -6,8 +6,6 @@ const mib = 1024 * kib;
 /**
  * Everything that can grow, with its bound. Sizes are bytes, lengths of time milliseconds or ticks,
  * the rest counts. What is beyond a bound is refused whole, dropped, or ended, as each line says.
- *
- * Kept whole: people look for every bound in one place.
  */
 export const limits = {
   /** A file's body. Beyond: refused before anything is proposed. A flag may lower it. */

@@ -1,4 +1,3 @@
-// Kept whole: the public methods, each with the one request that it sends.
 import { ClusterError, type KeyForm, type LogLevel, type NodeId, shown } from '../base/index.ts';
 import type { LogPosition, MemberChange, NodeHome, NodeReport } from '../protocol/client/index.ts';
 import { whyNoName } from '../services/index.ts';

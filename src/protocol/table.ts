@@ -52,7 +52,7 @@ type Source = {
   readonly fail: (reason: string) => never;
 };
 
-/** Tables for one format. Kept whole: its functions share the format's two types. */
+/** Tables for one format. */
 export function tables<To extends Target, From extends Source>() {
   /**
    * Reads a record by hand: to fill in an object from a table takes some 0.1 µs more, which is too much for

@@ -1,4 +1,3 @@
-// Kept whole: one cluster with mutual TLS, and everybody who tries to come in.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect as dialTcp } from 'node:net';

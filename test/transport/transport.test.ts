@@ -1,5 +1,3 @@
-// Kept whole: what links promise, one story after the other, on the same few sockets.
-
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer as createTcpServer, connect as dialTcp } from 'node:net';

@@ -1,4 +1,3 @@
-// Kept whole: a table of bugs, one row each.
 // Bugs that others had in their consensus, one small change each. `find` stands once in the built file.
 export const raft = [
   {
