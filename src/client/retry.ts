@@ -97,6 +97,8 @@ export function retryAfter(
 ): RetryDecision {
   const { code, effect, retry } = why;
   if (forTheCaller.has(code)) return 'fail';
+  // A replica relays without a number. Its own client retries, and then knows the reason if it times out.
+  if (!numbered && code === 'ERR_STORE_UNREACHABLE') return 'fail';
   const mayPass = retry === 'same' || retry === 'leader';
   if (!numbered) return effect === 'none' && mayPass ? 'repeat' : 'fail';
   // This copy did nothing, and none ever will: if it was the only one, the write is still to be done.

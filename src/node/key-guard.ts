@@ -28,6 +28,8 @@ type HeldReply = {
   readonly deadlineMs: number;
   readonly release: () => void;
   readonly failed: ProposalWaiter['failed'];
+  /** False for a postponed request, which has consumed no keys. */
+  readonly isApplied: boolean;
 };
 
 export type KeyGuardParts = {
@@ -111,18 +113,24 @@ export class KeyGuard {
     if (index <= this.#storedIndex) return;
     this.#storedIndex = index;
     for (const [name, space] of this.#unsaved) this.#update(name, space);
-    const held = this.#held;
-    this.#held = [];
-    for (const reply of held) {
-      if (this.#isSafe(reply)) reply.release();
-      else this.#held.push(reply);
-    }
     this.#waitingSinceMs = null;
     this.#expediteIfNeeded();
+    const safe = this.#held.filter((reply) => this.#isSafe(reply));
+    this.#held = this.#held.filter((reply) => !this.#isSafe(reply));
+    for (const { release } of safe) release();
+  }
+
+  /** Returns the waiter to propose `command` with, or `null` if the guard has rejected it or will call `retry` later. */
+  admit(command: TakeKeys, waiter: ProposalWaiter, retry: () => void): ProposalWaiter | null {
+    const refusal = this.#refusal(command);
+    if (refusal !== null) waiter.failed(refusal);
+    else if (this.#needsReport(command)) this.#postpone(command, waiter, retry);
+    else return this.#guard(command, waiter);
+    return null;
   }
 
   /** Rejects a request before it consumes keys, if its reply would only time out. */
-  refusal({ begin, count, form, space: name }: TakeKeys): ClusterError | null {
+  #refusal({ begin, count, form, space: name }: TakeKeys): ClusterError | null {
     const { heldMax } = this.#parts;
     const space = this.#spaces.get(name);
     if (begin !== null || (space === undefined && form !== 'short')) return null;
@@ -131,8 +139,32 @@ export class KeyGuard {
     return this.#held.length >= heldMax ? overloaded('requests for keys', heldMax) : null;
   }
 
+  /** Whether the request is for `short` keys and no copier has reported yet, as is normal just after a start. */
+  #needsReport({ count, form, space }: TakeKeys): boolean {
+    return this.#storedIndex === 0 && count > 0 && (form === 'short' || this.#spaces.has(space));
+  }
+
+  /** Calls `propose` after the first report. A timeout before the proposal leaves no gap in the keys. */
+  #postpone({ space }: TakeKeys, waiter: ProposalWaiter, propose: () => void): void {
+    const { clock, heldMax } = this.#parts;
+    if (this.#held.length >= heldMax)
+      return waiter.failed(overloaded('requests for keys', heldMax));
+    this.#held.push({
+      space,
+      index: 1,
+      end: Number.POSITIVE_INFINITY,
+      deadlineMs: clock.now() + limits.backupKeysWaitMs,
+      release: propose,
+      failed: (error) => waiter.failed(error),
+      isApplied: false,
+    });
+    this.#hasHeld = true;
+    if (this.#held.length === 1) this.#expedite();
+    this.#expediteIfNeeded();
+  }
+
   /** Wraps `waiter` so that it receives keys only once they are safe. */
-  guard({ space }: TakeKeys, waiter: ProposalWaiter): ProposalWaiter {
+  #guard({ space }: TakeKeys, waiter: ProposalWaiter): ProposalWaiter {
     const { appliedIndex, clock } = this.#parts;
     const failed: ProposalWaiter['failed'] = (error) => waiter.failed(error);
     return {
@@ -142,7 +174,15 @@ export class KeyGuard {
         if (reply.kind !== 'keys' || reply.form !== 'short' || reply.count === 0) return release();
         const end = reply.first + reply.count;
         const deadlineMs = clock.now() + limits.backupKeysWaitMs;
-        const held = { space, index: appliedIndex(), end, deadlineMs, release, failed };
+        const held = {
+          space,
+          index: appliedIndex(),
+          end,
+          deadlineMs,
+          release,
+          failed,
+          isApplied: true,
+        };
         if (this.#isSafe(held)) return release();
         this.#held.push(held);
         this.#hasHeld = true;
@@ -153,8 +193,9 @@ export class KeyGuard {
 
   expire(nowMs: number): void {
     const due = this.#held.findIndex(({ deadlineMs }) => deadlineMs > nowMs);
-    for (const { space, failed } of this.#held.splice(0, due < 0 ? this.#held.length : due)) {
-      failed(notBackedUp(space, ' (the keys of this request are skipped)'));
+    const expired = this.#held.splice(0, due < 0 ? this.#held.length : due);
+    for (const { failed, isApplied, space } of expired) {
+      failed(notBackedUp(space, isApplied ? ' (the keys of this request are skipped)' : ''));
     }
     if (this.#waitingSinceMs !== null && nowMs - this.#expeditedAtMs >= expediteEveryMs) {
       this.#expedite();

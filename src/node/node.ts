@@ -153,14 +153,16 @@ export class Node {
   propose(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
     const { backup, counters, keyGuard, writes } = this.#parts;
     counters.proposals += 1;
-    const isGuarded = command.kind === 'takeKeys' && backup.hasBackup;
-    let refusal = this.#takesWrites ? this.#refusal() : unserved('stopped');
-    if (isGuarded) refusal ??= keyGuard.refusal(command);
+    const refusal = this.#takesWrites ? this.#refusal() : unserved('stopped');
     if (refusal !== null) {
       counters.proposalsFailed += 1;
       return waiter.failed(refusal);
     }
-    const guarded = isGuarded ? keyGuard.guard(command, waiter) : waiter;
+    const guarded =
+      command.kind === 'takeKeys' && backup.hasBackup
+        ? keyGuard.admit(command, waiter, () => this.propose(command, waiter, inSession, author))
+        : waiter;
+    if (guarded === null) return;
     writes.propose(command, guarded, this.#parts.clock.now(), inSession, author);
     this.#loop.wake();
   }

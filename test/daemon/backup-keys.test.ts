@@ -36,15 +36,9 @@ test('K2: keys taken through a follower and a replica while the store is gone ar
     (await client.health()).alarms.some(({ name }) => name === 'keys-not-backed-up'),
   );
   expect(await (await post(replica, 5)).text()).toBe('7\n8\n9\n10\n11\n');
-  const cancel = new AbortController();
-  const relayed = (await town.client(replica))
-    .keys('invoices')
-    .next({ signal: cancel.signal })
-    .catch(({ code }) => code);
-  const refused = await post(follower, 1);
-  expect([refused.status, (await refused.json()).code]).toEqual([503, 'ERR_STORE_UNREACHABLE']);
-  cancel.abort();
-  expect(await relayed).toBe('ERR_CANCELLED');
+  for (const refused of await Promise.all([post(follower, 1), post(replica, 1)])) {
+    expect([refused.status, (await refused.json()).code]).toEqual([503, 'ERR_STORE_UNREACHABLE']);
+  }
 
   // Under its new name the store stays out of the old nodes' reach.
   await restoreInto(town.data('restored'), {

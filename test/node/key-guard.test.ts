@@ -112,6 +112,24 @@ test('a restarted follower learns the limit from the other members', async () =>
   expect((await take('B', 1)).calls).toBe(0);
 });
 
+test('after a start, a request waits for the first report before it consumes keys', async () => {
+  const { cluster, store, take } = await storedSpace();
+  await cluster.kill('B');
+  cluster.start('B');
+  await cluster.converge();
+  const early = await take('B', 1);
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(early.error).toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
+  await cluster.kill('B');
+  cluster.start('B');
+  await cluster.converge();
+  const waiting = await take('B', 1);
+  expect(waiting.calls).toBe(0);
+  await store();
+  await cluster.run(100);
+  expect(waiting.value).toMatchObject({ first: 2 });
+});
+
 test('without a backup no reply waits', async () => {
   const cluster = await Cluster.found();
   cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
