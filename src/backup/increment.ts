@@ -1,4 +1,4 @@
-import { limits } from '../base/index.ts';
+import { assert, limits } from '../base/index.ts';
 import { type ClockPair, decodeEntry, encodeIncrement } from '../protocol/index.ts';
 import type { Vault } from './catalogue.ts';
 import { wallMsAt } from './clocks.ts';
@@ -25,6 +25,10 @@ export async function storeIncrement(
   const last = entries.at(-1) as Uint8Array;
   const place = placeOf(last);
   const { index, term, hash: beforeHash } = end.place;
+  assert(
+    place.index === index + entries.length,
+    'B2: an increment continues the stored log without a gap or an overlap',
+  );
   const body = encodeIncrement({ before: { index, term }, beforeHash, clocks, digests, entries });
   const committedMs = wallMsAt(clocks, decodeEntry(last).time) ?? wallMs();
   const range = {

@@ -1,5 +1,5 @@
 // What of a store nobody needs any more.
-import { limits } from '../base/index.ts';
+import { assert, limits } from '../base/index.ts';
 import type { FullObject, LogObject } from './catalogue.ts';
 import { heldBy } from './merge.ts';
 
@@ -60,11 +60,16 @@ export function superfluous(
 
   /** Entries through here are of no moment that is kept, but for those in full copies. */
   const isOver = untilMs <= thenMs - keep.everyMs;
-  const through = isOver ? Number.POSITIVE_INFINITY : (firstKept(held, keep, when)?.index ?? 0);
+  const base = firstKept(held, keep, when);
+  const through = isOver ? Number.POSITIVE_INFINITY : (base?.index ?? 0);
 
   const oldFulls = fulls.filter(
     ({ full, index, isWhole, storedMs }) =>
       storedMs <= thenMs && !(isWhole && (index >= through || kept.has(full))),
+  );
+  assert(
+    oldFulls.every((old) => old !== base && !(old.isWhole && old.full === proved)),
+    'B1: retention keeps the verified full copy and the one that the retained log starts from',
   );
   const merged = new Set(heldBy(mergedBefore(logs, nowMs - limits.backupPartsMs), logs));
   const isOld = (log: LogObject) =>

@@ -1,5 +1,6 @@
 // The quorum is lost for good: one folder goes on as the sole voter of a new epoch of its cluster.
 import {
+  assert,
   base32Of,
   ClusterError,
   isMember,
@@ -281,6 +282,9 @@ export async function saveState(
   state: TreeState,
 ): Promise<Pick<Recovered, 'hardState' | 'snapshot'>> {
   const { appliedIndex: index, appliedTerm, clusterTime: time, membership } = state;
+  const lineage = must(state.lineage, 'E3: the first state of an epoch belongs to a cluster');
+  const [voter, ...others] = membership.voters;
+  assert(voter !== undefined && others.length === 0, 'E3: an epoch starts with exactly one voter');
   const position = { index, term: appliedTerm };
   const meta: SnapshotMeta = { ...position, time, membership, membershipAt: position };
   const sink = await snapshots.begin(meta);
@@ -291,7 +295,7 @@ export async function saveState(
     await sink.abort();
     throw error;
   }
-  const hardState = { term: appliedTerm, votedFor: must(membership.voters[0], 'one votes') };
+  const hardState = { term: appliedTerm, votedFor: voter };
   // From here on it is the new epoch: the log begins with the snapshot.
   await log.save({
     snapshot: meta,
@@ -300,7 +304,6 @@ export async function saveState(
     entries: [],
     through: position,
   });
-  const lineage = must(state.lineage, 'a state that is saved is of a cluster');
   await belongsTo(lineage, state.behaviourVersion);
   return { hardState, snapshot: meta };
 }

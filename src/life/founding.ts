@@ -1,4 +1,5 @@
 import {
+  assert,
   base32Of,
   ClusterError,
   clusterId,
@@ -80,6 +81,7 @@ export async function saveFirstEntry(
   membership: Membership,
   { log, recovered }: Store,
 ): Promise<Recovered> {
+  assert(isEmpty(recovered), 'E1: a cluster is bootstrapped only on an empty log');
   const through = { index: logIndex(1), term: term(1) };
   const hardState = { term: through.term, votedFor: membership.voters[0] ?? null };
   const entries = [{ ...through, time: noTime, kind: 'membership' as const, membership }];

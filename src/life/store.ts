@@ -1,5 +1,6 @@
 import {
   anyIndex,
+  assert,
   base32Of,
   ClusterError,
   type Lineage,
@@ -172,6 +173,7 @@ async function recovered(wal: Wal, clusterName: string, random: Random): Promise
     },
     attached: () => wal.clearRejoinNote(),
     retire: async (rejoin) => {
+      assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node rejoins under a new id');
       await wal.writeRejoinNote(rejoin);
       await wal.setAside();
     },
