@@ -29,7 +29,7 @@ describe('doozerd', () => {
   it('wants a backup for the key to it', async () => {
     const { errors, status } = await run(['new-epoch', '-backup-key', 'key', 'folder']);
     expect(status).toBe(2);
-    expect(errors).toContain('-backup-key requires -backup');
+    expect(errors).toContain('-backup-key needs -backup');
   });
 
   it.each([
