@@ -1,22 +1,27 @@
 import { limits } from './limits.ts';
 
-/** Something that a person has to look at, for as long as it is so. */
+/** A condition that needs an operator's attention. It stays active until the condition ends. */
 export type Alarm = {
-  /** One word with hyphens, such as `disk-full`: what metrics and scripts go by. */
+  /** A stable, hyphenated identifier for metrics and scripts, such as `disk-full`. */
   readonly name: string;
-  /** What is the matter, with its values. */
+  /** Describes the problem, including the relevant values. */
   readonly cause: string;
-  /** What to do next. Commands stand in `backquotes`: `doozer status` gives each a line of its own, to be copied. */
+  /**
+   * The suggested fix. Commands are in backquotes, and `doozer status` prints each on a separate
+   * line for copying.
+   */
   readonly next: string;
 };
 
-/** Told when an alarm begins, changes its cause, or ends. */
+/** Called when an alarm is raised, changes its cause, or is cleared. */
 export type AlarmListener = (alarm: Alarm, state: 'raised' | 'cleared') => void;
 
 /**
- * What is the matter with one node, in one place: status, metrics, log and web page show what stands here. Whoever
- * finds something raises it, and clears it.
- * One alarm a name; at most `limits.alarmsMax` names, further ones are only told to the listener.
+ * The active alarms of one node, as shown by status, metrics, the log and the web view. The
+ * component that detects a problem raises and clears its alarm.
+ *
+ * There is at most one alarm per name. Beyond `limits.alarmsMax` names, new alarms are only passed
+ * to the listener.
  */
 export class Alarms {
   readonly #listener: AlarmListener;
@@ -30,7 +35,7 @@ export class Alarms {
     return [...this.#standing.values()];
   }
 
-  /** Nothing happens when it stands already with the same cause. */
+  /** Does nothing if the alarm is already active with the same cause. */
   raise(alarm: Alarm): void {
     if (this.#standing.get(alarm.name)?.cause === alarm.cause) return;
     if (this.#standing.has(alarm.name) || this.#standing.size < limits.alarmsMax) {
@@ -46,7 +51,7 @@ export class Alarms {
     this.#listener(alarm, 'cleared');
   }
 
-  /** Of the names in `kinds` exactly those in `alarms` stand afterwards. */
+  /** Raises `alarms` and clears the other alarms named in `kinds`. */
   settle(kinds: Iterable<string>, alarms: readonly Alarm[]): void {
     const names = new Set(alarms.map(({ name }) => name));
     for (const kind of kinds) if (!names.has(kind)) this.clear(kind);

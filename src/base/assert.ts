@@ -1,20 +1,26 @@
-/** Thrown when the program is wrong. Never caught; the process prints the claim and stops. */
+/**
+ * Signals a bug. Unless a request boundary contains it (see `InternalErrors`), the process prints
+ * the message and exits.
+ */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';
 }
 
-/** States what must be true here. Stays on in production. The claim is a full statement. */
+/**
+ * Throws unless `condition` holds. Assertions stay enabled in production. `claim` states what must
+ * be true.
+ */
 export function assert(condition: boolean, claim: string): asserts condition {
   if (!condition) throw new AssertionError(claim);
 }
 
-/** The value, which the caller knows to be there. */
+/** Returns `value`, asserting that it is neither `null` nor `undefined`. */
 export function must<T>(value: T | null | undefined, claim: string): T {
   if (value === null || value === undefined) throw new AssertionError(claim);
   return value;
 }
 
-/** Marks the branch a complete `switch` can never take; a missing case fails to compile. */
+/** Marks the default branch of an exhaustive `switch`, so that a missing case fails to compile. */
 export function unreachable(value: never): never {
   throw new AssertionError(`unreachable: ${String(value)}`);
 }

@@ -1,4 +1,4 @@
 declare const brand: unique symbol;
 
-/** A `T` that only its own maker can make. Costs nothing at run time. */
+/** A nominal subtype of `T`, with no runtime cost. */
 export type Brand<T, Name extends string> = T & { readonly [brand]: Name };

@@ -1,13 +1,16 @@
-/** What every JavaScript runtime has and the pure compile does not name. */
+/** Every JavaScript runtime has these, but the pure build has no type declarations for them. */
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 declare const TextDecoder: new (label?: string) => { decode(bytes: Uint8Array): string };
 
-/** Only Node has it, and msgpackr uses it, too. */
+/** Available only in Node. msgpackr relies on the same method. */
 declare const Buffer:
   | { prototype: { latin1Slice?: (this: Uint8Array, from: number, end: number) => string } }
   | undefined;
 const latin1Slice = typeof Buffer === 'undefined' ? undefined : Buffer.prototype.latin1Slice;
-/** Shorter texts are copied when they are joined, and cheap to make. */
+/**
+ * Below this length, V8 copies concatenated strings instead of building a rope, and they are cheap
+ * to create.
+ */
 const partsMin = 13;
 
 const encoder = new TextEncoder();
@@ -17,17 +20,17 @@ export const noBytes = new Uint8Array(0);
 export const utf8 = (text: string): Uint8Array => encoder.encode(text);
 export const textOf = (bytes: Uint8Array): string => decoder.decode(bytes);
 
-/** Text of bytes that are known to be ASCII. */
+/** Decodes bytes that are known to be ASCII. */
 export function asciiAt(bytes: Uint8Array, from: number, length: number): string {
   const end = from + length;
-  // One that is put together of parts takes whoever looks it up in a map twice as long.
+  // A string built by concatenation takes twice as long to look up in a map.
   if (length >= partsMin && latin1Slice !== undefined) return latin1Slice.call(bytes, from, end);
   let text = '';
   for (let at = from; at < end; at++) text += String.fromCharCode(bytes[at] ?? 0);
   return text;
 }
 
-/** Text of UTF-8 bytes; short ASCII, the usual case, without a decoder. */
+/** Decodes UTF-8, with a fast path for short ASCII strings. */
 export function textAt(bytes: Uint8Array, from: number, length: number): string {
   if (length > 64) return textOf(bytes.subarray(from, from + length));
   for (let i = from; i < from + length; i++) {
@@ -36,13 +39,16 @@ export function textAt(bytes: Uint8Array, from: number, length: number): string 
   return asciiAt(bytes, from, length);
 }
 
-/** Four bytes, little-endian. What lies beyond the end counts as zero: callers look first. */
+/**
+ * Reads an unsigned 32-bit little-endian integer. Bytes past the end read as zero, so callers must
+ * check the bounds.
+ */
 export function wordAt(bytes: Uint8Array, at: number): number {
   const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16);
   return (low | ((bytes[at + 3] ?? 0) << 24)) >>> 0;
 }
 
-/** Puts the bytes of `from` between `at` and `end` into `into`, from `place` on. */
+/** Copies `from[at, end)` into `into`, starting at `offset`. */
 export function copyBytes(
   from: Uint8Array,
   at: number,
@@ -50,7 +56,7 @@ export function copyBytes(
   into: Uint8Array,
   place: number,
 ): void {
-  // For a few bytes a view of them would cost more than the copying does.
+  // For a few bytes, creating a view costs more than a loop.
   if (end - at <= 32) for (let i = at; i < end; i++) into[place + i - at] = from[i] ?? 0;
   else if (at === 0 && end === from.length) into.set(from, place);
   else into.set(new Uint8Array(from.buffer, from.byteOffset + at, end - at), place);
@@ -72,12 +78,12 @@ export function joined(parts: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** Orders strings by their code units, which for paths are bytes. */
+/** Compares strings by code unit, which is bytewise for paths. */
 export const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
 const base32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 
-/** 10 bytes as 16 characters of RFC 4648 base32. */
+/** Encodes bytes as unpadded RFC 4648 base32. An id of 10 bytes becomes 16 characters. */
 export function base32Of(bytes: Uint8Array): string {
   let text = '';
   let bits = 0;
@@ -94,7 +100,7 @@ export function base32Of(bytes: Uint8Array): string {
   return text;
 }
 
-/** The 10 bytes that 16 characters of base32 stand for. */
+/** Decodes unpadded RFC 4648 base32. */
 export function bytesOfBase32(text: string): Uint8Array {
   const bytes = new Uint8Array((text.length * 5) >>> 3);
   let bits = 0;

@@ -1,15 +1,22 @@
-/** What a failed request may have done, and what the caller can do next. */
+/** Whether a failed request may have taken effect, and whether it can be retried. */
 type ErrorTraits = {
-  /** `none`: certainly not applied. `unknown`: may be applied, now or later. */
+  /**
+   * `none` means that the request was not applied. `unknown` means that it may have been, or may
+   * still be.
+   */
   readonly effect: 'none' | 'unknown';
   /**
-   * `same`: send again as is. `leader`: send to the hinted node. `session`: only safe inside a
-   * session. `never`: the answer will not change.
+   * How to retry the request:
+   *
+   * - `same`: resend it unchanged.
+   * - `leader`: send it to the leader named in the error.
+   * - `session`: a retry is safe only within a session.
+   * - `never`: a retry would get the same result.
    */
   readonly retry: 'same' | 'leader' | 'session' | 'never';
 };
 
-/** Every error a caller can meet. docs/errors.md has one section a row; a test keeps them equal. */
+/** All error codes. docs/errors.md has a section for each, and a test keeps the two in sync. */
 export const errorCodes = {
   ERR_NOT_LEADER: { effect: 'none', retry: 'leader' },
   ERR_NO_LEADER: { effect: 'none', retry: 'same' },
@@ -54,24 +61,27 @@ export const errorCodes = {
   ERR_BACKUP_CORRUPT: { effect: 'none', retry: 'never' },
 } as const satisfies Record<`ERR_${string}`, ErrorTraits>;
 
-/** The name of an error; docs/errors.md tells each. */
+/** Identifies an error. docs/errors.md describes each code. */
 export type ErrorCode = keyof typeof errorCodes;
-/** `none`: the request certainly did nothing. `unknown`: it may have, or may yet. */
+/**
+ * `none` means that the request was not applied. `unknown` means that it may have been, or may
+ * still be.
+ */
 export type Effect = ErrorTraits['effect'];
-/** Whether the same request may be sent again, and where. */
+/** Whether and where a failed request can be retried. */
 export type Retry = ErrorTraits['retry'];
 
-/** An expected failure, named by a code. Programmer errors are `AssertionError` instead. */
+/** An expected failure, identified by its `code`. Bugs throw `AssertionError` instead. */
 export class ClusterError extends Error {
   override readonly name = 'ClusterError';
   readonly code: ErrorCode;
-  /** With ERR_COMPACTED: what can still be read. Not given: the node did not say. */
+  /** For ERR_COMPACTED, the oldest revision that is still available, if the node reported it. */
   declare readonly oldestRevision?: number;
-  /** With ERR_NOT_LEADER: host:port of the leader, if the node knew. */
+  /** For ERR_NOT_LEADER, the leader's host:port, if the node knows it. */
   declare readonly leaderAddress?: string;
   readonly #effect: Effect;
 
-  /** `effect`: where more is known of it than the code says. */
+  /** `options.effect` overrides the default effect of the code. */
   constructor(
     code: ErrorCode,
     message: string,
@@ -82,12 +92,12 @@ export class ClusterError extends Error {
     this.#effect = options?.effect ?? errorCodes[code].effect;
   }
 
-  /** What the request may have done. */
+  /** Whether the request may have been applied. */
   get effect(): Effect {
     return this.#effect;
   }
 
-  /** What the caller can do next. */
+  /** Whether and where the request can be retried. */
   get retry(): Retry {
     return errorCodes[this.code].retry;
   }
@@ -97,7 +107,9 @@ export const isErrorCode = (text: string): text is ErrorCode => Object.hasOwn(er
 
 const diskFullCodes: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
 
-/** Did the disk refuse because it has no room left? `ERR_DISK_FAILED` carries its answer as cause. */
+/**
+ * Returns true for an `ERR_DISK_FAILED` that was caused by a full disk or an exceeded disk quota.
+ */
 export function isDiskFull(error: unknown): boolean {
   if (!(error instanceof ClusterError) || error.code !== 'ERR_DISK_FAILED') return false;
   const { cause } = error;

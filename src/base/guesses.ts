@@ -2,25 +2,29 @@ import { backoffMs } from './backoff.ts';
 import { limits } from './limits.ts';
 
 type Failures = {
-  /** Wrong secrets since this address was forgotten last. */
+  /** The number of failures since this address's record last expired. */
   count: number;
   lastMs: number;
-  /** When the answers that wait now may leave; those in the past are dropped with the next failure. */
+  /** When each delayed response is due. Past times are dropped on the next failure. */
   pendingUntilMs: number[];
 };
 
 /**
- * Makes guessing a secret slow, for each remote address apart, so that its neighbours are not hurt.
+ * Slows down brute-force attacks on secrets. Each remote address is throttled separately, so other
+ * clients are unaffected.
  *
- * The answer to a wrong secret waits, and twice as long with each one from the same address, up to a bound;
- * while `limits.wrongSecretsPendingMax` of them wait, nothing more from that address is even compared. A
- * right secret changes nothing: whoever has one could else guess the other at full speed. The caller keeps
- * the timers, one a connection at most; here are only numbers, of `limits.wrongSecretAddressesMax` addresses.
+ * The response to a wrong secret is delayed with capped exponential backoff. While
+ * `limits.wrongSecretsPendingMax` responses are pending, no secret from that address is checked. A
+ * correct secret does not reset the delay, or a client with one secret could guess another at full
+ * speed.
+ *
+ * The caller owns the timers, at most one per connection. This class tracks at most
+ * `limits.wrongSecretAddressesMax` addresses.
  */
 export class Guesses {
   readonly #records = new Map<string, Failures>();
 
-  /** Whether a secret from `address` may be looked at now. */
+  /** Returns true if a secret from `address` may be checked now. */
   mayTry(address: string, nowMs: number): boolean {
     const record = this.#records.get(keyOf(address));
     if (record === undefined) return true;
@@ -29,7 +33,10 @@ export class Guesses {
     );
   }
 
-  /** A secret from `address` was wrong. @returns how long its answer has to wait. */
+  /**
+   * Records a wrong secret from `address` and returns how long to delay the response, in
+   * milliseconds.
+   */
   failed(address: string, nowMs: number): number {
     const key = keyOf(address);
     const before = this.#records.get(key);
@@ -38,14 +45,14 @@ export class Guesses {
     const delayMs = backoffMs(count - 1, limits.wrongSecretMsMin, limits.wrongSecretMsMax);
     const pending = (before?.pendingUntilMs ?? []).filter((until) => until > nowMs);
     pending.push(nowMs + delayMs);
-    // Taken out first, so that the map's order is that of the last failures.
+    // Delete first, so that the map stays ordered by last failure.
     this.#records.delete(key);
     this.#records.set(key, { count, lastMs: nowMs, pendingUntilMs: pending });
     if (this.#records.size > limits.wrongSecretAddressesMax) this.#forgetOldest();
     return delayMs;
   }
 
-  /** Addresses remembered. */
+  /** The number of tracked addresses. */
   get size(): number {
     return this.#records.size;
   }
@@ -58,11 +65,11 @@ export class Guesses {
   }
 }
 
-/** An address of IPv4 as people know it, also where it came over a socket of IPv6. */
+/** Converts an IPv4-mapped IPv6 address to plain IPv4. */
 export const plainAddress = (address: string): string =>
   address.replace(/^::ffff:(?=[0-9.]+$)/i, '');
 
-/** One machine has a whole /64 of IPv6 addresses to guess from; they count as one. */
+/** Groups IPv6 addresses by /64 prefix, because one machine can use a whole /64. */
 function keyOf(given: string): string {
   const address = plainAddress(given);
   if (!address.includes(':')) return address;

@@ -1,15 +1,18 @@
 import { assert } from './assert.ts';
 
-/** How often a value fell below each bound, as it stands now. */
+/** The current bucket counts of a histogram. */
 export type HistogramView = {
-  /** Upper bounds, rising; one count more than bounds, for what is above all. Not cumulative. */
+  /**
+   * Upper bounds in ascending order. `counts` is not cumulative and has one extra bucket for larger
+   * values.
+   */
   readonly bounds: readonly number[];
   readonly counts: readonly number[];
   readonly sum: number;
   readonly count: number;
 };
 
-/** Counts values by size. To note one costs a few comparisons and no memory. */
+/** Counts values in buckets. Recording a value takes a few comparisons and does not allocate. */
 export class Histogram implements HistogramView {
   readonly bounds: readonly number[];
   readonly counts: number[];
@@ -34,7 +37,10 @@ export class Histogram implements HistogramView {
   }
 }
 
-/** For waits on disks and majorities, in seconds: a fraction of a millisecond to the request bound. */
+/**
+ * Bucket bounds in seconds for disk and quorum latency, from half a millisecond up to the request
+ * timeout.
+ */
 export const secondsBounds: readonly number[] = [
   0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5,
 ];

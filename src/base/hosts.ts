@@ -1,6 +1,7 @@
 /**
- * Whether `host`, as a request names it, is one that strangers cannot have: an address, a name of one part, or one of a
- * local network. Anybody else could point a name of his at this machine once his page is loaded, and the page would be of this very host.
+ * Returns true if an outsider cannot control the host name in a request: an IP address, a
+ * single-label name, or a local domain. This guards against DNS rebinding, in which an attacker
+ * points their own domain at this machine so that their page becomes same-origin.
  */
 export function isOwnHost(host: string): boolean {
   const name = host

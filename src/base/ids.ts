@@ -3,34 +3,42 @@ import type { Brand } from './brand.ts';
 
 /** Position of an entry in the replicated log. The first entry is 1; 0 is "before the log". */
 export type LogIndex = Brand<number, 'LogIndex'>;
-/** A leadership term. Grows by one or more at each election; 0 is "before any election". */
+/** A Raft term. Increases with each election; 0 is "before any election". */
 export type Term = Brand<number, 'Term'>;
-/** How many operations the tree has taken; the tree's state after that many. */
+/** The number of operations applied to the tree, which identifies its state at that point. */
 export type Revision = Brand<number, 'Revision'>;
-/** Milliseconds this cluster has been led. Carried in entries, never backwards. */
+/**
+ * The milliseconds for which this cluster has had a leader. Stored in log entries, and never
+ * decreases.
+ */
 export type ClusterTime = Brand<number, 'ClusterTime'>;
-/** How often this node has started; raised durably at each start, from 1. */
+/** Counts a node's starts, beginning at 1. Incremented and persisted on each start. */
 export type BootNumber = Brand<number, 'BootNumber'>;
-/** A node for ever: 80 random bits as 16 characters of base32; never reused, even after removal. */
+/**
+ * A node's permanent id: 80 random bits as 16 base32 characters. Never reused, even after removal.
+ */
 export type NodeId = Brand<string, 'NodeId'>;
-/** A cluster for ever: 80 random bits as 16 characters of base32. */
+/** A cluster's permanent id: 80 random bits as 16 base32 characters. */
 export type ClusterId = Brand<string, 'ClusterId'>;
 /** A lease: the log index of the entry that granted it. 0 is "no lease". */
 export type LeaseId = Brand<number, 'LeaseId'>;
 /** A session: the log index of the entry that opened it. 0 is "no session". */
 export type SessionId = Brand<number, 'SessionId'>;
 
-/** A cluster in one life: an operator who gives up a lost quorum begins a new epoch. Compared whole. */
+/**
+ * Identifies one epoch of a cluster. A forced recovery from a lost quorum starts a new epoch. Two
+ * lineages are equal only if all fields match.
+ */
 export type Lineage = {
   readonly clusterId: ClusterId;
-  /** 1 at boot, one more at each forced recovery. */
+  /** Starts at 1 and increases with each forced recovery. */
   readonly epoch: number;
-  /** Tells two recoveries apart that were begun at once. Empty in epoch 1. */
+  /** Distinguishes two concurrent recoveries. Empty in epoch 1. */
   readonly epochId: string;
 };
 
 function whole(n: number, what: string): number {
-  // For `assert` the text would be made each time, and an entry has many numbers.
+  // Avoid `assert`, which would build the message on every call on this hot path.
   if (Number.isSafeInteger(n) && n >= 0) return n;
   throw new AssertionError(`a ${what} is a safe whole number, not ${n}`);
 }
@@ -44,15 +52,15 @@ export const sessionId = (n: number): SessionId => whole(n, 'session id') as Ses
 
 const idForm = /^[A-Z2-7]{16}$/;
 
-/** `text` as a node id, or `null` when it is not 16 characters of A-Z2-7. */
+/** Returns `text` as a node id, or `null` unless it is 16 characters of A-Z2-7. */
 export const parseNodeId = (text: string): NodeId | null =>
   idForm.test(text) ? (text as NodeId) : null;
-/** As `parseNodeId`, for callers that know. */
+/** Like `parseNodeId`, but asserts that the id is valid. */
 export function nodeId(text: string): NodeId {
   assert(idForm.test(text), `a node id is 16 characters of A-Z2-7, not "${text}"`);
   return text as NodeId;
 }
-/** `text` as a cluster id, or `null` when it is not 16 characters of A-Z2-7. */
+/** Returns `text` as a cluster id, or `null` unless it is 16 characters of A-Z2-7. */
 export const parseClusterId = (text: string): ClusterId | null =>
   idForm.test(text) ? (text as ClusterId) : null;
 export function clusterId(text: string): ClusterId {
@@ -64,17 +72,20 @@ export const nextIndex = (i: LogIndex): LogIndex => (i + 1) as LogIndex;
 export const previousIndex = (i: LogIndex): LogIndex => logIndex(i - 1);
 export const nextRevision = (r: Revision): Revision => (r + 1) as Revision;
 export const noIndex = 0 as LogIndex;
-/** Beyond every index: of a term of which nothing more is known. */
+/** Greater than every real index. Used when only the term of a position is known. */
 export const anyIndex = Number.MAX_SAFE_INTEGER as LogIndex;
 export const noTerm = 0 as Term;
 export const noRevision = 0 as Revision;
 export const noTime = 0 as ClusterTime;
 export const noLease = 0 as LeaseId;
 export const noSession = 0 as SessionId;
-/** The window of a lease that is granted for one file: a session in which nothing is ever asked. */
+/**
+ * The session window of a lease that is granted for a single file. Such a session never carries
+ * requests.
+ */
 export const fileLeaseWindow = 1;
 
-/** An epoch for people: its number, and what tells it from another of that number. */
+/** Formats an epoch for display, with its id if it has one. */
 export const epochText = ({ epoch, epochId }: Pick<Lineage, 'epoch' | 'epochId'>): string =>
   epochId === '' ? `${epoch}` : `${epoch} (${epochId})`;
 

@@ -1,3 +1,7 @@
+// Shared foundations: branded ids, error codes (`ClusterError`), assertions, limits, membership,
+// health evaluation and small utilities for bytes and text. This module imports no other module and
+// does no I/O, so the deterministic core can use it. Bounds and timeouts are collected in `limits`.
+// The texts in `refusal-details.ts` must never change.
 export { isAbortSignal } from './abort-signal.ts';
 export type { Alarm, AlarmListener } from './alarms.ts';
 export { Alarms } from './alarms.ts';

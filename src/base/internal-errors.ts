@@ -2,7 +2,7 @@ import { AssertionError } from './assert.ts';
 import { ClusterError, type Effect } from './errors.ts';
 import { limits } from './limits.ts';
 
-/** What was being served or read when an exception was thrown. It is a label of a metric. */
+/** The component that was running when an exception was thrown. Used as a metric label. */
 export type ErrorSource =
   | 'native'
   | 'doozer'
@@ -22,7 +22,7 @@ export type InternalErrorsParts = {
   readonly logger: {
     readonly error: (fields: Readonly<Record<string, string | number>>, message: string) => void;
   };
-  /** Contain nothing, so that the simulator fails the run at the first exception. */
+  /** Rethrow every exception, so that the simulator fails the run at the first one. */
   readonly rethrows?: boolean | undefined;
 };
 

@@ -3,53 +3,55 @@ import { limits } from './limits.ts';
 import { majority } from './membership.ts';
 import { lineForShell } from './shell-line.ts';
 
-/** A member as its leader knows it or, where nobody leads, as whoever asked all of them does. */
+/**
+ * A member as seen by the leader or, if there is no leader, by a client that queried every node.
+ */
 export type JudgedMember = {
   readonly id: string;
   readonly address: string;
-  /** `parked`: a spare that votes again only if a slot names it. */
+  /** A `parked` spare becomes a voter again only if a slot names it. */
   readonly part: 'voter' | 'spare' | 'parked';
-  /** Since it was heard of; `null`: it was not. */
+  /** Time since the last contact, or `null` if there has been none. */
   readonly silentMs: number | null;
-  /** For how long it has lacked something that is committed; `null`: not known. */
+  /** How long the member has been missing committed entries, or `null` if unknown. */
   readonly behindMs: number | null;
-  /** How it is fed. */
+  /** The replication mode. */
   readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
-  /** Why whoever judges does not reach it, if he knows. */
+  /** Why the member is unreachable, if known. */
   readonly trouble?: string | null;
 };
 
-/** What a judgement rests on. The health of a node that leads is one. */
+/** The input to the health evaluation. A leader's health report has this shape. */
 export type ClusterView = {
   readonly clusterName: string;
-  /** Address of the leader; `null`: nobody leads. */
+  /** `null` if there is no leader. */
   readonly leaderAddress: string | null;
   readonly members: readonly JudgedMember[];
-  /** Slots that nobody stands in. */
+  /** Slots that no voter occupies. */
   readonly emptySlots: readonly string[];
-  /** For how long the leader has held something that is not committed; `null`: not known. */
+  /** How long the leader has had an uncommitted entry, or `null` if unknown. */
   readonly uncommittedMs: number | null;
-  /** What stands on the leader. */
+  /** The leader's active alarms. */
   readonly alarms: readonly Alarm[];
-  /** Where the cluster is copied to. */
+  /** The cluster's backup store. */
   readonly backup?: { readonly store: string; readonly keyFingerprint: string | null } | null;
 };
 
 export type Judged = Alarm & {
-  /** For how long it has been so; `null`: not known. */
+  /** How long the condition has lasted, or `null` if unknown. */
   readonly forMs: number | null;
 };
 
 export type Judgement = {
-  /** What is written now takes effect. */
+  /** Whether the cluster currently accepts writes. */
   readonly writes: boolean;
-  /** How many more voters may be lost now, whichever they are, without an end of that. */
+  /** How many more voters can fail, in the worst case, before writes stop. */
   readonly failureTolerance: number;
-  /** What is the matter with the cluster as a whole, the worst first. */
+  /** Cluster-wide alarms, most severe first. */
   readonly alarms: readonly Judged[];
 };
 
-/** The alarms that `judge` gives. */
+/** The names of the alarms that the evaluation can return. */
 export const judgedNames = [
   'no-leader',
   'no-commit',
@@ -59,14 +61,15 @@ export const judgedNames = [
   'few-voters',
 ] as const;
 
-/** So many voters bear the loss of one. */
+/** The number of voters needed to tolerate one failure. */
 const votersWanted = 3;
 
 /**
- * How a cluster is: for status, alarms, metrics and the web view alike. Pure: the same view gives the same judgement.
+ * Evaluates the health of a cluster. Status, alarms, metrics and the web view all use this pure
+ * function.
  */
 export function judge(view: ClusterView): Judgement {
-  // Who is missing may be its successor's by now, and well.
+  // In a superseded cluster, a missing member may be healthy and belong to the successor.
   if (view.alarms.some(({ name }) => name === 'superseded')) {
     return { writes: false, failureTolerance: 0, alarms: [] };
   }
@@ -113,13 +116,13 @@ const isBehind = ({ behindMs }: JudgedMember): boolean =>
 const named = (members: readonly JudgedMember[]): string =>
   members.map(({ id, address }) => `${id} at ${address}`).join(', ');
 
-/** With the reason, where it is known. */
+/** Lists members, each with the reason why it is unreachable, if known. */
 const missed = (members: readonly JudgedMember[]): string =>
   members.map((one) => `${named([one])}${one.trouble ? ` (${one.trouble})` : ''}`).join(', ');
 
 /**
- * What brings back a node that says nothing: one that hangs is not started by "start", and one that cannot go on
- * says why in its log.
+ * Returns advice for recovering an unresponsive node. It suggests "restart" because "start" does
+ * not affect a hung process, and points to the log of a node that cannot run.
  */
 export const bringBack = (addresses: string): string =>
   `at ${addresses}: \`systemctl restart doozerd\`; if that does not help, its log says why: \`journalctl -u doozerd -n 20\``;
@@ -129,7 +132,10 @@ const addressesOf = (members: readonly JudgedMember[]): string =>
 
 const isAre = (count: number): string => (count === 1 ? 'is' : 'are');
 
-/** Nothing is written. Nobody can be taken in either, so who is there already has to come back. */
+/**
+ * Returns the alarm for a cluster that cannot commit. New members cannot be added in this state, so
+ * existing ones must be recovered.
+ */
 function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: number): Judged {
   if (voters.length === 0) {
     return {
@@ -159,7 +165,8 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
       forMs: view.uncommittedMs,
     };
   }
-  // Voters that move notify only current members: the spares that answer may have been removed.
+  // Voters that change address notify only current members, so the responding spares may have been
+  // removed.
   const spares = view.members.filter((member) => member.part !== 'voter' && isHeard(member));
   const moved =
     missing.length === voters.length && spares.length > 0
@@ -228,7 +235,7 @@ function emptySlots(view: ClusterView, voters: number): readonly Judged[] {
   ];
 }
 
-/** Whoever has one node wants one; with two or more a loss is to be borne. */
+/** Warns if the cluster cannot tolerate a failure. A single node is assumed to be intentional. */
 function fewVoters(view: ClusterView, voters: number): readonly Judged[] {
   const { members, emptySlots: empty } = view;
   if (voters >= votersWanted || members.length < 2 || empty.length > 0) return [];

@@ -1,26 +1,32 @@
-/** How the keys of a space look, for good. docs/keys.md tells which is for what. */
+/**
+ * The format of the keys in a key space, which cannot be changed later. docs/keys.md explains how
+ * to choose.
+ */
 export type KeyForm = 'uuid' | 'number' | 'short';
 export const keyForms: readonly KeyForm[] = ['uuid', 'number', 'short'];
 
-/** Keys that were taken together. */
+/** A batch of keys that were allocated together. */
 export type KeySet = {
   readonly form: KeyForm;
-  /** The first number; of `uuid` the revision of the operation that took the set. */
+  /** The first number. For `uuid`, the revision of the operation that allocated the set. */
   readonly first: number;
-  /** Of `uuid`, 49 bits that were drawn for the set; else 0. */
+  /** For `uuid`, the set's 49 random bits. Otherwise 0. */
   readonly random: number;
   readonly count: number;
 };
 
-/** So many random bits has a set of UUIDs, and so many the place of a key in it. */
+/**
+ * The number of random bits in a UUID set. `positionDigits` hex digits encode a key's position in
+ * the set.
+ */
 export const keyRandomBits = 49;
 const placeDigits = 5;
 
-/** Gives the keys of a set by their places, from 0 on. */
+/** Returns a function that maps a zero-based position to the key at that position in the set. */
 export function keysIn({ first, form, random }: KeySet): (place: number) => string | number {
   if (form !== 'uuid') return (place) => first + place;
   const head = uuidHead(first, random);
-  // All but the last three digits stay the same for 4096 keys: then each costs one concatenation.
+  // Only the last three digits change within 4096 keys, so each key costs one concatenation.
   let stem = '';
   let stemAt = -1;
   return (place) => {
@@ -34,8 +40,9 @@ export function keysIn({ first, form, random }: KeySet): (place: number) => stri
 }
 
 /**
- * All but the place: revision and random bits, the highest first, in the bits that a UUID of version 8 leaves free
- * (RFC 9562, 5.8). So keys rise as their sets were taken.
+ * Returns a UUID without the position digits. The revision and then the random bits fill the free
+ * bits of a version 8 UUID, most significant first (RFC 9562, 5.8), so keys sort in allocation
+ * order.
  */
 function uuidHead(revision: number, random: number): string {
   const time = hex(Math.floor(revision / 2 ** 5), 12);

@@ -8,59 +8,84 @@ const mib = 1024 * kib;
  * the rest counts. What is beyond a bound is refused whole, dropped, or ended, as each line says.
  */
 export const limits = {
-  /** A file's body. Beyond: refused before anything is proposed. A flag may lower it. */
+  /** The size of a file's body. A larger write is rejected before it is proposed. */
   valueBytesMax: mib,
-  /** A path or glob. Beyond: refused. */
+  /** The length of a path or glob. A longer one is rejected. */
   pathBytesMax: 4 * kib,
-  /** One message on any wire. Beyond: the connection is closed. */
+  /** The size of one message in any protocol. A larger one closes the connection. */
   frameBytesMax: 8 * mib,
-  /** Native requests or replies written as one message. Beyond: the next message begins. */
+  /** Native requests or replies batched into one message. Any excess starts a new message. */
   batchBytesMax: 256 * kib,
   batchRepliesMax: 65_536,
-  /** Entries of one append request, together. At least one entry is always sent. */
+  /** The total entries in one append request. At least one entry is always sent. */
   appendBytesMax: mib,
   appendEntriesMax: 4096,
-  /** Applied entries of the log in memory that share one buffer. */
+  /** The number of applied in-memory log entries that share one buffer. */
   packedEntries: 256,
-  /** Sent to one follower and not acknowledged yet. Beyond: the leader waits. */
+  /** Unacknowledged appends to one follower. At the limit, the leader waits. */
   inFlightBytesMax: 8 * mib,
   inFlightMessagesMax: 256,
-  /** Appended by a leader and not committed yet. Beyond: proposals are refused as overloaded. */
+  /** The leader's uncommitted entries. At the limit, proposals are rejected as overloaded. */
   uncommittedBytesMax: 64 * mib,
-  /** Proposals a node holds unanswered. Beyond: refused as overloaded. */
+  /** Pending proposals on one node. Further ones are rejected as overloaded. */
   proposalsMax: 65_536,
-  /** Their bytes, together. Beyond: refused as overloaded. */
+  /** The total size of pending proposals. Further ones are rejected as overloaded. */
   proposalBytesMax: 256 * mib,
-  /** Bytes of writes that peers handed over and no turn has taken. Beyond: dropped, and sent again. */
+  /**
+   * Writes forwarded by peers that wait for the next loop iteration. Further ones are dropped and
+   * resent.
+   */
   arrivedBytesMax: 64 * mib,
-  /** Reads a node holds behind barriers. Beyond: refused as overloaded. */
+  /** Reads waiting for a read barrier on one node. Further ones are rejected as overloaded. */
   readsMax: 65_536,
-  /** Changes of members and transfers that one node is asked for at once. Beyond: refused. */
+  /**
+   * Concurrent membership changes and leadership transfers requested from one node. Further ones
+   * are rejected.
+   */
   changesMax: 64,
-  /** Peers' messages that wait for the next turn. Beyond: frames are dropped, and asked for again. */
+  /** Peer messages waiting for the next loop iteration. Further frames are dropped and resent. */
   inboxMessagesMax: 65_536,
-  /** Requests in flight on one client connection. Beyond: the connection is not read. */
+  /** Requests in flight on one client connection. At the limit, the node stops reading from it. */
   requestsPerConnectionMax: 4096,
-  /** Time spent on the requests of one connection in a row. Beyond: the rest waits for the next iteration of the event loop. */
+  /**
+   * Uninterrupted time spent on one connection's requests. The rest wait for the next iteration of
+   * the event loop.
+   */
   requestSliceMs: 4,
-  /** Items of one list in a request that are decoded. Beyond: only counted, since the request is too large anyway. */
+  /**
+   * Items decoded from one list in a request. Further items are only counted, since the request is
+   * too large anyway.
+   */
   requestItemsMax: 4096,
-  /** Unsent answer bytes on one client connection. Beyond: the connection is not read; twice: closed. */
+  /**
+   * Unsent response bytes on one client connection. At the limit the node stops reading from it,
+   * and at twice the limit closes it.
+   */
   unsentBytesMax: 16 * mib,
   /**
-   * The same of all connections of a node, together. Beyond: who does not read is sent one answer at a time;
-   * twice: who does not read and is owed more is closed.
+   * Unsent response bytes on all connections of a node. At the limit, a client that is not reading
+   * gets one response at a time. At twice the limit, such a client is disconnected if more
+   * responses are due.
    */
   unsentTogetherBytesMax: 256 * mib,
-  /** Unsent bytes to one peer. Beyond: messages to it are dropped; they are asked for again. */
+  /** Unsent bytes to one peer. Further messages are dropped and resent later. */
   unsentPeerBytesMax: 32 * mib,
-  /** Links other nodes opened to one node, their hellos awaited or done. Beyond: closed at once. */
+  /**
+   * Inbound peer links to one node, including those awaiting a hello. Further ones are closed
+   * immediately.
+   */
   peerLinksMax: 256,
-  /** Addresses dialled for members. Beyond: what was given or announced besides the membership is left out. */
+  /**
+   * Peer addresses that a node dials. At the limit, addresses from outside the membership are
+   * skipped.
+   */
   peerPlacesMax: 256,
-  /** From the first byte of a link, or of the dialling, to the other end's hello. Beyond: closed. */
+  /** The timeout from dialling, or from a link's first byte, to the peer's hello. */
   peerHelloTimeoutMs: 3000,
-  /** A link is asked for a sign of life each time this passes in silence; closed after the third. */
+  /**
+   * An idle link is probed at this interval, and closed after the third interval without a
+   * response.
+   */
   peerQuietMs: 1000,
   peerQuietTimesMax: 3,
   /**
@@ -69,22 +94,27 @@ export const limits = {
    */
   progressBytesMin: 4 * kib,
   progressEveryMs: 25,
-  /** The slowest link that timeouts allow for: 128 kbit/s. Below: large messages time out. */
+  /**
+   * The slowest link that timeouts allow for: 128 kbit/s. On a slower one, large messages time out.
+   */
   slowLinkBytesPerSecond: 16 * kib,
-  /** How long slow transfers may extend the timeout of a client's request. Beyond: it times out. */
+  /** The longest that slow transfers may extend the timeout of a client's request. */
   transferMsMax: 120_000,
-  /** The pause before a peer is dialled again: doubles from the least to the most, with jitter. */
+  /** The range of the exponential backoff, with jitter, before redialling a peer. */
   peerRedialMsMin: 50,
   peerRedialMsMax: 2000,
   /**
-   * A client's frame, message or body must end within this, plus its time on the slowest link; silence between them
-   * has no end. And the bytes of all incomplete ones, together. Beyond: the connection is closed.
+   * The timeout for receiving one client frame, message or body, plus its transfer time on the
+   * slowest link, and the total size of all incomplete ones. Exceeding either closes the
+   * connection. Idle time between messages is not limited.
    */
   unfinishedMs: 60_000,
   unfinishedBytesMax: 256 * mib,
-  /** Waiting WAITs and watches on one connection. Beyond: refused as overloaded. */
+  /**
+   * Pending WAIT requests and watches on one connection. Further ones are rejected as overloaded.
+   */
   watchersPerConnectionMax: 10_000,
-  /** The same on all connections of a node; fewer with little memory. Beyond: refused as overloaded. */
+  /** The same for all connections of a node, reduced if memory is small. */
   watchersMax: 1_000_000,
   /** The share of the memory quota at which the alarm `memory-low` is raised, in percent. */
   quotaAlarmPercent: 80,
@@ -92,13 +122,14 @@ export const limits = {
   quotaBytesMin: mib,
   quotaBytesMax: 1024 * 1024 * mib,
   /**
-   * A watch whose files are quiet is told how far it has come: looked at so often, and told when so many
-   * revisions have passed since it was told anything, or at every so many looks if any has.
+   * An idle watch is checked every `progressMarkMs`. It gets a progress notification once
+   * `progressMarkRevisions` revisions have passed since its last message, or every
+   * `progressMarkLooks` checks if any have.
    */
   progressMarkMs: 1000,
   progressMarkRevisions: 500,
   progressMarkLooks: 10,
-  /** A watch reads the past in slices: revisions looked at, events given. */
+  /** The revisions examined and the events delivered per slice while a watch catches up. */
   catchUpRevisions: 1024,
   catchUpEvents: 128,
   /**
@@ -108,299 +139,423 @@ export const limits = {
   scanSliceMs: 1,
   scanSliceSteps: 2048,
   scanSlices: 4,
-  /** Reads of one native connection that scan at once. Beyond: they wait for one to end. */
+  /** Concurrent scans on one native connection. Further ones wait. */
   scansPerConnectionMax: 8,
-  /** Paths examined to tell a restricted client that a directory blocks its write. Beyond: ERR_ACCESS_DENIED. */
+  /**
+   * Paths examined to tell a restricted client that a directory blocks its write. Past the limit,
+   * it gets ERR_ACCESS_DENIED.
+   */
   refusalScanSteps: 256,
   /**
-   * Glob matching while one change is published, in the units of `Glob.cost`: a base amount plus some per event.
-   * Beyond: the remaining watches get their events in later iterations of the event loop.
+   * The glob matching budget for publishing one change, in the units of `Glob.cost`: a base amount
+   * plus an amount per event. Remaining watches get their events in later iterations of the event
+   * loop.
    */
   watchMatchWork: 30_000,
   watchMatchWorkPerEvent: 3000,
-  /** Events handed to watches for one change, or in one later iteration. Beyond: the same. */
+  /**
+   * Events delivered to watches for one change or in one later iteration. The rest are delivered
+   * later.
+   */
   watchDeliveries: 1024,
-  /** Glob matching in one search of history, and the charge for reading one event. Beyond: the search continues later. */
+  /**
+   * The glob matching budget for one search of history, and the cost of reading one event. A longer
+   * search continues later.
+   */
   watchSearchWork: 500_000,
   watchEventReadWork: 50,
-  /** Client connections of one node; fewer where the process may not open so many files. Beyond: refused. */
+  /**
+   * Client connections per node, reduced if the open file limit is lower. Further ones are
+   * rejected.
+   */
   connectionsMax: 10_000,
-  /** Places beyond those: for peers, health questions, and who has not said yet what it is. Beyond: closed at once. */
+  /**
+   * Extra connections for peers, health checks and connections that have not identified themselves.
+   * Further ones are closed immediately.
+   */
   connectionsReserve: 256,
-  /** Of these, for clients on the node's own machine. Beyond: refused. */
+  /** The part of that reserve for clients on the node's own machine. Further ones are rejected. */
   connectionsOperators: 16,
-  /** Letters of what a program calls itself. Beyond: cut off where its connections are listed. */
+  /** The length of a client's program name. A longer one is truncated in connection listings. */
   programNameMax: 64,
   /** Minimum time between log lines about internal errors of one source. Sooner ones are only counted. */
   internalErrorLogMs: 10_000,
-  /** Characters of a stack trace in the log. Beyond: truncated. */
+  /** The length of a logged stack trace. A longer one is truncated. */
   stackCharsMax: 4000,
-  /** Nesting depth of JSON in a request or a stored file; no format needs more than 3. Beyond: rejected. */
+  /**
+   * The nesting depth of JSON in a request or a stored file. No format needs more than 3. Deeper
+   * JSON is rejected.
+   */
   jsonDepthMax: 32,
-  /** An address that was turned away counts as full until nobody from there has been for so long. */
+  /**
+   * The alarm about an address at its connection limit clears after this long without a rejection.
+   */
   addressFullMs: 60_000,
-  /** Files kept back from connections: for log, snapshots, and links to other nodes. */
+  /** File descriptors reserved for the log, snapshots and peer links. */
   openFilesOwn: 192,
-  /** Entries of one page of names or files on the native wire. Beyond: the page ends, with `more`. */
+  /** Names or files per page in the native protocol. A full page ends with `more`. */
   pageEntriesMax: 1000,
-  /** Time spent on one page. Beyond: it ends with what was found, so that the request does not time out. */
+  /** Time spent on one page. The page then ends early, so that the request does not time out. */
   pageMs: 250,
-  /** A listing keeps its revision for this long after each page. Beyond: ERR_COMPACTED once the history has passed it. */
+  /**
+   * A listing pins its revision for this long after each page. It then gets ERR_COMPACTED once the
+   * history has moved on.
+   */
   pinIdleSeconds: 60,
-  /** The same after the last page. */
+  /** How long the pin remains after the last page. */
   pinLingerSeconds: 3,
-  /** Revisions that listings keep at once. Beyond: the least recently used is released. */
+  /** Revisions that listings can pin at once. At the limit, the least recently used is released. */
   pinnedRevisionsMax: 64,
-  /** Writes that all pinned views together copy out of the undo log after one entry. Beyond: the rest follows later. */
+  /**
+   * Writes that all pinned views together copy out of the undo log after one entry. The rest are
+   * copied later.
+   */
   pinDetachWritesMax: 4096,
-  /** Places kept of listings by offset, all clients together. Beyond: the oldest listing is scanned anew. */
+  /**
+   * Cached positions for listings by offset, across all clients. At the limit, the oldest listing
+   * is evicted and must rescan.
+   */
   cursorPlacesMax: 262_144,
   /**
-   * The answer to a wrong secret waits: so long for the first from an address, twice as long for each one more, up to
-   * the most; forgotten after so long without another.
+   * The response to a wrong secret is delayed with exponential backoff per address, from the
+   * minimum to the maximum. The backoff resets after `wrongSecretForgottenMs` without a failure.
    */
   wrongSecretMsMin: 100,
   wrongSecretMsMax: 2000,
   wrongSecretForgottenMs: 60_000,
-  /** Such answers that wait for one address. Beyond: its secrets are not looked at; the connection is closed. */
+  /**
+   * Delayed responses per address. At the limit, connections from it are closed without checking
+   * their secrets.
+   */
   wrongSecretsPendingMax: 8,
-  /** Addresses whose wrong secrets are remembered. Beyond: the one quiet longest is forgotten. */
+  /**
+   * Addresses tracked for wrong secrets. At the limit, the one with the oldest failure is evicted.
+   */
   wrongSecretAddressesMax: 4096,
-  /** Connections whose rights may end are looked at so often. */
+  /** How often the node rechecks connections whose permissions can end. */
   accessLookMs: 500,
-  /** A node that has heard of no leader for so long cannot know whose secrets still count: they are refused. */
+  /**
+   * After this long without a leader, a node cannot know which clients' secrets are still valid,
+   * and rejects them.
+   */
   accessQuietMs: 10_000,
-  /** It is noted so often, at most, when a client with a name was seen last. */
+  /** The minimum interval between updates of a named client's last-seen time. */
   accessSeenMs: 600_000,
-  /** The same, of one whose secret has been renewed and who shows the old one. */
+  /** The same interval for a client that still uses its old secret after a rotation. */
   accessOldSeenMs: 60_000,
-  /** Globs that `-audit` names: each write is compared with all. Beyond: refused. */
+  /** Globs in `-audit`, each of which is tested on every write. More are rejected. */
   auditGlobsMax: 64,
-  /** Patterns of one client, and secrets. Beyond: its file counts as damaged, and it has no right. */
+  /**
+   * Patterns and secrets per client. An access file with more is treated as corrupt and grants no
+   * permissions.
+   */
   accessPatternsMax: 64,
   accessSecretsMax: 8,
-  /** Programs of which a node remembers that they showed an old secret. Beyond: one that is gone is forgotten. */
+  /**
+   * Programs that a node tracks as users of an old secret. At the limit, a disconnected one is
+   * evicted.
+   */
   oldSecretUsersMax: 100,
-  /** From a connection to the end of its TLS handshake. Beyond: closed. */
+  /** The timeout for a TLS handshake, measured from the connection. */
   tlsHandshakeMs: 5000,
-  /** Files of certificates are looked at so often, and tried when they have changed. */
+  /** How often certificate files are checked for changes and reloaded. */
   tlsLookMs: 2000,
-  /** One of those files. Beyond: it is not taken. */
+  /** The size of a certificate or key file. A larger one is rejected. */
   tlsFileBytesMax: mib,
-  /** A certificate that ends so soon is an alarm. */
+  /** A certificate that expires within this time raises an alarm. */
   tlsExpiryDays: 30,
-  /** Quiet so long, a connection is tried by the kernel; one whose machine vanished is closed. */
+  /** Idle time before TCP keepalive probes start, which detect a machine that has vanished. */
   keepAliveMs: 60_000,
-  /** A plain HTTP connection that says nothing, or does not end its request's headers, for so long is closed. */
+  /**
+   * The timeout for a plain HTTP connection that sends nothing or does not finish its request
+   * headers.
+   */
   httpQuietMs: 30_000,
-  /** So long it stays open for another request. Load balancers keep theirs for a minute, and must not find them closed. */
+  /**
+   * The HTTP keep-alive timeout. It must exceed the one minute for which load balancers reuse
+   * connections.
+   */
   httpKeptMs: 75_000,
-  /** Requests on one HTTP connection that wait for the answers before them. Beyond: closed. */
+  /** Pipelined requests on one HTTP connection. More close the connection. */
   httpPipelinedMax: 64,
-  /** A watch says something so often: what is silent for a minute is cut on the way. */
+  /**
+   * The heartbeat interval of an HTTP watch, because proxies drop connections that are idle for a
+   * minute.
+   */
   httpBeatMs: 10_000,
-  /** What `wait` may ask for. Beyond: refused. */
+  /** The largest `wait` parameter. A larger one is rejected. */
   httpWaitMsMax: 300_000,
-  /** A transaction as JSON. Beyond: refused. */
+  /** The size of a transaction in JSON. A larger one is rejected. */
   httpJsonBytesMax: 2 * mib,
-  /** Values in it, counted before it is parsed. Beyond: refused. */
+  /** The JSON values in a transaction, counted before parsing. More are rejected. */
   httpJsonValuesMax: 16_384,
-  /** Who was refused, or told that the node stops, may take so long to close its connection. Beyond: it is cut. */
+  /**
+   * How long a client has to close its connection after a rejection or a shutdown notice, before
+   * the node does.
+   */
   farewellMs: 1000,
-  /** How long a port that stops waits for answers on their way. Beyond: its connections are cut. */
+  /** How long a closing listener waits for pending responses before it drops its connections. */
   drainMs: 2000,
-  /** Web pages with a live stream, and streams of old dashboards, together. Beyond: refused with 503. */
+  /** Web view streams and legacy dashboard streams, combined. Further ones get 503. */
   webViewsMax: 256,
-  /** Of these, streams of old dashboards: each is sent everything. Beyond: refused with 503. */
+  /** Legacy dashboard streams, each of which receives everything. Further ones get 503. */
   webOldViewsMax: 32,
-  /** Directories and filters that are open in one page, filters among them, and in all pages. Beyond: refused in words. */
+  /**
+   * Open lists (directories and filters) per page, filters per page, and lists across all pages.
+   * Further ones get an error message.
+   */
   webListsMax: 64,
   webFiltersMax: 4,
   webListsAllMax: 1024,
-  /** Rows that an open directory or filter sends at first, and how often as many more may be asked for. */
+  /** The rows that a list sends per batch, and the number of batches that a page may request. */
   webRows: 200,
   webRowPagesMax: 10,
-  /** Names that changed in one list, or files for filters, since the last update. Beyond: lists are read anew. */
+  /**
+   * Changed names in one list, or changed files for filters, since the last update. With more, the
+   * lists are reloaded.
+   */
   webChangedMax: 4096,
-  /** Bytes of a file that are shown; the rest is told of. */
+  /** Bytes of a file that the web view shows. It reports the rest as truncated. */
   webBodyBytesMax: 64 * kib,
-  /** An update is sent no more often than this; a pass over what changed may take a fifth of a processor. */
+  /**
+   * The minimum interval between updates. Computing them may use at most 1/`webTickShare` of a
+   * processor.
+   */
   webTickMs: 50,
   webTickShare: 5,
-  /** Files a filter looks at before others have their turn. */
+  /** Files that a filter examines before yielding. */
   webScanFiles: 4000,
-  /** Instances of services that are read before others have their turn. */
+  /** Service instances that are read before yielding. */
   webScanInstances: 250,
-  /** Changes of one file that are told of when it is opened, of the newest so many revisions. */
+  /**
+   * The past changes shown when a file is opened, and how many recent revisions are searched for
+   * them.
+   */
   webPastEvents: 20,
   webPastRevisions: 2000,
   /**
-   * Unsent bytes to one page. Beyond: it gets nothing, and when it reads again what it shows as it is then; after so long
-   * its stream is ended.
+   * Unsent bytes to one page. At the limit, updates pause, and the page gets the current state once
+   * it reads again. If it does not read for `webUnreadMs`, its stream is closed.
    */
   webUnsentBytesMax: mib,
   webUnreadMs: 30_000,
-  /** Files of one old dashboard that are sent before others have their turn. */
+  /** Files sent to one legacy dashboard before yielding. */
   webOldFiles: 256,
-  /** What a page asks for in a second. Beyond: closed. */
+  /** Requests per second from one page. More close its stream. */
   webRequestsMax: 200,
-  /** What happened to the cluster, and seconds of its charts, that a node remembers. */
+  /** The cluster events, and the seconds of chart data, that a node retains. */
   webTimelineMax: 100,
   webSamplesMax: 120,
-  /** A page's ticket for its stream: good once, so long; so many at a time. Beyond: the oldest is void. */
+  /**
+   * The lifetime and the number of single-use tickets for opening a page's stream. At the limit,
+   * the oldest is revoked.
+   */
   webTicketMs: 10_000,
   webTicketsMax: 1024,
-  /** Members, voters and learners together. Beyond: an attach is refused. */
+  /** Voters and learners combined. At the limit, a joining node is rejected. */
   membersMax: 64,
-  /** Characters in the address of a member. A host name has at most 253. Beyond: ERR_BAD_ARGUMENT. */
+  /**
+   * Characters in a member's address; a host name has at most 253. A longer one gets
+   * ERR_BAD_ARGUMENT.
+   */
   addressLengthMax: 512,
   votersMax: 15,
-  /** Files in /ctl/cal. Beyond: the members do not follow them until there are fewer. */
+  /** Files in /ctl/cal. While there are more, the membership does not follow the slots. */
   slotsMax: 256,
-  /** Snapshots a leader sends at the same time. Beyond: the follower waits its turn. */
+  /** Snapshots that a leader sends concurrently. Further followers wait. */
   snapshotStreamsMax: 4,
-  /** One piece of a snapshot on the wire. */
+  /** The size of one snapshot chunk on the wire. */
   snapshotPieceBytesMax: 256 * kib,
   /**
-   * One answer to who reads the log from outside, and how long that may wait for something to be committed. Beyond: the
-   * rest is for the next answer; it waits no longer.
+   * The size of one log feed response, and the longest that a request may wait for a commit.
+   * Remaining entries go in the next response.
    */
   feedBytesMax: mib,
   feedEntriesMax: 1024,
   feedWaitMsMax: 30_000,
-  /** Such questions that one connection has open. Beyond: refused as overloaded. */
+  /** Pending log feed requests on one connection. Further ones are rejected as overloaded. */
   feedReadersMax: 16,
-  /** Snapshots that are open for readers from outside. Beyond: refused as overloaded. */
+  /** Snapshots that are open for log feed readers. Further ones are rejected as overloaded. */
   feedStatesMax: 4,
-  /** How long a node tries to write one where there is none, and how long a reader may take none of it. Beyond: ended. */
+  /**
+   * The timeout for creating a snapshot for a feed reader, and the timeout for a reader that stops
+   * reading it.
+   */
   feedStateMs: 60_000,
   feedQuietMs: 30_000,
-  /** A replica asks for news that often where there are none, and with so long a pause where there are many. */
+  /**
+   * A replica's polling interval when there are no new entries, and its minimum interval under
+   * load.
+   */
   replicaAskMs: 500,
   replicaPauseMs: 5,
-  /** How long it pauses at most before it looks for another source, and how often for a better one. */
+  /**
+   * A replica's maximum backoff before it tries another source, and how often it checks for a
+   * better one.
+   */
   replicaAgainMsMax: 5000,
   replicaLookMs: 60_000,
-  /** Replicas that a node names which read from it. Beyond: left out there. */
+  /** Replicas that a node lists as its readers. Further ones are omitted. */
   replicasShownMax: 100,
-  /** What a node's tree held at so many indexes is told at once. */
+  /** The tree digests, each at a different index, that a node reports at once. */
   digestPointsMax: 18,
-  /** Trees are compared so often. */
+  /** How often nodes compare tree digests. */
   digestEveryMs: 1000,
-  /** States of this node that were condemned, kept for people. Beyond: not kept. */
+  /** Diverged states that a node saves for inspection. Further ones are not saved. */
   evidenceMax: 4,
-  /** Log bytes kept in memory and on disk behind a snapshot, for followers that lag. */
+  /** Log bytes retained in memory and on disk before the latest snapshot, for lagging followers. */
   logKeptBytes: 8 * mib,
-  /** Log bytes since the last snapshot that make a node write the next one. */
+  /** A node writes a snapshot after this many log bytes. */
   snapshotEveryBytes: 64 * mib,
-  /** A member that was not heard for so long is told of as silent; `-timeout` acts on it later. */
+  /** A member is reported as unresponsive after this long. `-timeout` removes it later. */
   memberQuietMs: 5000,
-  /** One that was not heard for so long does not count as there: others would elect a leader by now. */
+  /**
+   * A member does not count as available after this long without contact, by which time an election
+   * would have started.
+   */
   memberThereMs: 1000,
-  /** What a leader holds is committed within this, or the cluster counts as one that takes no writes. */
+  /**
+   * The cluster counts as unable to write if the leader has had an uncommitted entry for this long.
+   */
   uncommittedMs: 2000,
   /**
    * Syncs of the log that repeatedly take this long raise an alarm. A leader sends no heartbeat during a sync, and two
    * of these in a row, with the heartbeat interval, use up the shortest election timeout.
    */
   slowSyncMs: 200,
-  /** Clocks of machines that are further apart are told of. Nothing but logs and certificates goes by them. */
+  /**
+   * Clock skew between machines above this is reported. Only logs and certificates depend on these
+   * clocks.
+   */
   clocksApartMs: 2000,
-  /** A process that was told to stop ends after this, whatever is not done by then: containers are killed after ten seconds. */
+  /**
+   * The shutdown deadline, after which the process exits regardless. Containers are killed after
+   * ten seconds.
+   */
   stopMs: 9000,
-  /** Alarms that stand on one node. Beyond: in the log only. */
+  /** Active alarms per node. Further ones are only logged. */
   alarmsMax: 32,
-  /** A node that a program starts is there, with its cluster, within this, unless told. Beyond: given up. */
+  /** The default timeout for an embedded node to start and join its cluster. */
   nodeStartMs: 300_000,
-  /** Lines of its log that a busy program has not taken. Beyond: lost, and told of. */
+  /**
+   * Log lines of an embedded node that its host program has not consumed. Further ones are dropped,
+   * with a notice.
+   */
   logLinesWaitingMax: 10_000,
-  /** Revisions that stay readable, unless -hist says otherwise. */
+  /** The default and maximum number of readable revisions (`-hist`). */
   historyRevisions: 2000,
   historyRevisionsMax: 1_000_000,
-  /** What -hist may say as a time. */
+  /** The range of `-hist` when it is a duration. */
   historySecondsMin: 15,
   historySecondsMax: 31_536_000,
   /**
-   * Events stay known for so long after their revision has ceased to be readable, within so many bytes: whoever
-   * watches and loses his node gives it up after 3.5 s, and then has to find another. Beyond: the watch ends,
-   * and says so. Unless -hist says otherwise they are known for a day: people ask in the morning who did it.
+   * How long events are retained after their revision becomes unreadable, and their size limit. A
+   * watching client abandons a dead node after 3.5 s and must then find another; if its events are
+   * gone by then, the watch ends with an error. Unless `-hist` overrides it, events are retained
+   * for a day, so that an operator can see who changed a file overnight.
    */
   historyEventSeconds: 15,
   historyEventSecondsUsual: 86_400,
   historyEventBytesMax: 64 * mib,
   /**
-   * How far index and revision jump when a lost quorum is given up: more than anybody can have been told in
-   * the meantime. At 15,000 writes a second it is 18 hours of them.
+   * How far the index and revision jump in a forced recovery, to exceed any value that a client may
+   * have seen. This covers 18 hours at 15,000 writes per second.
    */
   epochJump: 1_000_000_000,
-  /** Bodies of remembered events, together. Beyond: the oldest are forgotten. */
+  /**
+   * The total size of the bodies in the history. At the limit, the oldest revisions are evicted.
+   */
   historyBytesMax: 256 * mib,
-  /** Compares and operations of one transaction, and its bytes: paths, values, what it reads. Beyond: refused. */
+  /**
+   * The compares and operations of one transaction, and the size of its paths, values and read
+   * results. A larger one is rejected.
+   */
   transactionOperationsMax: 128,
   transactionBytesMax: mib,
-  /** Leases and sessions of a cluster, together. Beyond: no new one is granted. */
+  /** Leases and sessions per cluster, combined. At the limit, no new one is granted. */
   leasesMax: 100_000,
-  /** Files of one lease: they go together, in one entry. Beyond: refused. */
+  /** Files per lease, which are all deleted by one entry. Further ones are rejected. */
   leaseFilesMax: 1024,
-  /** Files of one `doozer del -recursive`. Beyond: refused, and nothing is deleted. */
+  /** Files in one `doozer del -recursive`. With more, the command fails and deletes nothing. */
   deletedTogetherMax: 2_000_000,
-  /** How long a lease may be. */
+  /** The range of lease durations. */
   leaseLengthMsMin: 1000,
   leaseLengthMsMax: 86_400_000,
-  /** A lease of at least this length has a deadline in the log. Below: each new leader grants it the full length. */
+  /**
+   * A lease of at least this length has a deadline in the log. Each new leader restarts a shorter
+   * lease at its full length.
+   */
   longLeaseMsMin: 60_000,
-  /** Leases of one sign of life. Beyond: refused. */
+  /** Leases in one keep-alive request. A request with more is rejected. */
   keepAliveLeasesMax: 1024,
-  /** Signs of life that one node has handed to the leader. Beyond: refused as overloaded. */
+  /**
+   * Pending keep-alive requests that one node has forwarded to the leader. Further ones are
+   * rejected as overloaded.
+   */
   keepAlivesMax: 65_536,
   /**
-   * Keys that are taken at once, and spaces that they are taken from. Beyond: refused. Rules of the tree: all releases
-   * that follow one behaviour version have the same.
+   * Keys per allocation, and the number of key spaces. Requests beyond either are rejected. These
+   * are rules of the state machine, so they must be equal in all releases with the same behaviour
+   * version.
    */
   keysOfSetMax: 1_000_000,
   keySpacesMax: 10_000,
-  /** Requests of one session whose answers its client has not acknowledged. Beyond: refused. */
+  /**
+   * Requests in one session whose responses the client has not acknowledged. Further ones are
+   * rejected.
+   */
   sessionWindowMax: 1024,
-  /** What those answers may hold of files, together. Beyond: refused as overloaded. */
+  /** The total file data in those responses. Further requests are rejected as overloaded. */
   sessionReplyBytesMax: 8 * mib,
   /**
-   * The holder of a data folder reads and touches its lock so often, and writes no later than so long after it
-   * read it; who wants the folder waits for so long without a touch, and then until the holder has stopped writing.
+   * The holder of a data directory lock verifies and renews it every `lockRenewMs`, and writes only
+   * within `lockValidMs` of verifying it. Another process takes over after `lockSilentMs` without a
+   * renewal, then waits `lockSettleMs` for the old holder to stop writing.
    */
   lockRenewMs: 500,
   lockValidMs: 1500,
   lockSilentMs: 4000,
   lockSettleMs: 3000,
-  /** A WAL segment. */
+  /** The size of a WAL segment. */
   segmentBytes: 64 * mib,
-  /** Log that a node keeps for readers beyond what it needs itself; `-log-kept` changes it, up to the most. */
+  /** The default and maximum of `-log-kept`: extra log that a node retains for log feed readers. */
   logReadableBytes: 1024 * mib,
   logReadableBytesMax: 1024 * 1024 * mib,
-  /** Room a node keeps in its folder for a disk that is full: its next segment, or a snapshot's room. */
+  /**
+   * Space reserved in the data directory for the next segment or a snapshot when the disk fills up.
+   */
   diskReserveBytes: 8 * mib,
-  /** Free bytes below which a leader refuses sets, and from which on it takes them again. */
+  /**
+   * A leader rejects sets when free space falls below the first value, and accepts them again from
+   * the second.
+   */
   diskLowBytes: 4 * mib,
   diskClearBytes: 12 * mib,
-  /** The disk is looked at so often. */
+  /** How often free disk space is checked. */
   diskLookMs: 1000,
-  /** A leader whose disk is full tries again after this to find a voter that has room. */
+  /**
+   * How often a leader with a full disk retries transferring leadership to a voter with free space.
+   */
   diskTransferMs: 30_000,
-  /** A snapshot that found no room is tried again after this. */
+  /** The delay before retrying a snapshot that ran out of disk space. */
   diskRetryMs: 5000,
-  /** Old segments and snapshots are read through in pieces of this, with a pause after each. */
+  /** The scrubber reads old segments and snapshots in chunks of this size, pausing after each. */
   scrubSliceBytes: 64 * kib,
   scrubPauseMs: 20,
-  /** From the end of one pass to the next. */
+  /** The delay between scrub passes. */
   scrubRestMs: 600_000,
-  /** Starts that a node remembers of its own. Beyond: the oldest are forgotten. */
+  /** The number of its own starts that a node records. Older ones are dropped. */
   startsKept: 32,
-  /** A running node tells the others so often that it still runs, and makes it durable before. */
+  /** How often a running node persists a heartbeat and then announces it to its peers. */
   startBeatMs: 10_000,
-  /** With a majority there, a node that starts waits so long for the other members to say what they know of it. */
+  /**
+   * Once a majority is reachable, a starting node waits this long for the other members to report
+   * what they know about it.
+   */
   startConfirmMs: 1000,
   /**
-   * Time without progress after which a request to a backup store is no longer retried, and after which one attempt
-   * is aborted. Beyond: the store counts as unreachable.
+   * The time without progress after which a request to a backup store is no longer retried and the
+   * store counts as unreachable, and after which a single attempt is aborted.
    */
   storeCallMs: 30_000,
   storeTryMs: 10_000,
@@ -411,75 +566,111 @@ export const limits = {
   storeBytesPerMs: 32,
   storeBufferedBytesMax: 8 * mib,
   storeTriesMax: 6,
-  /** Redirects that one attempt of a request to S3 follows. Beyond: ERR_STORE_REFUSED. */
+  /** Redirects followed in one attempt of an S3 request. More cause ERR_STORE_REFUSED. */
   storeRedirectsMax: 5,
-  /** The pause before the next try: up to the least, and twice as long each time, up to the most. */
+  /** The range of the exponential backoff between attempts. */
   storePauseMsMin: 100,
   storePauseMsMax: 5000,
-  /** An answer of a store that is no object: names, errors, credentials. Beyond: it counts as cut. */
+  /**
+   * The size of a store response other than an object: a listing, an error or credentials. A larger
+   * one counts as truncated.
+   */
   storeAnswerBytesMax: 8 * mib,
-  /** Names that a bucket is asked for at once; S3 gives no more. */
+  /** Names requested per bucket listing, which is the S3 maximum. */
   storePageNames: 1000,
-  /** Objects that are removed at once. */
+  /** Concurrent object deletions. */
   storeRemovesMax: 16,
-  /** Credentials are renewed so long before they end, tried so often. */
+  /** How long before expiry credentials are renewed, and the interval between renewal attempts. */
   storeRenewMs: 300_000,
   storeRenewPauseMs: 30_000,
-  /** Who gives credentials answers within this; an instance's metadata, which may not exist, within that. */
+  /**
+   * The timeout for a credentials provider, and the shorter one for the instance metadata service,
+   * which may not exist.
+   */
   storeCredentialsMs: 10_000,
   storeMetadataMs: 1000,
-  /** Calls to a folder of backups at once: one that hangs keeps one of the four threads that the log needs too. Beyond: they wait. */
+  /**
+   * Concurrent file system calls to a backup directory; further ones wait. A hung call occupies one
+   * of the four threads that the WAL also needs.
+   */
   storeFolderCallsMax: 2,
-  /** What a process that died left half written in a folder of backups is removed after this. */
+  /**
+   * Partial files that a crashed process left in a backup directory are deleted after this long.
+   */
   storeDraftMs: 86_400_000,
-  /** How long a request may wait for its outcome. */
+  /** How long a request may wait for its result. */
   requestTimeoutMs: 5000,
-  /** One tick of the core. */
+  /** The tick interval of the Raft core. */
   tickMs: 10,
   heartbeatTicks: 10,
-  /** An election timeout is drawn anew each time from [min, min * 2). */
+  /** Each election timeout is drawn at random from [this, 2 * this). */
   electionTimeoutTicks: 50,
-  /** Jitter after a closed link, drawn from [min, max]. */
+  /**
+   * The delay before an early campaign after the link to the leader closes, drawn from [min, max].
+   */
   linkHintTicksMin: 1,
   linkHintTicksMax: 3,
-  /** A learner is promoted after keeping up this long. */
+  /** A learner is promoted after staying caught up for this long. */
   promoteAfterMs: 1000,
-  /** -timeout: silence after which a member is removed; and the least it may be. */
+  /** The default and minimum of `-timeout`, after which an unresponsive member is removed. */
   silenceMs: 60_000,
   silenceMinMs: 1000,
-  /** What one object of a backup holds, before it is compressed. What is more becomes several. */
+  /** The uncompressed size of one backup object. Larger data is split into several objects. */
   backupObjectBytesMax: 64 * mib,
-  /** Entries that one increment holds, together: memory of a copier, and what a restore reads at once. */
+  /**
+   * The entries in one increment. This bounds a copier's memory and how much a restore reads at
+   * once.
+   */
   backupIncrementBytesMax: 16 * mib,
-  /** Pairs of cluster time and wall time that a copier remembers. Beyond: the oldest are forgotten. */
+  /** Pairs of cluster time and wall-clock time that a copier retains. Older ones are dropped. */
   backupClocksMax: 4096,
-  /** A copier that stands by looks so often whether it is needed; after so long without a copy it is. */
+  /** How often a standby copier polls, and how long without an upload before it takes over. */
   backupLookMs: 3000,
   backupTakeoverMs: 10_000,
-  /** Something committed that is not in the backup for so long is an alarm, once something is in the way. */
+  /** An alarm is raised if the backup is failing and lags behind the commits by this long. */
   backupBehindMs: 60_000,
-  /** Something was stored so lately that the cluster may live: it is not replaced. So long a claim of its next epoch stands. */
+  /**
+   * A backup written within `backupFreshMs` may belong to a running cluster, which must not be
+   * replaced. A claim on the next epoch is valid for `backupClaimMs`.
+   */
   backupFreshMs: 300_000,
   backupClaimMs: 300_000,
-  /** What `doozer backup put` reads, all of it before it writes. Beyond: refused; put back a part at a time. */
+  /**
+   * The data that `doozer backup put` reads into memory before writing. More is rejected and must
+   * be restored in parts.
+   */
   backupPutBytesMax: 256 * mib,
   /**
-   * Copiers look after the store so often, and merge increments that are older; the one that copies leaves all that to
-   * the others for as long again.
+   * How often copiers maintain the store, and the age at which increments are merged. The active
+   * copier waits this long again, so that a standby can do the work.
    */
   backupUpkeepMs: 3_600_000,
-  /** A copier that was just started waits so long before it looks at all. */
+  /** The delay before a newly started copier's first check. */
   backupFirstLookMs: 60_000,
-  /** A full copy is made when the last one is so old, or so many bytes of increments follow it, and more than it has. */
+  /**
+   * A full copy is made when the last one reaches this age, or when the increments after it exceed
+   * both this size and the size of that copy.
+   */
   backupFullMs: 86_400_000,
   backupFullBytesMin: 64 * mib,
-  /** Nothing was restored from the backup for so long, and there is something new: an alarm. */
+  /**
+   * An alarm is raised if the backup has new data and has not been verified by a restore for this
+   * long.
+   */
   backupUnprovedMs: 129_600_000,
-  /** What nobody needs any more is removed after so long: somebody may just be reading it. */
+  /**
+   * Obsolete objects are deleted only after this long, because a reader may still be using them.
+   */
   backupGraceMs: 86_400_000,
-  /** Increments go so long after they were merged: who reads the old ones finds the merged one. */
+  /**
+   * Increments are deleted this long after being merged. A reader that misses them uses the merged
+   * object.
+   */
   backupPartsMs: 7_200_000,
-  /** Copiers look so often who else claims to be their cluster. Who wants to go on as one that seems gone waits so long for their word. */
+  /**
+   * How often copiers check for another cluster that claims to be theirs, and how long a claimant
+   * waits for them to object.
+   */
   backupCheckMs: 1000,
   backupWordMs: 2500,
   /** How often a copier verifies the store's marker, its epoch and the last object while nothing fails. */
@@ -488,155 +679,245 @@ export const limits = {
   backupCheckpointsMs: 60_000,
   /** A copier process that has not reported for this long counts as failing. */
   backupSilentMs: 5000,
-  /** A member without a backup of its own guards `short` keys for this long after a report of another member's copier. */
+  /**
+   * A member without a backup store guards `short` keys for this long after a report from another
+   * member's copier.
+   */
   backupPeerMs: 60_000,
-  /** How long a reply with `short` keys waits for the backup. Beyond: refused. An alarm is raised earlier. */
+  /**
+   * How long a reply with `short` keys waits for the backup before the request is rejected. An
+   * alarm is raised earlier.
+   */
   backupKeysWaitMs: 3000,
   backupKeysAlarmMs: 2000,
-  /** A node that stops waits so long for its last writes to be copied. */
+  /** How long a stopping node waits for its last writes to be backed up. */
   backupFlushMs: 5000,
-  /** The pause after the store failed: doubles from the least to the most. */
+  /** The range of the exponential backoff after a store failure. */
   backupRetryMsMin: 500,
   backupRetryMsMax: 30_000,
-  /** The file of an instance of a service. Beyond: it does not count. */
+  /** The size of a service instance's file. A larger one is ignored. */
   serviceFileBytesMax: 16 * kib,
-  /** Such files that a gateway or a program knows. Beyond: new ones are not taken. */
+  /** Instance files that a gateway or client tracks. Further ones are ignored. */
   serviceFilesMax: 200_000,
-  /** DNS over TCP: connections of one address, where the one that was silent longest goes; how long one may be silent. */
+  /**
+   * DNS connections over TCP per address, and their idle timeout. At the limit, the longest idle
+   * one is closed.
+   */
   dnsConnectionsMax: 1000,
   dnsSilentMs: 10_000,
-  /** Answers that wait for their reader, on a connection; on a port, over UDP. Beyond: no more is read; they are dropped. */
+  /**
+   * Unsent DNS responses per TCP connection or UDP socket. At the limit, TCP stops reading and UDP
+   * drops queries.
+   */
   dnsUnsentBytesMax: 256 * kib,
-  /** Names whose answers are kept ready. Beyond: all are made anew. */
+  /** Names with cached DNS responses. At the limit, the cache is cleared. */
   dnsNamesKeptMax: 50_000,
-  /** A gateway asks the cluster first, for so long, and then takes the table on its disk. */
+  /**
+   * How long a starting gateway waits for the cluster before it falls back to the service table on
+   * disk.
+   */
   tableWaitMs: 2000,
-  /** The table is written to the disk so often at most; and at least so often, since it says when it was confirmed. */
+  /**
+   * The minimum and maximum interval between writes of the table. It is rewritten even when
+   * unchanged, to record when it was last confirmed.
+   */
   tableWriteMs: 1000,
   tableSignMs: 60_000,
-  /** A table that nobody confirmed for so long is told to be old. */
+  /** A table that has not been confirmed for this long is reported as stale. */
   tableOldMs: 10_000,
-  /** Addresses that nobody confirmed for so long may belong to others: only those that take a connection are used. */
+  /**
+   * After this long without confirmation, addresses may have been reassigned, so only those that
+   * accept a connection are used.
+   */
   tableTrustMs: 86_400_000,
-  /** How often they are tried then, how many at once, and how long each has. */
+  /** The interval, concurrency and timeout of those connection probes. */
   tableProbeMs: 30_000,
   tableProbesMax: 200,
   tableProbeAnswerMs: 1000,
-  /** Connections to a gateway's own port. Beyond: closed. */
+  /** Connections to a gateway's admin port. Further ones are closed. */
   adminConnectionsMax: 100,
-  /** Hosts that have routes. Beyond: a gateway does not know them. */
+  /** Hosts with routes. A gateway ignores further ones. */
   routeHostsMax: 10_000,
-  /** The file with the routes of a host. Beyond: it has none. */
+  /** The size of a host's route file. With a larger one, the host has no routes. */
   routeFileBytesMax: 64 * kib,
-  /** How long an instance outlives the last sign of life, unless it says otherwise. */
+  /** The default time for which an instance stays registered after its last heartbeat. */
   serviceLengthMs: 10_000,
-  /** Client connections of each address on which a gateway takes HTTP. Beyond: closed at once. */
+  /** Client connections per HTTP listener of a gateway. Further ones are closed immediately. */
   proxyConnectionsMax: 10_000,
-  /** The head of a request, and of an answer. Beyond: 431; 502. */
+  /**
+   * The header size of a request or response. A larger request gets 431, and a larger response
+   * causes 502.
+   */
   proxyHeadBytesMax: 32 * kib,
-  /** So long may the head of a request take to arrive. Beyond: 408. */
+  /** The timeout for receiving request headers, after which the client gets 408. */
   proxyHeadMs: 30_000,
-  /** A client connection stays open so long without a request: longer than the load balancers before it keep theirs. */
+  /**
+   * The keep-alive timeout for client connections. It must exceed that of the load balancers in
+   * front.
+   */
   proxyKeptMs: 75_000,
-  /** A client may leave what it is sent unread for so long, or the rest of its request unsent. Beyond: closed. */
+  /** The timeout for a client that stops reading its response or sending its request. */
   proxyStalledMs: 300_000,
-  /** Requests that a client sent on one connection before it read the answers. Beyond: closed. */
+  /** Pipelined requests on one connection. More close the connection. */
   proxyPipelinedMax: 100,
-  /** Of a request's body this is kept, to repeat it on another instance. Beyond: it is not repeated. */
+  /**
+   * The request body that is buffered for a retry on another instance. A request with a larger body
+   * is not retried.
+   */
   proxyBodyKeptBytesMax: 64 * kib,
-  /** An instance has so long to take a connection, with room for one lost packet. Beyond: another is asked. */
+  /**
+   * The timeout for connecting to an instance before trying another. It allows for one lost packet.
+   */
   proxyConnectMs: 1500,
-  /** From the end of a request to the first of its answer. Beyond: 504. */
+  /**
+   * The timeout from the end of a request to the start of its response, after which the client gets
+   * 504.
+   */
   proxyAnswerMs: 300_000,
-  /** A request waits so long for an instance that takes it. Beyond: 503. */
+  /** How long a request waits for an available instance before it gets 503. */
   proxyWaitMs: 5000,
-  /** Requests that wait so for one service. Beyond: 503 at once. */
+  /** Waiting requests per service. Further ones get 503 immediately. */
   proxyWaitingMax: 1000,
-  /** Idle connections kept to one instance, and for how long: briefly, since they use up its connection limit. Beyond: closed. */
+  /**
+   * The number and timeout of idle connections to one instance. The timeout is short, because they
+   * use up the instance's connection limit.
+   */
   proxyIdleMax: 256,
   proxyIdleMs: 1000,
-  /** Surplus connections to one instance that are closed normally, per minute. Beyond: reset, which frees the local port at once. */
+  /**
+   * Surplus connections to one instance that are closed normally, per minute. Further ones are
+   * reset, which frees the local port immediately.
+   */
   proxyClosesPerMinuteMax: 5000,
-  /** Bad answers and broken connections of an instance, one after the other. Beyond: it is left out for a while. */
+  /**
+   * Consecutive bad responses or broken connections after which an instance is temporarily ejected.
+   */
   proxyFailuresMax: 5,
-  /** That while doubles from the least to the most. */
+  /** The range of the ejection time, which doubles each time. */
   proxyLeftOutMsMin: 1000,
   proxyLeftOutMsMax: 30_000,
-  /** Repeats of a service's requests: one for so many requests, and so many at once. Beyond: 502. */
+  /**
+   * The retry budget per service: one retry per this many requests, with a burst limit. Once it is
+   * spent, a failed request gets 502.
+   */
   proxyRequestsPerRepeat: 5,
   proxyRepeatsMax: 1000,
-  /** What is left of a request's body is still taken for so long after its answer. Beyond: closed. */
+  /**
+   * How long the rest of a request body is drained after the response, before the connection is
+   * closed.
+   */
   proxyRestMs: 10_000,
-  /** Gateways that a request passes. Beyond: 508, since it goes in circles. */
+  /** Gateways that a request may pass through. With more, it is looping and gets 508. */
   proxyHopsMax: 8,
-  /** A gateway that stops lets requests finish for so long. Beyond: closed. */
+  /** How long a stopping gateway lets requests finish before it closes their connections. */
   proxyStopMs: 10_000,
-  /** Services that metrics name, and instances that failed. Beyond: services are counted together as "-", instances not. */
+  /**
+   * Services and failed instances that are named in metrics. Further services are aggregated as
+   * "-", and further instances are omitted.
+   */
   proxyNamesMax: 1000,
-  /** A service is checked so often, sooner after a failure; a check without an answer failed after so long. */
+  /**
+   * The interval between health checks, the shorter interval after a failure, and the timeout of
+   * one check.
+   */
   checkEveryMs: 2000,
   checkAgainMs: 1000,
   checkTimeoutMs: 2000,
-  /** So many failed checks in a row take an instance out, as long as others pass. */
+  /**
+   * Consecutive failed checks after which an instance is withdrawn, provided that other instances
+   * pass.
+   */
   checksFailedMax: 3,
-  /** What is read of the answer to a check. Beyond: the connection is closed. */
+  /** Bytes read from a health check response before the connection is closed. */
   checkAnswerBytesMax: 16 * kib,
   /**
-   * A program that died is started again at once, then after pauses that double from the least to the most; at once again
-   * when it was well for so long.
+   * A program that dies is restarted immediately the first time, and then with exponential backoff.
+   * The backoff resets once the program has been healthy for `respawnWellMs`.
    */
   respawnMsMin: 500,
   respawnMsMax: 30_000,
   respawnWellMs: 10_000,
-  /** A program that one of several machines runs, and that is not well for so long, is left to the next that waits. */
+  /**
+   * A singleton program that is unhealthy for this long is handed over to the next waiting machine.
+   */
   runUnwellMs: 60_000,
-  /** What a program leaves behind when it dies has so long to end. Beyond: SIGKILL. */
+  /** How long the leftover processes of a dead program have to exit before SIGKILL. */
   runRestMs: 2000,
-  /** The file with a program's output. Beyond: it is cut, and so much of its end is kept. */
+  /** The size of a program's output file, and how much of its tail is kept when it is truncated. */
   runOutputBytesMax: mib,
   runOutputKeptBytes: 256 * kib,
-  /** Output of one stream that waits on disk for a slow reader. Beyond: the oldest lines are dropped, with a notice. */
+  /**
+   * Output of one stream that is buffered on disk for a slow reader. At the limit, the oldest lines
+   * are dropped, with a notice.
+   */
   runBacklogBytesMax: 128 * mib,
-  /** An unfinished line is held back up to this length and this long. Beyond: it is printed in parts. */
+  /** An incomplete line is buffered up to this length and time, and then printed in parts. */
   runLineBytesMax: mib,
   runLineWaitMs: 1000,
-  /** Lines of output that are noted when a program dies, and the length of each. Beyond: cut off. */
+  /** The output lines recorded when a program dies, and the length at which each is truncated. */
   runLinesKept: 10,
   runLineCharactersMax: 300,
-  /** Files in a folder that travels with its program. Beyond: it is not saved. */
+  /** Files in a kept directory. A directory with more is not saved. */
   keptFilesMax: 200_000,
-  /** The list of those files, before compression. It is held in memory. Beyond: the folder is not saved. */
+  /**
+   * The uncompressed list of those files, which is held in memory. A directory with a larger list
+   * is not saved.
+   */
   keptListBytesMax: 128 * mib,
-  /** Changes that may be discarded to load a consistent save instead of the newest. Beyond: the operator chooses. */
+  /**
+   * How many milliseconds of changes may be discarded to load a consistent save instead of the
+   * latest. For more, the operator must choose.
+   */
   keptRollbackMsMax: 300_000,
-  /** The operator's choice applies for this long. Beyond: the supervisor asks again. */
+  /** How long the operator's choice applies before the supervisor asks again. */
   keptChoiceMs: 600_000,
   /** A save is read back and verified this often, in steps of the shorter time after each save. */
   keptVerifyMs: 86_400_000,
   keptVerifyStepMs: 5000,
-  /** Its files are stored in parts of this size, and those together in objects of that. */
+  /**
+   * Saved files are split into chunks of the first size, which are packed into objects of the
+   * second.
+   */
   keptPartBytes: mib,
   keptPackBytes: 4 * mib,
-  /** Objects to which a save may refer, besides those that it fills. Beyond: what lies in small ones is stored anew. */
+  /**
+   * Older objects that a save may reference besides those that it writes. With more, the contents
+   * of small objects are uploaded again.
+   */
   keptPacksMax: 100,
-  /** Objects that are stored or loaded at once. */
+  /** Concurrent uploads or downloads of objects. */
   keptCallsMax: 4,
-  /** A program stands still for so long at most while what it changed is copied. Beyond: it is copied while it runs. */
+  /**
+   * The longest that a program is paused while its changes are copied. The rest is copied while it
+   * runs.
+   */
   runStillMs: 250,
-  /** It is saved so often, and saves that nobody needs are removed after once to twice the longer time. */
+  /**
+   * The intervals between saves and between prunes. An obsolete save is deleted after one to two
+   * prune intervals.
+   */
   keptEveryMs: 60_000,
   keptTidyMs: 1_800_000,
-  /** The pause before a store that is away is asked again, up to the most. */
+  /** The maximum backoff before retrying an unreachable store. */
   keptPauseMsMax: 30_000,
-  /** After the end of a program its folder has so long to be saved. Beyond: the next one goes on from the save before. */
+  /**
+   * The timeout for the final save after a program exits. If it expires, the next instance starts
+   * from the previous save.
+   */
   keptLeaveMs: 60_000,
-  /** What has to be done before a save has so long. Beyond: it is ended, and nothing is saved. */
+  /**
+   * The timeout for the command that runs before a save. If it expires, the command is killed and
+   * nothing is saved.
+   */
   keptCommandMs: 600_000,
-  /** A command that saves or loads all data itself has so long. Beyond: it is ended, and tried again. */
+  /**
+   * The timeout for a command that saves or loads all data itself. If it expires, the command is
+   * killed and retried.
+   */
   keptTransferMs: 21_600_000,
-  /** Entries are applied for so long, and then the loop looks at its sockets again. */
+  /** Time spent applying entries before yielding to the event loop. */
   applySliceMs: 4,
-  /** A snapshot is encoded in slices of at most this. */
+  /** Time spent encoding a snapshot before yielding to the event loop. */
   snapshotSliceMs: 2,
 } as const;
 

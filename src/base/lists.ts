@@ -1,6 +1,6 @@
 /**
- * `list` with `item` at its end; `null` is the empty one. For lists that mostly stay at one item: an empty array that
- * is pushed to makes room for seventeen.
+ * Appends `item` to `list`, treating `null` as empty. This saves memory for lists that usually have
+ * one item, because pushing to an empty array allocates 17 slots.
  */
 export function appended<T>(list: T[] | null, item: T): T[] {
   if (list === null) return [item];

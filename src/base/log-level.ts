@@ -1,8 +1,8 @@
-/** How much a process logs: each level with all before it. */
+/** The log levels. Each level includes those before it. */
 export const logLevels = ['error', 'info', 'debug'] as const;
-/** One of them. */
+/** How much a process logs. */
 export type LogLevel = (typeof logLevels)[number];
 
-/** `null`: there is no such level. */
+/** Returns `null` for an unknown level. */
 export const parseLogLevel = (text: string): LogLevel | null =>
   logLevels.find((level) => level === text) ?? null;

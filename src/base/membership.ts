@@ -2,46 +2,55 @@ import { assert } from './assert.ts';
 import type { NodeId } from './ids.ts';
 
 /**
- * Who votes and who only listens, as of some log index. In force from the moment its entry is
- * appended (R10). A change of voters is first joint (`outgoing` set), then final.
+ * The voters and learners as of some log index. It takes effect as soon as its entry is appended
+ * (R10). A change of voters passes through a joint membership, with `outgoing` set, and then a
+ * final one.
  */
 export type Membership = {
-  /** Voters of the new majority, in the order they were admitted. Never empty. */
+  /**
+   * The voters (the new ones in a joint membership), in order of admission. Empty only on a node
+   * without a cluster.
+   */
   readonly voters: readonly NodeId[];
-  /** The voters being left, while a change is joint; `null` in a final membership. */
+  /** The old voters in a joint membership, or `null` in a final one. */
   readonly outgoing: readonly NodeId[] | null;
-  /** Members that receive the log and do not count, in the order they attached. */
+  /** Non-voting members that receive the log, in the order in which they joined. */
   readonly learners: readonly NodeId[];
-  /** While joint: outgoing voters that the final entry keeps as learners. Empty in a final one. */
+  /**
+   * Outgoing voters that become learners in the final membership. Empty unless the membership is
+   * joint.
+   */
   readonly learnersNext: readonly NodeId[];
-  /** Learners (or learners to be) an operator demoted: promoted again only if a slot names them. */
+  /**
+   * Current or future learners that an operator demoted. They are promoted again only if a slot
+   * names them.
+   */
   readonly parked: readonly NodeId[];
-  /** host:port of every id named above, and of no other. */
+  /** The host:port of exactly the members listed above. */
   readonly addresses: ReadonlyMap<NodeId, string>;
 };
 
-/** Every member once: voters, outgoing voters, learners. */
+/** Returns all members without duplicates: voters, outgoing voters, then learners. */
 export function membersOf(m: Membership): NodeId[] {
   return [...new Set([...m.voters, ...(m.outgoing ?? []), ...m.learners, ...m.learnersNext])];
 }
 
-/** Counts in a majority, old or new. */
+/** Returns true for a current or outgoing voter. */
 export const isVoter = (m: Membership, id: NodeId): boolean =>
   m.voters.includes(id) || (m.outgoing?.includes(id) ?? false);
 
-/** Everybody who counts in a majority, old or new, once. */
+/** Returns the current and outgoing voters without duplicates. */
 export const votersOf = (m: Pick<Membership, 'voters' | 'outgoing'>): NodeId[] => [
   ...new Set([...m.voters, ...(m.outgoing ?? [])]),
 ];
 
-/** So many of `count` voters decide. */
 export const majority = (count: number): number => Math.floor(count / 2) + 1;
 
 export const isLearner = (m: Membership, id: NodeId): boolean => m.learners.includes(id);
 export const isMember = (m: Membership, id: NodeId): boolean => m.addresses.has(id);
 export const isJoint = (m: Membership): boolean => m.outgoing !== null;
 
-/** The membership of a new cluster, all of them voters. */
+/** Creates the membership of a new cluster, in which every member is a voter. */
 export const firstMembership = (addresses: ReadonlyMap<NodeId, string>): Membership => ({
   voters: [...addresses.keys()],
   outgoing: null,
@@ -51,11 +60,11 @@ export const firstMembership = (addresses: ReadonlyMap<NodeId, string>): Members
   addresses,
 });
 
-/** The same of one voter. */
+/** Creates the membership of a new single-node cluster. */
 export const soleMembership = (id: NodeId, address: string): Membership =>
   firstMembership(new Map([[id, address]]));
 
-/** No member at all: what a node that has not heard of any cluster holds. */
+/** The membership of a node that has not joined a cluster. */
 export const emptyMembership: Membership = {
   voters: [],
   outgoing: null,
@@ -65,7 +74,7 @@ export const emptyMembership: Membership = {
   addresses: new Map(),
 };
 
-/** What the final entry after the joint membership `m` says. */
+/** Returns the final membership that follows the joint membership `m`. */
 export function finalOf(m: Membership): Membership {
   assert(m.outgoing !== null, 'only a joint membership has a final one');
   const learners = [...m.learners, ...m.learnersNext];

@@ -25,7 +25,7 @@ export type MemoryBudget = {
   readonly logKeptBytes: number;
   /** The log since the last snapshot, beyond which large writes wait for the snapshot that is being written. */
   readonly logBytes: number;
-  /** Writes without an outcome; and, separately, reads that wait for the leader. */
+  /** Limits pending writes and, separately, reads that wait for the leader. */
   readonly pendingRequests: number;
   readonly proposalBytes: number;
   readonly uncommittedBytes: number;

@@ -1,6 +1,6 @@
 /** A seeded generator. The same seed gives the same numbers on every machine. */
 export type Prng = {
-  /** A whole number in [0, below). `below` is 1 to 2^32. */
+  /** Returns an integer in [0, below). `below` must be between 1 and 2^32. */
   below(below: number): number;
 };
 

@@ -1,9 +1,12 @@
 import { assert } from './assert.ts';
 
-/** So many things lie in one piece. */
+/** The number of items per chunk. */
 const pieceLength = 1024;
 
-/** Not `new Array(pieceLength)`: the engine would set its eight kilobytes aside at each push, for the one that needs them. */
+/**
+ * Avoids `new Array(chunkLength)`, because V8 would reserve those eight kilobytes on every push,
+ * not only when a chunk is needed.
+ */
 function newPiece<T>(): (T | null)[] {
   const piece: (T | null)[] = [];
   piece.length = pieceLength;
@@ -11,17 +14,18 @@ function newPiece<T>(): (T | null)[] {
 }
 
 /**
- * One thing for each number of a row without gaps: added at its end, forgotten at its beginning. In pieces, since one
- * array for hundreds of thousands would be copied whole each time it grows.
+ * A queue of items indexed by consecutive numbers. Items are stored in chunks, so growing never
+ * copies an array of hundreds of thousands.
  *
- * Also where a `Map` would do for what comes and goes: a `Map` makes itself a new table after every few dozen, and once
- * the collector takes one of them for old, all that comes after it counts as alive for much longer than it is.
+ * Prefer it to a `Map` for short-lived entries. A `Map` reallocates its table every few dozen
+ * changes, and once the garbage collector promotes one table to the old generation, everything
+ * added afterwards is retained for much longer than necessary.
  */
 export class Ring<T> {
   readonly #pieces: (T | null)[][] = [];
-  /** Where the oldest stands in the first piece. */
+  /** The offset of the oldest item in the first chunk. */
   #from = 0;
-  /** Where the next one goes in the last piece. */
+  /** The offset of the next free slot in the last chunk. */
   #to = pieceLength;
   #first: number;
   #end: number;
@@ -32,12 +36,12 @@ export class Ring<T> {
     for (const item of items) this.push(item);
   }
 
-  /** The oldest number that is kept. */
+  /** The number of the oldest item. */
   get first(): number {
     return this.#first;
   }
 
-  /** The number of the next one. */
+  /** The number that the next item will get. */
   get end(): number {
     return this.#end;
   }
@@ -53,7 +57,7 @@ export class Ring<T> {
     this.#end++;
   }
 
-  /** `null`: not kept, or there was nothing. */
+  /** Returns the item with this number, or `null` if it was evicted or never set. */
   at(number: number): T | null {
     if (number < this.#first) return null;
     const place = this.#from + number - this.#first;
@@ -61,7 +65,7 @@ export class Ring<T> {
     return piece?.[place % pieceLength] ?? null;
   }
 
-  /** What has this number is forgotten before its turn; `null` takes its place. */
+  /** Replaces an item with `null` before it reaches the front of the queue. */
   clear(number: number): void {
     assert(number >= this.#first && number < this.#end, 'only what is kept is forgotten');
     const place = this.#from + number - this.#first;
@@ -69,7 +73,7 @@ export class Ring<T> {
     if (piece !== undefined) piece[place % pieceLength] = null;
   }
 
-  /** Forgets the oldest, and gives it back. */
+  /** Removes and returns the oldest item. */
   shift(): T | null {
     const piece = this.#pieces[0];
     assert(piece !== undefined && this.#first < this.#end, 'only what is kept is forgotten');

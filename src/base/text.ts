@@ -1,20 +1,24 @@
 import { limits } from './limits.ts';
 
-/** What every JavaScript runtime has and the pure compile does not name. */
+/** Every JavaScript runtime has this, but the pure build has no type declaration for it. */
 declare const TextDecoder: new (
   label: string,
   options?: { readonly fatal: boolean },
 ) => { decode(bytes: Uint8Array): string };
 
 /**
- * Characters that show as a blank or not at all, for a regular expression's brackets: editors, spreadsheets and web
- * pages leave them in what is copied. `\s` has the no-break space and the byte order mark.
+ * Whitespace and invisible characters, for use in a character class. Text copied from editors,
+ * spreadsheets and web pages often contains them. `\s` covers the no-break space and the byte order
+ * mark.
  */
 export const blanks = '\\s\\u0085\\u180e\\u200b-\\u200f\\u202a-\\u202e\\u2060-\\u2064';
 
 const blank = new RegExp(`[${blanks}]`);
 
-/** `text` without blanks around it. A pattern that ends in `+$` would take quadratic time. */
+/**
+ * Trims whitespace and invisible characters. A regular expression ending in `+$` would take
+ * quadratic time.
+ */
 export function trimmed(text: string): string {
   let [start, end] = [0, text.length];
   while (start < end && blank.test(text.charAt(start))) start++;
@@ -22,14 +26,17 @@ export function trimmed(text: string): string {
   return text.slice(start, end);
 }
 
-/** Text from a client as it may stand in a message. */
+/** Truncates client-supplied text for use in a message. */
 export const shown = (text: string): string =>
   text.length <= 80 ? text : `${text.slice(0, 80)}...`;
 
-/** Kept, since one costs as much as a short text. */
+/** Reused, because creating a decoder costs as much as decoding a short string. */
 const utf8Decoder = new TextDecoder('utf-8', { fatal: true });
 
-/** What a text file holds: UTF-8, or UTF-16 if a byte order mark says so. `null`: neither. */
+/**
+ * Decodes a text file as UTF-8, or as UTF-16 if it has that byte order mark. Returns `null` if it
+ * is invalid.
+ */
 export function decodeText(bytes: Uint8Array): string | null {
   const [first, second] = bytes;
   const label =
@@ -46,7 +53,7 @@ export function decodeText(bytes: Uint8Array): string | null {
   }
 }
 
-/** Why `secret` may not be the one that its owner meant, for people; `null`: it looks well. */
+/** Describes a likely copy-and-paste mistake in `secret`, or returns `null` if there is none. */
 export function oddityOf(secret: string): string | null {
   if (secret !== trimmed(secret)) return 'it begins or ends with a blank or a line end';
   if (/^(["']).+\1$/.test(secret)) return 'it stands in quotes, and they belong to it';
@@ -54,8 +61,8 @@ export function oddityOf(secret: string): string | null {
 }
 
 /**
- * What a program calls itself, as it may be shown: cut short, and without characters that a terminal obeys. Copied, since a
- * part of a text keeps the whole of it in memory.
+ * Sanitises a client's program name for display: truncates it and replaces terminal control
+ * characters. The result is a copy, because a substring would retain the whole original in memory.
  */
 export const programName = (text: string): string =>
   Array.from(text.slice(0, limits.programNameMax), (one) =>

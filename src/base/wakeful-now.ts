@@ -1,21 +1,24 @@
-/** The clocks of a machine. */
 type Clocks = {
-  /** Milliseconds, with fractions. Stands still while the machine sleeps. */
+  /** Monotonic time in fractional milliseconds. It stops while the machine is suspended. */
   readonly steadyMs: () => number;
-  /** Goes on meanwhile, and may be set. */
+  /** Wall-clock time. It advances during suspend, but can be adjusted. */
   readonly wallMs: () => number;
-  /** Seconds since the machine was started; goes on, too, and is never set, but is slow to read. */
+  /** Seconds since boot. It advances during suspend and is never adjusted, but is slow to read. */
   readonly bootSeconds: () => number;
 };
 
-/** The first two clocks move apart by more only if the machine slept, or one was set. */
+/**
+ * The monotonic and wall clocks drift apart by more than this only after a suspend or a clock
+ * adjustment.
+ */
 const apartMs = 20;
-/** That of the machine's start goes in steps so long. */
+/** The resolution of `bootSeconds`. */
 const stepMs = 10;
 
 /**
- * `steadyMs`, and the time that the machine slept: what is old would seem new on waking, and a lost lease held. Of what a
- * step hides this is ahead, never behind.
+ * Returns a monotonic clock that includes time spent suspended. Otherwise, stale state would seem
+ * fresh after a resume, and an expired lease would seem valid. Rounding errors make this clock run
+ * ahead, never behind.
  */
 export function wakefulNow({ steadyMs, wallMs, bootSeconds }: Clocks): () => number {
   const beganMs = bootSeconds() * 1000 - steadyMs();

@@ -57,7 +57,8 @@ export function observeProgress(
     controlBytes = 0;
     pending?.(meter.pendingBytes);
     if (!isProgress) return;
-    // Behind unsent data a report would come too late, and pile up if the other end never reads.
+    // A report queued behind unsent data would arrive too late, and reports would pile up if the
+    // peer never reads.
     if (webSocket.bufferedAmount === 0) webSocket.pong(progressPayload);
     progress?.('inbound');
   });

@@ -3,7 +3,7 @@ import { type Alarm, Alarms, Histogram, limits, parseLogLevel } from '../../src/
 
 const alarm = (name: string, cause = 'c'): Alarm => ({ name, cause, next: 'n' });
 
-test('an alarm is told when it begins, when its cause changes, and when it ends; not in between', () => {
+test('notifies the listener only when an alarm is raised, changes its cause or is cleared', () => {
   const told: string[] = [];
   const alarms = new Alarms(({ name, cause }, state) => told.push(`${name} ${cause} ${state}`));
   alarms.raise(alarm('a'));
@@ -16,7 +16,7 @@ test('an alarm is told when it begins, when its cause changes, and when it ends;
   expect(alarms.standing).toEqual([]);
 });
 
-test('who settles its own names leaves those of others alone', () => {
+test('reconciling a set of names leaves other alarms active', () => {
   const alarms = new Alarms();
   alarms.raise(alarm('certificate'));
   alarms.settle(['a', 'b'], [alarm('a')]);
@@ -24,7 +24,7 @@ test('who settles its own names leaves those of others alone', () => {
   expect(alarms.standing.map(({ name }) => name)).toEqual(['certificate', 'b']);
 });
 
-test('beyond the bound an alarm is only told', () => {
+test('an alarm beyond the limit is only passed to the listener', () => {
   let told = 0;
   const alarms = new Alarms(() => {
     told += 1;
@@ -34,14 +34,14 @@ test('beyond the bound an alarm is only told', () => {
   expect(told).toBe(limits.alarmsMax + 1);
 });
 
-test('a histogram counts each value once, below the first bound that holds it', () => {
+test('a histogram counts each value once, in the first bucket that fits', () => {
   const histogram = new Histogram([1, 2]);
   for (const value of [0, 1, 1.5, 3]) histogram.note(value);
   expect(histogram).toMatchObject({ counts: [2, 1, 1], sum: 5.5, count: 4 });
   expect(() => new Histogram([2, 1])).toThrow('bounds rise');
 });
 
-test('there are three levels of the log, in small letters', () => {
+test('parses the three log levels, in lower case only', () => {
   expect(['error', 'info', 'debug', 'INFO', ''].map(parseLogLevel)).toEqual([
     'error',
     'info',

@@ -13,25 +13,25 @@ import {
 const codes = Object.keys(errorCodes) as ErrorCode[];
 
 describe('the table of errors', () => {
-  test('names each by an upper-case word', () => {
+  test('has only upper-case codes that start with ERR_', () => {
     for (const code of codes) expect(code).toMatch(/^ERR(_[A-Z]+)+$/);
   });
 
-  test('never says of an unknown outcome that it may be sent again as it is', () => {
+  test('never allows a plain retry when the outcome is unknown', () => {
     for (const code of codes) {
       const { effect, retry } = errorCodes[code];
       if (effect === 'unknown') expect(retry, code).toMatch(/^(session|never)$/);
     }
   });
 
-  test('keeps retries inside a session for what may have happened already', () => {
+  test('requires a session for a retry only when the outcome is unknown', () => {
     for (const code of codes) {
       const { effect, retry } = errorCodes[code];
       if (retry === 'session') expect(effect, code).toBe('unknown');
     }
   });
 
-  test('has no unknown outcome but these', () => {
+  test('marks exactly these codes as having an unknown outcome', () => {
     expect(codes.filter((code) => errorCodes[code].effect === 'unknown')).toEqual([
       'ERR_OUTCOME_UNKNOWN',
       'ERR_SESSION_LOST',
@@ -43,7 +43,7 @@ describe('the table of errors', () => {
 });
 
 describe('isErrorCode()', () => {
-  test('knows every code and nothing that only looks like one', () => {
+  test('accepts every code and rejects similar strings', () => {
     for (const code of codes) expect(isErrorCode(code)).toBe(true);
     for (const text of ['ERR_NOTHING', 'err_range', '', 'toString', '__proto__', 'constructor']) {
       expect(isErrorCode(text)).toBe(false);
@@ -52,7 +52,7 @@ describe('isErrorCode()', () => {
 });
 
 describe('a ClusterError', () => {
-  test('says what its code says', () => {
+  test('takes its effect and retry from its code', () => {
     const error = new ClusterError('ERR_OUTCOME_UNKNOWN', 'not decided in time');
     expect(error).toBeInstanceOf(Error);
     expect(error.name).toBe('ClusterError');
@@ -64,33 +64,33 @@ describe('a ClusterError', () => {
     ]);
   });
 
-  test('keeps what caused it', () => {
+  test('preserves its cause', () => {
     const cause = new Error('EIO');
     expect(new ClusterError('ERR_DISK_FAILED', 'Cannot sync', { cause }).cause).toBe(cause);
     expect('cause' in new ClusterError('ERR_RANGE', 'No such offset')).toBe(false);
   });
 
-  test('is no AssertionError, nor the other way round: one is handled, the other never', () => {
+  test('is distinct from AssertionError', () => {
     expect(new ClusterError('ERR_RANGE', '')).not.toBeInstanceOf(AssertionError);
     expect(new AssertionError('x')).not.toBeInstanceOf(ClusterError);
   });
 });
 
 describe('assertions', () => {
-  test('pass what holds and stop at what does not, with the claim', () => {
+  test('assert() throws its claim only when the condition is false', () => {
     expect(() => assert(true, 'two is even')).not.toThrow();
     expect(() => assert(false, 'three is even')).toThrow(AssertionError);
     expect(() => assert(false, 'three is even')).toThrow('three is even');
   });
 
-  test('must() gives back everything that is there, 0 and the empty text too', () => {
+  test('must() returns falsy values and throws only for null and undefined', () => {
     for (const value of [0, '', false, Number.NaN]) expect(must(value, 'it is there')).toBe(value);
     for (const value of [null, undefined]) {
       expect(() => must(value, 'it is there')).toThrow(new AssertionError('it is there'));
     }
   });
 
-  test('unreachable() names the value nobody had thought of', () => {
+  test('unreachable() reports the unexpected value', () => {
     expect(() => unreachable('purple' as never)).toThrow(new AssertionError('unreachable: purple'));
   });
 });

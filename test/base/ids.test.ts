@@ -36,29 +36,29 @@ const makers = {
 };
 
 describe.each(Object.entries(makers))('%s()', (_name, make) => {
-  test('passes whole numbers from 0 to 2^53 - 1', () => {
+  test('accepts integers from 0 to 2^53 - 1', () => {
     for (const n of [0, 1, 2 ** 32, Number.MAX_SAFE_INTEGER]) expect(make(n)).toBe(n);
   });
 
-  test.each([-1, 0.5, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY])('stops at %d', (n) => {
+  test.each([-1, 0.5, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY])('throws for %d', (n) => {
     expect(() => make(n)).toThrow(AssertionError);
     expect(() => make(n)).toThrow(`is a safe whole number, not ${n}`);
   });
 });
 
-describe('steps', () => {
-  test('lead to the neighbour and back', () => {
+describe('index and revision arithmetic', () => {
+  test('increments and decrements by one', () => {
     expect(nextIndex(logIndex(41))).toBe(42);
     expect(previousIndex(logIndex(42))).toBe(41);
     expect(nextRevision(revision(0))).toBe(1);
   });
 
-  test('do not lead below the beginning of the log', () => {
+  test('throws when decrementing index 0', () => {
     expect(previousIndex(logIndex(1))).toBe(noIndex);
     expect(() => previousIndex(noIndex)).toThrow(AssertionError);
   });
 
-  test('begin at 0, which is before everything', () => {
+  test('uses 0 for every "none" constant', () => {
     expect([noIndex, noTerm, noRevision, noTime, noLease, noSession]).toEqual([0, 0, 0, 0, 0, 0]);
   });
 });
@@ -84,7 +84,7 @@ describe.each([
     expect(make(good)).toBe(good);
   });
 
-  test.each(bad)('is not "%s": null from the outside, a wrong program from the inside', (text) => {
+  test.each(bad)('rejects "%s": the parser returns null and the constructor throws', (text) => {
     expect(parse(text)).toBeNull();
     expect(() => make(text)).toThrow(AssertionError);
     expect(() => make(text)).toThrow(`a ${what} id is 16 characters of A-Z2-7, not "${text}"`);
@@ -94,13 +94,13 @@ describe.each([
 describe('sameLineage()', () => {
   const one: Lineage = { clusterId: clusterId(good), epoch: 2, epochId: 'x' };
 
-  test('compares all of it', () => {
+  test('compares the cluster id and the epoch', () => {
     expect(sameLineage(one, { ...one })).toBe(true);
     expect(sameLineage(one, { ...one, clusterId: clusterId('BBBBBBBBBBBBBBBB') })).toBe(false);
     expect(sameLineage(one, { ...one, epoch: 3 })).toBe(false);
   });
 
-  test('tells two recoveries apart that were begun at once', () => {
+  test('distinguishes two concurrent recoveries', () => {
     expect(sameLineage(one, { ...one, epochId: 'y' })).toBe(false);
   });
 });

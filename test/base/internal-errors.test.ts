@@ -29,7 +29,7 @@ test.each(['R1', 'D2', 'T3', 'S2', 'C1', 'K5'])('rethrows a broken invariant %s'
   expect(() => setUp().errors.report('native', broken, 'get')).toThrow(broken);
 });
 
-test('contains an assertion about one request', () => {
+test('does not rethrow an assertion that concerns only one request', () => {
   const { errors } = setUp();
   errors.report('native', new AssertionError('W2: progress never falls'), 'watch');
   expect(errors.counts).toEqual([['native', 1]]);

@@ -87,7 +87,7 @@ test.each([
   expect(of(members, changes)).toEqual(expected);
 });
 
-test('what to do next is a command to copy, in backquotes', () => {
+test('the advice contains copyable commands in backquotes', () => {
   const next = (members, changes = {}) =>
     judge({
       clusterName: '~prod',
@@ -104,7 +104,8 @@ test('what to do next is a command to copy, in backquotes', () => {
   expect(next([member(1), member(2), member(3, silent)])).toBe(
     "at 10.0.0.3:8046: `systemctl restart doozerd`; if that does not help, its log says why: `journalctl -u doozerd -n 20`; if a machine is gone for good, on a new machine with the same secrets and TLS options: `doozerd -c '~prod' -l HOST:8046 -a 10.0.0.1:8046`",
   );
-  // After the loss of all folders the nodes may wait for their backup: no quorum is to be given up.
+  // After losing all data directories, the nodes may be waiting for their backup, so do not advise
+  // a forced recovery.
   expect(next([], { leaderAddress: null })).toMatch(/^the log of each says what it waits for/);
   const starting = [member(1), member(2, { part: 'spare' })];
   expect(next(starting, { emptySlots: ['1'] })).toMatch(/^wait: a spare takes/);

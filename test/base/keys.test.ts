@@ -12,7 +12,7 @@ assert all(a < b for a, b in zip(ids, ids[1:]))
 print(len(ids))
 `;
 
-test("UUIDs are valid and rise, as Python's uuid module sees them", () => {
+test("UUIDs are valid and ascending according to Python's uuid module", () => {
   const chance = prng(7);
   const bits = (count: number): number =>
     chance.below(2 ** (count - 32)) * 2 ** 32 + chance.below(2 ** 32);

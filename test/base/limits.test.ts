@@ -4,11 +4,11 @@ import { limits } from '../../src/base/index.ts';
 const named = Object.entries(limits) as [keyof typeof limits, number][];
 
 describe('limits', () => {
-  test.each(named)('%s is a whole number above 0', (_name, value) => {
+  test.each(named)('%s is a positive integer', (_name, value) => {
     expect(Number.isSafeInteger(value) && value > 0).toBe(true);
   });
 
-  test('lie between their own least and most', () => {
+  test('no minimum or default exceeds its maximum', () => {
     const named = limits as Readonly<Record<string, number>>;
     for (const [name, least] of Object.entries(named)) {
       if (!name.endsWith('Min')) continue;
@@ -20,30 +20,30 @@ describe('limits', () => {
     expect(limits.votersMax).toBeLessThanOrEqual(limits.membersMax);
   });
 
-  describe('of bytes nest', () => {
-    test('a request with the largest path and value fits a frame, and so does its answer', () => {
+  describe('size limits are consistent', () => {
+    test('a request or response with the largest path and value fits in a frame', () => {
       expect(limits.valueBytesMax + limits.pathBytesMax).toBeLessThan(limits.frameBytesMax);
     });
 
-    test('a batch that grew by one more answer fits a frame', () => {
+    test('a full batch plus one more response fits in a frame', () => {
       expect(limits.batchBytesMax + limits.valueBytesMax + limits.pathBytesMax).toBeLessThan(
         limits.frameBytesMax,
       );
     });
 
-    test('an append request may go one value beyond its measure and still fits a frame', () => {
+    test('a full append request plus one more value fits in a frame', () => {
       expect(limits.appendBytesMax + limits.valueBytesMax).toBeLessThan(limits.frameBytesMax);
     });
 
-    test('a follower can be sent more than one append request before it answers', () => {
+    test('more than one append request can be in flight to a follower', () => {
       expect(limits.inFlightBytesMax).toBeGreaterThan(limits.appendBytesMax);
     });
 
-    test('what a peer may leave unread holds what may be in flight to it', () => {
+    test('the send buffer of a peer exceeds the in-flight limit', () => {
       expect(limits.unsentPeerBytesMax).toBeGreaterThan(limits.inFlightBytesMax);
     });
 
-    test('a piece of a snapshot leaves room for messages beside it', () => {
+    test('a snapshot chunk takes less than half a frame', () => {
       expect(limits.snapshotPieceBytesMax).toBeLessThan(limits.frameBytesMax / 2);
     });
 
@@ -51,12 +51,12 @@ describe('limits', () => {
       expect(limits.valueBytesMax + limits.pathBytesMax).toBeLessThan(limits.segmentBytes / 8);
     });
 
-    test('what is kept behind a snapshot is less than what calls for the next one', () => {
+    test('the log retained before a snapshot is smaller than the snapshot threshold', () => {
       expect(limits.logKeptBytes).toBeLessThan(limits.snapshotEveryBytes);
     });
   });
 
-  describe('of time nest', () => {
+  describe('time limits are consistent', () => {
     const heartbeatMs = limits.heartbeatTicks * limits.tickMs;
     const electionMs = limits.electionTimeoutTicks * limits.tickMs;
 
@@ -64,20 +64,20 @@ describe('limits', () => {
       expect(electionMs).toBeGreaterThan(2 * heartbeatMs);
     });
 
-    test('the jitter after a closed link ends before the next heartbeat would come', () => {
+    test('the jitter after a closed link is shorter than a heartbeat interval', () => {
       expect(limits.linkHintTicksMax).toBeLessThan(limits.heartbeatTicks);
     });
 
-    test('a request outlives several elections', () => {
+    test('the request timeout covers several elections', () => {
       expect(limits.requestTimeoutMs).toBeGreaterThanOrEqual(4 * electionMs);
     });
 
-    test('nobody is called silent for the length of an election', () => {
+    test('an election cannot make a member time out', () => {
       expect(limits.silenceMinMs).toBeGreaterThanOrEqual(2 * electionMs);
       expect(limits.silenceMinMs).toBeGreaterThanOrEqual(10 * heartbeatMs);
     });
 
-    test('slices of work are short beside a heartbeat', () => {
+    test('work slices are much shorter than a heartbeat interval', () => {
       expect(limits.applySliceMs + limits.snapshotSliceMs).toBeLessThan(heartbeatMs / 4);
     });
   });

@@ -35,7 +35,7 @@ const final: Membership = {
   addresses: addressesOf(a, b, c, d),
 };
 
-/** C leaves for good, D takes its place, and B goes on as a parked learner; E waits. */
+/** D replaces C, B becomes a parked learner, and E remains a learner. */
 const joint: Membership = {
   voters: [a, d],
   outgoing: [a, b, c],
@@ -45,8 +45,8 @@ const joint: Membership = {
   addresses: addressesOf(a, b, c, d, e),
 };
 
-describe('who counts', () => {
-  test('voters of either side of a joint membership count in a majority, learners never', () => {
+describe('member roles', () => {
+  test('both sets of a joint membership are voters, and learners are not', () => {
     expect([a, b, c, d, e].map((id) => isVoter(joint, id))).toEqual([
       true,
       true,
@@ -63,26 +63,26 @@ describe('who counts', () => {
     ]);
   });
 
-  test('who will be a learner next is none yet', () => {
+  test('a demoted voter becomes a learner only in the final membership', () => {
     expect(isLearner(joint, e)).toBe(true);
     expect(isLearner(joint, b)).toBe(false);
     expect(isLearner(finalOf(joint), b)).toBe(true);
   });
 
-  test('membersOf() names each once, voters first', () => {
+  test('lists each member once, voters first', () => {
     expect(membersOf(joint)).toEqual([a, d, b, c, e]);
     expect(membersOf(final)).toEqual([a, b, c, d]);
     expect(membersOf(emptyMembership)).toEqual([]);
   });
 
-  test('a member is who has an address: the same as membersOf()', () => {
+  test('isMember() agrees with the list of members', () => {
     for (const m of [final, joint, finalOf(joint), soleMembership(a, 'x:1'), emptyMembership]) {
       const members = new Set(membersOf(m));
       for (const id of [a, b, c, d, e]) expect(isMember(m, id)).toBe(members.has(id));
     }
   });
 
-  test('a new cluster has one voter, a node without a cluster none', () => {
+  test('a new cluster has one voter, and the empty membership has no members', () => {
     const sole = soleMembership(a, '127.0.0.1:8046');
     expect(sole.voters).toEqual([a]);
     expect(sole.addresses.get(a)).toBe('127.0.0.1:8046');
@@ -91,8 +91,8 @@ describe('who counts', () => {
   });
 });
 
-describe('finalOf()', () => {
-  test('keeps the incoming voters, and demotes those outgoing that shall stay', () => {
+describe('finalising a joint membership', () => {
+  test('keeps the new voters and turns the retained outgoing voters into learners', () => {
     const after = finalOf(joint);
     expect(after.voters).toEqual([a, d]);
     expect(after.learners).toEqual([e, b]);
@@ -100,20 +100,20 @@ describe('finalOf()', () => {
     expect(after.learnersNext).toEqual([]);
   });
 
-  test('forgets who left, with address and parking', () => {
+  test('drops the address and parked status of a removed member', () => {
     const after = finalOf(joint);
     expect([...after.addresses.keys()]).toEqual([a, b, d, e]);
     expect(after.parked).toEqual([b]);
     expect(isMember(after, c)).toBe(false);
   });
 
-  test('leaves the joint membership as it was', () => {
+  test('does not modify the joint membership', () => {
     const before = structuredClone(joint);
     finalOf(joint);
     expect(joint).toEqual(before);
   });
 
-  test('is asked of joint memberships only', () => {
+  test('throws for a membership that is not joint', () => {
     expect(() => finalOf(final)).toThrow(AssertionError);
     expect(() => finalOf(finalOf(joint))).toThrow('only a joint membership has a final one');
   });
@@ -131,23 +131,23 @@ describe('sameMembership()', () => {
     ['an address less', { ...final, addresses: addressesOf(a, b, c) }],
   ];
 
-  test('holds of a copy', () => {
+  test('is true for a copy', () => {
     expect(sameMembership(final, structuredClone(final))).toBe(true);
     expect(sameMembership(joint, structuredClone(joint))).toBe(true);
     expect(sameMembership(emptyMembership, emptyMembership)).toBe(true);
   });
 
-  test('does not mind the order of the addresses', () => {
+  test('ignores the order of the addresses', () => {
     const turned = new Map([...final.addresses].reverse());
     expect(sameMembership(final, { ...final, addresses: turned })).toBe(true);
   });
 
-  test.each(changed)('sees %s, from both sides', (_what, other) => {
+  test.each(changed)('detects %s in either argument', (_what, other) => {
     expect(sameMembership(final, other)).toBe(false);
     expect(sameMembership(other, final)).toBe(false);
   });
 
-  test('tells an empty outgoing side from none', () => {
+  test('distinguishes an empty outgoing set from null', () => {
     expect(sameMembership({ ...final, outgoing: [] }, final)).toBe(false);
   });
 });

@@ -20,7 +20,7 @@ test('a node without a data directory gets a smaller quota, and the option overr
   expect(quotaMib(64, 600, { quotaBytes: 500 * mib })).toBe(500);
 });
 
-test('a tiny process can still take a value and a frame of the largest size', () => {
+test('a tiny process can still accept the largest value and frame', () => {
   const budget = memoryBudget({ heapBytes: 16 * mib, processBytes: 64 * mib });
   expect(budget.quotaBytes).toBeGreaterThan(limits.valueBytesMax);
   expect(budget.uncommittedBytes).toBeGreaterThan(2 * limits.valueBytesMax);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Ring } from '../../src/base/ring.ts';
 
-test('keeps what an array would, over all its pieces', () => {
+test('matches a reference model across chunk boundaries', () => {
   const steps = fc.array(fc.tuple(fc.nat({ max: 1500 }), fc.nat({ max: 1500 })), { maxLength: 12 });
   fc.assert(
     fc.property(fc.nat({ max: 5000 }), steps, (first, rounds) => {
@@ -28,7 +28,7 @@ test('keeps what an array would, over all its pieces', () => {
   );
 });
 
-test('forgets single ones before their turn, and may be empty', () => {
+test('clears single items and can be empty', () => {
   const ring = new Ring<string>(5);
   expect([ring.first, ring.end, ring.at(5)]).toEqual([5, 5, null]);
   for (let i = 5; i < 3000; i++) ring.push(`${i}`);

@@ -8,11 +8,11 @@ function machine() {
   const now = wakefulNow({
     steadyMs: () => clocks.steady,
     wallMs: () => Math.floor(clocks.wall),
-    // The machine's clock goes in steps of 10 ms.
+    // The boot clock has a resolution of 10 ms.
     bootSeconds: () => Math.floor(clocks.boot / 10) / 100,
   });
   const began = now() - clocks.boot;
-  /** @returns how far its clock is ahead by now. */
+  /** Advances the clocks and returns how far the tested clock is ahead of the true time. */
   return ({ ms = 0.7, asleepMs = 0, setMs = 0 }) => {
     clocks.steady += ms;
     clocks.boot += ms + asleepMs;
