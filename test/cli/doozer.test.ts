@@ -3,7 +3,8 @@ import { utf8 } from '../../src/base/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
-import { FakeTerminal, until } from './fake-terminal.ts';
+import { until } from '../support/until.ts';
+import { FakeTerminal } from './fake-terminal.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;

@@ -1,11 +1,13 @@
 // Commands that read standard input, when it is empty or a terminal.
+
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
-import { FakeTerminal, until } from './fake-terminal.ts';
+import { until } from '../support/until.ts';
+import { FakeTerminal } from './fake-terminal.ts';
 import { launcher } from './program.ts';
 
 let cluster: FakeCluster;

@@ -103,12 +103,3 @@ export class FakeTerminal implements Terminal {
     this.#interruption.abort();
   }
 }
-
-/** Waits until `done`, which something else brings about. */
-export async function until(done: () => boolean, what: string): Promise<void> {
-  const deadline = Date.now() + 30_000;
-  while (!done()) {
-    if (Date.now() > deadline) throw new Error(`Waited half a minute for: ${what}`);
-    await new Promise((turn) => setTimeout(turn, 5));
-  }
-}

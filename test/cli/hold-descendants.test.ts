@@ -1,4 +1,5 @@
 // `doozer lock` and `elect` with programs whose descendants outlive them.
+
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../src/connect/index.ts';
@@ -7,7 +8,7 @@ import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../client/fake-server.ts';
 import { isThere } from '../run/runs.ts';
 import { canHideProc, startWithoutProc } from '../run/without-proc.ts';
-import { until } from './fake-terminal.ts';
+import { until } from '../support/until.ts';
 import { startProgram } from './program.ts';
 
 let server: FakeServer;

@@ -1,4 +1,5 @@
 // `doozer lock` with programs that are processes; where its own process matters, it is one, too.
+
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +9,8 @@ import { doozer } from '../../src/cli/doozer.ts';
 import type { Client } from '../../src/connect/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../client/fake-server.ts';
-import { FakeTerminal, until } from './fake-terminal.ts';
+import { until } from '../support/until.ts';
+import { FakeTerminal } from './fake-terminal.ts';
 import { launcher, startProgram } from './program.ts';
 
 let server: FakeServer;

@@ -1,4 +1,5 @@
 // `doozer lock` and `doozer elect` with a made-up terminal, and programs that end when told.
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { textOf } from '../../src/base/index.ts';
 import { Complaint } from '../../src/cli/complaint.ts';
@@ -6,7 +7,8 @@ import { doozer } from '../../src/cli/doozer.ts';
 import type { Client } from '../../src/connect/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../client/fake-server.ts';
-import { type FakeChild, FakeTerminal, until } from './fake-terminal.ts';
+import { until } from '../support/until.ts';
+import { type FakeChild, FakeTerminal } from './fake-terminal.ts';
 
 let server: FakeServer;
 let address: string;

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { limits } from '../../src/base/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
-import { until } from './fake-terminal.ts';
+import { until } from '../support/until.ts';
 import { startProgram } from './program.ts';
 
 let cluster: FakeCluster;

@@ -4,7 +4,8 @@ import { doozer } from '../../src/cli/doozer.ts';
 import { noteWhetherReachable } from '../../src/cli/reachable.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
-import { FakeTerminal, until } from './fake-terminal.ts';
+import { until } from '../support/until.ts';
+import { FakeTerminal } from './fake-terminal.ts';
 
 describe('what is noted beside a watch', () => {
   it('says once that nobody is there, and once that somebody is again', async () => {

@@ -2,7 +2,8 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
-import { FakeTerminal, until } from './fake-terminal.ts';
+import { until } from '../support/until.ts';
+import { FakeTerminal } from './fake-terminal.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;

@@ -1,4 +1,5 @@
 // A secret is known, everything goes wrong that can, and then every byte that was left anywhere is searched for it.
+
 import { type ChildProcess, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -8,7 +9,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { must } from '../../src/base/index.ts';
 import { connect } from '../../src/connect/index.ts';
-import { until } from './fake-terminal.ts';
+import { until } from '../support/until.ts';
 import { startProgram } from './program.ts';
 
 const secret = 'S3same-open_Rw';

@@ -1,9 +1,11 @@
 // The library against real nodes: what the made-up ones of test/client cannot vouch for.
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { textOf, utf8 } from '../../src/base/index.ts';
 import { type Client, count, create, del, get, put, when } from '../../src/connect/index.ts';
 import type { Daemon } from '../../src/daemon/index.ts';
-import { Town, until } from '../daemon/support/town.ts';
+import { Town } from '../daemon/support/town.ts';
+import { until } from '../support/until.ts';
 
 const town = new Town();
 let nodes: Daemon[] = [];
@@ -93,7 +95,7 @@ describe('a client of real nodes', () => {
     const lease = await client.grant(1000, { keep: false });
     await client.set('/let-go', 'x', 0, { lease });
     expect(await client.renew(lease)).toBeGreaterThan(0);
-    await until('the file has gone', async () => (await client.get('/let-go')) === null);
+    await until(async () => (await client.get('/let-go')) === null, 'the file has gone');
     expect(lease.isLost).toBe(true);
     expect(await client.renew(lease.id)).toBe(null);
   });
@@ -193,7 +195,7 @@ describe('a client of real nodes', () => {
         done += 1;
       }
     });
-    await until('a hundred are done', async () => done > 100);
+    await until(async () => done > 100, 'a hundred are done');
     await victim?.stop();
     await Promise.all(counting);
     expect(await bodyOf('/counter')).toBe('400');

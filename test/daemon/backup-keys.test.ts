@@ -8,7 +8,8 @@ import { restoreInto } from '../../src/daemon/index.ts';
 import { openStore } from '../../src/store/index.ts';
 import { silentLogger } from '../server/support/silent.ts';
 import { FakeClock } from '../support/fake-clock.ts';
-import { Town, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { Town } from './support/town.ts';
 
 const town = new Town();
 afterEach(() => town.end());
@@ -27,13 +28,14 @@ test('K2: keys taken through a follower and a replica while the store is gone ar
   const post = ({ address }, count) =>
     fetch(`http://${address}/v1/keys/invoices?form=short&skip=10&n=${count}`, { method: 'POST' });
   const invoices = client.keys('invoices', { form: 'short', skip: 10 });
-  await until('it is copied', async () => (await client.health()).backup.newestMs !== null);
+  await until(async () => (await client.health()).backup.newestMs !== null, 'it is copied');
   expect(await invoices.next()).toBe(1);
 
   renameSync(url, `${url}.away`);
   expect(await (await post(follower, 5)).text()).toBe('2\n3\n4\n5\n6\n');
-  await until('the alarm is raised', async () =>
-    (await client.health()).alarms.some(({ name }) => name === 'keys-not-backed-up'),
+  await until(
+    async () => (await client.health()).alarms.some(({ name }) => name === 'keys-not-backed-up'),
+    'the alarm is raised',
   );
   expect(await (await post(replica, 5)).text()).toBe('7\n8\n9\n10\n11\n');
   for (const refused of await Promise.all([post(follower, 1), post(replica, 1)])) {
@@ -69,7 +71,7 @@ test('a copier process that stops reporting counts as failing', async () => {
     told: ({ report }) => told.push(report),
   });
   copier.start();
-  await until('it has reported', async () => told.length > 0);
+  await until(async () => told.length > 0, 'it has reported');
   clock.pass(limits.backupBehindMs);
   copier.stop();
   expect(told[1]).toMatchObject({ state: 'failing', behindMs: limits.backupSilentMs });

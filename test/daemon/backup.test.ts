@@ -1,4 +1,5 @@
 // A store in a folder whose objects are made older than they are: what is due then, real processes do.
+
 import { mkdirSync, readdirSync, renameSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
@@ -11,7 +12,8 @@ import { openStore } from '../../src/store/index.ts';
 import { startProgram } from '../cli/program.ts';
 import { silentLogger } from '../server/support/silent.ts';
 import { nodeTls } from '../support/certificates.ts';
-import { Town, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { Town } from './support/town.ts';
 
 const town = new Town();
 afterEach(() => town.end());
@@ -38,7 +40,7 @@ test('a node whose certificate is for where others reach it is copied from where
   const { vault, backup } = await storeOf('store');
   const tls = nodeTls('elsewhere');
   await town.start('a', { backup, minVoters: 1, tls, advertise: 'elsewhere.example' });
-  await until('its cluster is in the store', async () => (await findCluster(vault, null)) !== null);
+  await until(async () => (await findCluster(vault, null)) !== null, 'its cluster is in the store');
 });
 
 test('a node tells how its backup is, what is in the way, and that its cluster was replaced', async () => {
@@ -46,11 +48,11 @@ test('a node tells how its backup is, what is in the way, and that its cluster w
   const node = await town.start('a', { backup, minVoters: 1 });
   const client = await town.client(node);
   const health = async () => (await client.health()).backup;
-  await until('it is copied', async () => (await health()).newestMs !== null);
+  await until(async () => (await health()).newestMs !== null, 'it is copied');
   expect(await health()).toMatchObject({ store: folder, state: 'copying', trouble: null });
 
   renameSync(folder, `${folder}.away`);
-  await until('the folder is missed', async () => (await health()).state === 'failing');
+  await until(async () => (await health()).state === 'failing', 'the folder is missed');
   expect(await health()).toMatchObject({
     trouble: expect.stringContaining('mount it'),
     newestMs: expect.any(Number),
@@ -63,7 +65,7 @@ test('a node tells how its backup is, what is in the way, and that its cluster w
   const found = await restore(parts, epoch.claim.lineage, { kind: 'newest' });
   const heir = { epochId: 'E', address: 'b:1', isForced: true };
   await beginNextEpoch(parts, cluster, found, heir, () => found.state);
-  await until('it knows its successor', async () => (await health()).state === 'stopped');
+  await until(async () => (await health()).state === 'stopped', 'it knows its successor');
   await expect(client.set('/a', 'x', -1)).rejects.toMatchObject({ code: 'ERR_SUPERSEDED' });
   expect((await client.health()).alarms).toMatchObject([
     { name: 'superseded', cause: expect.stringContaining('begun at b:1') },
@@ -81,7 +83,7 @@ test('a process of its own restores what the copier stored, and makes a full cop
   for (let i = 0; i < 3; i++) {
     const before = found('/log/').length;
     await client.set('/a', String(i), -1);
-    await until('it is copied', async () => found('/log/').length > before);
+    await until(async () => found('/log/').length > before, 'it is copied');
   }
   const then = Date.now() / 1000 - 2 * 86_400;
   for (const name of found('/log/')) utimesSync(join(folder, name), then, then);
@@ -116,7 +118,7 @@ test('a cluster is replaced by a command of its own, and again where that was in
       name.includes('/log/'),
     );
   const node = await town.start('a', { backup, minVoters: 1 });
-  await until('it is copied', () => found().length > 0);
+  await until(() => found().length > 0, 'it is copied');
   await node.stop();
   const then = Date.now() / 1000 - 3600;
   for (const name of found()) utimesSync(join(folder, name), then, then);
@@ -154,7 +156,7 @@ function copierThatTells(reports) {
   const next = async () => {
     const count = told.length;
     copier.send({ kind: 'tls', tls: null });
-    await until('it is told', async () => told.length > count);
+    await until(async () => told.length > count, 'it is told');
     return told.at(-1).report;
   };
   return { copier, alarms, next };

@@ -1,10 +1,12 @@
 // Nodes that find their cluster by name in a boot cluster, whole and in this process.
+
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/connect/index.ts';
 import { claimAddresses } from '../../src/daemon/address.ts';
 import type { Daemon, DaemonOptions } from '../../src/daemon/index.ts';
-import { read, slots, Town, textOf, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { read, slots, Town, textOf } from './support/town.ts';
 
 const town = new Town();
 let boot: Client;
@@ -43,7 +45,7 @@ async function formed(daemons: readonly Daemon[]): Promise<string> {
   if (first === undefined) return '';
   const client = await town.client(first);
   for (let slot = 1; slot < daemons.length; slot++) await client.set(`/ctl/cal/${slot}`, '', 0);
-  await until('all slots are held', async () => (await slots(client)).every((id) => id !== ''));
+  await until(async () => (await slots(client)).every((id) => id !== ''), 'all slots are held');
   expect(await slots(client)).toHaveLength(daemons.length);
   const ids = new Set<string>();
   for (const daemon of daemons) ids.add(await clusterOf(daemon));
@@ -55,10 +57,10 @@ describe('nodes started with one boot URI', () => {
   test('at once form one cluster, announce themselves, and go on in it after all were down', async () => {
     const all = await Promise.all([0, 1, 2].map((place) => startAt(place)));
     const cluster = await formed(all);
-    await until('all are announced', async () => {
+    await until(async () => {
       const announced = Object.values(await inBoot('/ctl/ns/test/*'));
       return announced.sort().join() === [...addresses].sort().join();
-    });
+    }, 'all are announced');
     expect(Object.values(await inBoot('/ctl/kept/test/*')).sort()).toEqual(
       addresses.map((address) => `${address} ${cluster}`).sort(),
     );

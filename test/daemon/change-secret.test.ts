@@ -2,7 +2,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/connect/index.ts';
 import type { DaemonOptions } from '../../src/daemon/index.ts';
-import { Town, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { Town } from './support/town.ts';
 
 /** Writes one after the other until it is told to end, and then says how many. */
 function writing(client: Client): () => Promise<number> {
@@ -46,12 +47,12 @@ test('the secret of a running cluster is changed node by node, and no write fail
     const stopFirst = writing(first);
     for (const i of nodes.keys()) await startAgain(i, { rw: 'new', ro: '', oldRw: 'old' });
     // Clients still show the old one, and of the nodes none is left that knows only that.
-    await until('only clients show the old secret', async () => {
+    await until(async () => {
       const told = (await first.health()).oldSecrets ?? [];
       const users = told.flatMap((one) => one.users).filter(({ connections }) => connections > 0);
       const programs = users.map(({ program }) => program);
       return programs.includes(client) && !programs.some((one) => one.startsWith('doozerd'));
-    });
+    }, 'only clients show the old secret');
     expect(await stopFirst()).toBeGreaterThan(0);
 
     const second = await town.clientWith({ addresses, secret: 'new', client });

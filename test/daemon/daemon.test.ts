@@ -1,4 +1,5 @@
 // Whole nodes with real parts, in this process: what operators do with them.
+
 import {
   existsSync,
   mkdirSync,
@@ -12,7 +13,8 @@ import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { nodeId } from '../../src/base/index.ts';
 import { addressOf, listenOn } from '../../src/platform/index.ts';
-import { read, slots, Town, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { read, slots, Town } from './support/town.ts';
 
 const town = new Town();
 afterEach(() => town.end());
@@ -63,7 +65,7 @@ describe('a node without data and without an address to attach to', () => {
       const told = await Promise.all(places.map((path) => read(after, path)));
       return told.every((address) => address === second.address);
     };
-    await until('its new address is told', published);
+    await until(published, 'its new address is told');
   });
 });
 
@@ -73,12 +75,13 @@ describe('a node that attaches', () => {
     const second = await town.start('b', { attach: [first.address] });
     const client = await town.client(second);
     const self = await client.self();
-    await until('it hears of itself', async () =>
-      (await client.members()).membership.learners.includes(nodeId(self)),
+    await until(
+      async () => (await client.members()).membership.learners.includes(nodeId(self)),
+      'it hears of itself',
     );
     expect(await slots(client)).toHaveLength(1);
     await client.set('/ctl/cal/1', '', 0);
-    await until('the slot is held', async () => (await slots(client))[1] === self);
+    await until(async () => (await slots(client))[1] === self, 'the slot is held');
     expect((await client.members()).membership.voters).toContain(self);
   });
 
@@ -213,7 +216,7 @@ describe('a node that is told to stop', () => {
       for (; !isOver || count < 20; count++) await client.set(`/w/${i}`, String(count), -1);
       return count;
     });
-    await until('writes are under way', async () => (await read(writers[0], '/w/2')) !== null);
+    await until(async () => (await read(writers[0], '/w/2')) !== null, 'writes are under way');
     const stopped = daemons[which];
     await stopped.stop();
     await stopped.done;
@@ -231,7 +234,7 @@ describe('a node that is told to stop', () => {
     const client = await town.client(first);
     const voter = await town.start('b', { attach, dataFolder: null });
     await client.set('/ctl/cal/1', '', 0);
-    await until('it votes', async () => (await slots(client))[1] !== '');
+    await until(async () => (await slots(client))[1] !== '', 'it votes');
     const spare = await town.start('c', { attach, dataFolder: null });
     const members = async () => [...(await client.members()).membership.addresses.values()];
     expect(await members()).toHaveLength(3);
@@ -257,14 +260,14 @@ test('a node that was removed comes back as a spare under a new id, its old data
   const old = await (await town.client(second)).self();
   await client.changeMembership({ kind: 'remove', id: nodeId(old) }, null);
   const learners = async () => (await client.members()).membership.learners;
-  await until('it is back', async () => (await learners()).some((id) => id !== old));
+  await until(async () => (await learners()).some((id) => id !== old), 'it is back');
   expect(await learners()).toHaveLength(1);
   expect(await learners()).not.toContain(old);
   expect(readdirSync(town.data('b'))).toContain('aside');
-  await until('it answers', async () => {
+  await until(async () => {
     const again = await town.client(second);
     return (await again.self()) !== old;
-  });
+  }, 'it answers');
 });
 
 test('a removed node that finds nobody to come back to can still be stopped', async () => {
@@ -276,7 +279,7 @@ test('a removed node that finds nobody to come back to can still be stopped', as
     null,
   );
   const note = join(town.data('b'), 'rejoin');
-  await until('it is on its way back', async () => existsSync(note));
+  await until(async () => existsSync(note), 'it is on its way back');
   await first.stop();
   await second.stop();
   await second.done;

@@ -1,4 +1,5 @@
 // Folders that rotted while their node was down: what the node does, and what it tells its operator.
+
 import { createHash } from 'node:crypto';
 import {
   cpSync,
@@ -11,7 +12,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
-import { inFolder, slots, Town, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { inFolder, slots, Town } from './support/town.ts';
 
 const town = new Town();
 afterEach(() => town.end());
@@ -51,8 +53,9 @@ describe('a node that lost its vote and term', () => {
     const own = await (await town.client(back)).self();
     expect(before).not.toContain(own);
     expect(existsSync(join(town.data('2'), 'aside/1/state'))).toBe(true);
-    await until('it votes in the place of the one it was', async () =>
-      (await slots(client)).includes(own),
+    await until(
+      async () => (await slots(client)).includes(own),
+      'it votes in the place of the one it was',
     );
     expect(await (await town.client(back)).get('/kept')).not.toBeNull();
   });

@@ -1,4 +1,5 @@
 // A majority is gone for good: one folder goes on as a cluster of its own.
+
 import { mkdirSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { noHash } from '../../src/backup/entries.ts';
@@ -9,7 +10,8 @@ import type { Daemon } from '../../src/daemon/index.ts';
 import { openStore } from '../../src/store/index.ts';
 import { Living } from '../backup/living.ts';
 import { FakeClock } from '../support/fake-clock.ts';
-import { inFolder, read, slots, Town, textOf, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { inFolder, read, slots, Town, textOf } from './support/town.ts';
 
 const town = new Town();
 afterEach(() => town.end());
@@ -48,8 +50,9 @@ test('one of three becomes the cluster, with all it holds, and new members come 
   expect((await later.members()).lineage).toMatchObject({ epoch: 2 });
   expect(await read(later, `/ctl/node/${ids[1]}/addr`)).toBeNull();
   for (const name of ['3', '4']) await town.start(name, { attach: [survivor.address] });
-  await until('new members fill the slots', async () =>
-    (await slots(later)).every((id) => id !== ''),
+  await until(
+    async () => (await slots(later)).every((id) => id !== ''),
+    'new members fill the slots',
   );
   expect(await read(await town.client(survivor), '/kept/7')).toBe('7');
 });
@@ -94,14 +97,14 @@ test('a replica follows its cluster into the new epoch, and not back', async () 
   const listen = first?.address ?? '';
   const survivor = await town.client(await town.start('0', { listen }));
   const write = () => survivor.set('/x', 'new', -1).then(Boolean, () => false);
-  await until('the survivor takes a write', write);
+  await until(write, 'the survivor takes a write');
   const own = { addresses: [replica.address], onlyThese: true };
   const isNew = async () => {
     const reader = await town.clientWith(own).catch(() => null);
     const file = await reader?.get('/x', { local: true }).catch(() => null);
     return textOf(file?.body) === 'new';
   };
-  await until('the replica is in the new epoch', isNew);
+  await until(isNew, 'the replica is in the new epoch');
   await town.start('1', { listen: second?.address ?? '' }).catch(() => {});
   expect(await isNew()).toBe(true);
   const reader = await town.clientWith(own);

@@ -1,6 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { daemonOptions } from '../../src/cli/doozerd-options.ts';
-import { read, Town, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { read, Town } from './support/town.ts';
 
 const mib = 1024 * 1024;
 const town = new Town();
@@ -22,17 +23,17 @@ test('the smallest member sets the quota, and every interface reports it', async
   const client = await only(large);
   const spare = await town.start('small', { attach: [large.address], quotaBytes: 3 * mib });
   await until(
-    'the quota applies',
     async () => (await client.health()).memory.quotaBytes === 3 * mib,
+    'the quota applies',
   );
   await write(client, 0, 5);
-  await until('the early alarm', hasAlarm(client, 'memory-low'));
+  await until(hasAlarm(client, 'memory-low'), 'the early alarm');
   await write(client, 5, 6);
   await expect(client.set('/more', '')).rejects.toMatchObject({
     code: 'ERR_QUOTA_EXCEEDED',
     message: expect.stringContaining(`the node at ${spare.address} allows 3.0 MiB`),
   });
-  await until('the alarm', hasAlarm(client, 'memory-full'));
+  await until(hasAlarm(client, 'memory-full'), 'the alarm');
   const put = await fetch(`http://${large.address}/v1/tree/more`, { method: 'PUT', body: 'x' });
   expect([put.status, await put.text()]).toEqual([507, expect.stringContaining('-quota')]);
   const metrics = await (await fetch(`http://${large.address}/metrics`)).text();
@@ -40,7 +41,7 @@ test('the smallest member sets the quota, and every interface reports it', async
   expect(metrics).toMatch(/doozer_memory_used_bytes 31\d{5}\n/);
   for (let i = 0; i < 3; i++) await client.delete(`/data/${i}`, -1);
   await client.set('/more', '');
-  await until('no alarm', async () => !(await hasAlarm(client, 'memory-full')()));
+  await until(async () => !(await hasAlarm(client, 'memory-full')()), 'no alarm');
 });
 
 test('a member or replica that is too small for the data does not start', async () => {
@@ -65,15 +66,17 @@ test('a replica stops reading when the data outgrows it, and reloads once the da
   });
   const local = await only(replica);
   await write(client, 0, 30);
-  await until('the alarm', hasAlarm(local, 'memory-too-small'));
+  await until(hasAlarm(local, 'memory-too-small'), 'the alarm');
   expect((await local.health()).memory.usedBytes).toBeLessThan(10 * mib);
   for (let i = 0; i < 30; i++) await client.delete(`/data/${i}`, -1);
   const revision = await client.set('/after', 'deleted');
-  await until('it has caught up', () =>
-    local.status().then(
-      (status) => status.revision >= revision,
-      () => false,
-    ),
+  await until(
+    () =>
+      local.status().then(
+        (status) => status.revision >= revision,
+        () => false,
+      ),
+    'it has caught up',
   );
   expect(await read(local, '/after')).toBe('deleted');
 });
@@ -91,7 +94,7 @@ test('the watches of all connections together are bounded', async () => {
     const metrics = await (await fetch(`http://${node.address}/metrics`)).text();
     return Number(/^doozer_waits (\d+)/m.exec(metrics)[1]);
   };
-  await until('all watches run', async () => (await waits()) === 2048);
+  await until(async () => (await waits()) === 2048, 'all watches run');
   const response = await fetch(`http://${node.address}/v1/watch?glob=/more`);
   expect([response.status, await response.text()]).toEqual([
     503,

@@ -1,9 +1,11 @@
 // Nodes started with one list, whole and in this process.
+
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { claimAddresses } from '../../src/daemon/address.ts';
 import type { Daemon, DaemonOptions } from '../../src/daemon/index.ts';
-import { slots, Town, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { slots, Town } from './support/town.ts';
 
 const town = new Town();
 let seeds: string[];
@@ -20,10 +22,10 @@ async function allVote(daemons: readonly Daemon[], secret = ''): Promise<string>
   const clusters = new Set<string>();
   for (const daemon of daemons) {
     const client = await town.clientWith({ addresses: [daemon.address], secret });
-    await until('all slots are held', async () => {
+    await until(async () => {
       const held = await slots(client);
       return held.length === 3 && held.every((id) => id !== '');
-    });
+    }, 'all slots are held');
     const { lineage, membership } = await client.members();
     expect([...membership.addresses.values()].sort()).toEqual(seeds);
     clusters.add(lineage?.clusterId ?? '');

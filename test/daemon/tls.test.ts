@@ -14,7 +14,8 @@ import {
 } from '../../src/protocol/doozer/index.ts';
 import { FakeTerminal } from '../cli/fake-terminal.ts';
 import { nodeTls, pemFile, pemFiles } from '../support/certificates.ts';
-import { read, slots, Town, until } from './support/town.ts';
+import { until } from '../support/until.ts';
+import { read, slots, Town } from './support/town.ts';
 
 const town = new Town();
 let nodes: Daemon[] = [];
@@ -29,7 +30,7 @@ beforeAll(async () => {
     nodes.push(await town.start(String(i + 1), { tls: nodeTls(name), attach: [first.address] }));
     await client.set(`/ctl/cal/${i + 1}`, '', 0);
   }
-  await until('all slots are held', async () => (await slots(client)).every((id) => id !== ''));
+  await until(async () => (await slots(client)).every((id) => id !== ''), 'all slots are held');
 });
 afterAll(() => town.end());
 

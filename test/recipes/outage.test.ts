@@ -1,6 +1,8 @@
 // The recipes share one outage, because it must outlast their leases of ten seconds.
+
 import { afterAll, expect, test } from 'vitest';
-import { Town, until } from '../daemon/support/town.ts';
+import { Town } from '../daemon/support/town.ts';
+import { until } from '../support/until.ts';
 import { addJobs, startRecipe } from './run.ts';
 
 const town = new Town();
@@ -13,9 +15,9 @@ test('every recipe continues after an outage that ends its lease', {
   const client = await town.client(node);
   const run = (name: string, ...args: string[]) => startRecipe(node.address, name, ...args);
   const queued = (path: string, count: number) =>
-    until(`${count} entries in ${path}`, async () => {
+    until(async () => {
       return (await client.walk(`${path}/*`).toArray()).length === count;
-    });
+    }, `${count} entries in ${path}`);
 
   const lock = await client.lock('/locks/clean-up', { lengthMs: 3_600_000 });
   const [config, flags, cron, one] = [
@@ -40,7 +42,7 @@ test('every recipe continues after an outage that ends its lease', {
   expect(await add.ended).toMatch(/ERR_UNREACHABLE.*\n1$/s);
   await one.prints('one no longer leads');
   // The waiters print nothing until their own cleanup has timed out, so a lease of the test shows when theirs end.
-  await until('the leases have ended', async () => probe.isLost);
+  await until(async () => probe.isLost, 'the leases have ended');
 
   await town.start('0', { listen: node.address });
   const revision = await client.nop();
@@ -59,10 +61,10 @@ test('every recipe continues after an outage that ends its lease', {
   ]);
 
   await until(
-    'a leader writes',
     async () => ((await client.get('/report'))?.revision ?? 0) > revision,
+    'a leader writes',
   );
-  await until('both copies campaign', async () => {
+  await until(async () => {
     const entries = await client.walk('/leader/report/*').toArray();
     return (
       entries
@@ -70,11 +72,11 @@ test('every recipe continues after an outage that ends its lease', {
         .sort()
         .join() === 'one,two'
     );
-  });
+  }, 'both copies campaign');
 
   jobs.push('after the outage');
   await client.createNumbered('/jobs/todo/', 'after the outage');
-  await until('no job is left', async () => (await client.stat('/jobs')) === null);
+  await until(async () => (await client.stat('/jobs')) === null, 'no job is left');
   await worker.prints(`does ${jobs.at(-1)}`);
   const done = worker.lines().filter((line) => line.startsWith('does '));
   expect(done.sort()).toEqual(jobs.map((job) => `does ${job}`).sort());

@@ -1,8 +1,10 @@
 // The programs of docs/recipes, in real processes.
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../src/connect/index.ts';
-import { Town, until } from '../daemon/support/town.ts';
+import { Town } from '../daemon/support/town.ts';
+import { until } from '../support/until.ts';
 import { addJobs, folder, startRecipe } from './run.ts';
 
 const town = new Town();
@@ -59,10 +61,10 @@ test('the second leader works when the first is gone', async () => {
   const one = run('leader', 'one');
   await one.prints('one leads');
   const two = run('leader', 'two');
-  await until('two stands', async () => {
+  await until(async () => {
     const places = await client.list('/leader/report').toArray();
     return places.length === 2;
-  });
+  }, 'two stands');
   // A backlog of candidates behind it does not delay the takeover.
   const lease = await client.grant(60_000);
   await Promise.all(
@@ -73,7 +75,7 @@ test('the second leader works when the first is gone', async () => {
   const [held] = await client.walk('/leader/report/*').toArray();
   await client.revoke(held?.lease ?? 0);
   await two.prints('two leads');
-  await until('two works', async () => (await client.get('/report'))?.text().startsWith('by two'));
+  await until(async () => (await client.get('/report'))?.text().startsWith('by two'), 'two works');
 });
 
 test('a job of all machines is done once', async () => {
@@ -81,8 +83,8 @@ test('a job of all machines is done once', async () => {
   const lock = await client.lock('/locks/clean-up');
   const machines = Array.from({ length: 4 }, () => run('cron').ended);
   await until(
-    'all wait',
     async () => (await client.list('/locks/clean-up').toArray()).length === 5,
+    'all wait',
   );
   await lock.release();
   const results = (await Promise.all(machines)).sort();
@@ -95,7 +97,7 @@ test('each job is done, by one worker or another', async () => {
   await worker.prints('does first');
   expect(await run('queue', 'add', 'second').ended).toMatch(/\n0$/);
   await worker.prints('does second');
-  await until('none is left', async () => (await client.stat('/jobs/todo')) === null);
+  await until(async () => (await client.stat('/jobs/todo')) === null, 'none is left');
 });
 
 test.each([
@@ -107,10 +109,10 @@ test.each([
     const jobs = await addJobs(client, 61);
     const before = await logLength();
     const workers = Array.from({ length: count }, () => run('queue', 'work'));
-    await until('no job is left', async () => (await client.stat('/jobs')) === null);
+    await until(async () => (await client.stat('/jobs')) === null, 'no job is left');
     expect((await logLength()) - before).toBeLessThanOrEqual(jobs.length * entriesPerJob);
     const lines = () => workers.flatMap((worker) => worker.lines());
-    await until('all output has arrived', () => lines().length >= jobs.length);
+    await until(() => lines().length >= jobs.length, 'all output has arrived');
     expect(lines().sort()).toEqual(jobs.map((job) => `does ${job}`).sort());
   },
 );

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { onTestFinished } from 'vitest';
 import type { Client } from '../../src/connect/index.ts';
-import { until } from '../daemon/support/town.ts';
+import { until } from '../support/until.ts';
 
 export const folder = new URL('../../docs/recipes/', import.meta.url);
 
@@ -29,11 +29,11 @@ export function startRecipe(address: string, name: string, ...args: string[]) {
     await ended;
   });
   const prints = (text: string) =>
-    until(`${name} prints "${text}"`, async () => {
+    until(async () => {
       if (output.includes(text)) return true;
       if (hasEnded) throw new Error(`${name} exited before it printed "${text}":\n${output}`);
       return false;
-    });
+    }, `${name} prints "${text}"`);
   return { ended, kill, prints, lines: () => output.split('\n').slice(0, -1) };
 }
 

@@ -1,7 +1,9 @@
 // A cluster with one node of each kind that a client may meet.
+
 import type { Client } from '../../../src/connect/index.ts';
 import type { Daemon, DaemonOptions } from '../../../src/daemon/index.ts';
-import { slots, Town, until } from '../../daemon/support/town.ts';
+import { slots, Town } from '../../daemon/support/town.ts';
+import { until } from '../../support/until.ts';
 import { fill } from './template.ts';
 import { Wire } from './wire.ts';
 
@@ -48,7 +50,7 @@ export class FourKinds {
     const attached = { ...options, attach: [leader.address] };
     const vote = async (slot: string) => {
       await client.set(`/ctl/cal/${slot}`, '', 0);
-      await until('the slot is held', async () => !(await slots(client)).includes(''));
+      await until(async () => !(await slots(client)).includes(''), 'the slot is held');
     };
     const follower = await town.start('follower', attached);
     await vote('1');
@@ -95,11 +97,11 @@ async function used(daemon: Daemon): Promise<Wire> {
 /** Until every node has told of itself what it tells once, each voter that it is one: then nobody writes any more. */
 async function quiet(client: Client): Promise<void> {
   const wanted = { addr: 4, hostname: 4, version: 4, writable: 3 };
-  await until('no node has anything to tell', async () => {
+  await until(async () => {
     const names: string[] = [];
     for await (const { path } of client.walk('/ctl/node/*/*')) names.push(path);
     return Object.entries(wanted).every(
       ([name, count]) => names.filter((path) => path.endsWith(`/${name}`)).length === count,
     );
-  });
+  }, 'no node has anything to tell');
 }

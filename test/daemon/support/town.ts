@@ -6,6 +6,7 @@ import { doozerd } from '../../../src/cli/doozerd.ts';
 import { type Client, type ConnectOptions, connect } from '../../../src/connect/index.ts';
 import { type Daemon, type DaemonOptions, startDaemon } from '../../../src/daemon/index.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
+import { until } from '../../support/until.ts';
 
 /** Real nodes in this process, on free ports, with their folders in one that goes at the end. */
 export class Town {
@@ -48,7 +49,7 @@ export class Town {
       all.push(await this.start(String(i), { ...options, attach: [first.address] }));
       await client.set(`/ctl/cal/${i}`, '', 0);
     }
-    await until('all slots are held', async () => (await slots(client)).every((id) => id !== ''));
+    await until(async () => (await slots(client)).every((id) => id !== ''), 'all slots are held');
     return all;
   }
 
@@ -116,13 +117,4 @@ export const textOf = (bytes: Uint8Array | undefined): string =>
 export async function read(client: Client, path: string): Promise<string | null> {
   const file = await client.get(path);
   return file === null ? null : textOf(file.body);
-}
-
-/** Looks again and again; what never comes is the test's own time running out. */
-export async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const givenUpAt = Date.now() + 45_000;
-  while (!(await holds())) {
-    if (Date.now() > givenUpAt) throw new Error(`never came: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
 }
