@@ -1,15 +1,20 @@
-/** A timer that was set. */
+/** A handle for a scheduled callback. */
 export type Timer = {
-  /** It will not fire any more. May be called at any time, also after it fired. */
+  /** Cancels the timer. Safe to call at any time, even after the timer has fired. */
   readonly cancel: () => void;
 };
 
-/** A steady clock. Wall time plays no part in anything a cluster decides. */
+/** A monotonic clock. No cluster decision depends on wall-clock time. */
 export type Clock = {
-  /** Milliseconds since some fixed moment, with fractions; never falls. A client's also counts while the machine sleeps. */
+  /**
+   * Returns fractional milliseconds since an arbitrary origin. Never decreases. A client's clock
+   * also advances while the machine sleeps.
+   */
   readonly now: () => number;
-  /** Calls `then` once, no sooner than after `ms` milliseconds. Does not keep the process alive alone. */
+  /**
+   * Calls `then` once, after at least `ms` milliseconds. The timer does not keep the process alive.
+   */
   readonly after: (ms: number, then: () => void) => Timer;
-  /** Calls `then` once, in a later turn of the event loop, after waiting input was read. */
+  /** Calls `then` once, in a later event loop iteration, after pending input has been read. */
   readonly soon: (then: () => void) => void;
 };

@@ -1,19 +1,29 @@
 /** Opens connections to nodes, for the client library. */
 export type Dial = {
-  /** Opens a connection to host:port; the promise is rejected with ERR_UNREACHABLE after `timeoutMs`. */
+  /** Connects to host:port. Rejects with ERR_UNREACHABLE after `timeoutMs`. */
   readonly connect: (address: string, timeoutMs: number) => Promise<Socket>;
 };
 
-/** A message connection, client's side. */
+/** The client side of a message-oriented connection. */
 export type Socket = {
-  /** One message, whole. What cannot be sent is lost with the connection; `onClose` tells. */
+  /**
+   * Sends one complete message. If sending fails, the connection closes and `onClose` reports it.
+   */
   readonly send: (bytes: Uint8Array) => void;
-  /** Called for each whole message, in order. The bytes are the receiver's to keep. */
+  /**
+   * Registers a handler for complete messages, which arrive in order. The handler may retain the
+   * bytes.
+   */
   readonly onMessage: (handler: (bytes: Uint8Array) => void) => void;
-  /** Called when a slow message made progress, in either direction. Absent: only whole messages are seen. */
+  /**
+   * Registers a handler for progress on a slow message in either direction. Absent if the transport
+   * only reports complete messages.
+   */
   readonly onProgress?: (handler: () => void) => void;
-  /** Called once; `reason` is for people. */
+  /**
+   * Registers a handler that is called once when the connection closes. `reason` is human-readable.
+   */
   readonly onClose: (handler: (reason: string) => void) => void;
-  /** Ends the connection; `onClose` is still called. May be called twice. */
+  /** Closes the connection and triggers `onClose`. Idempotent. */
   readonly close: () => void;
 };

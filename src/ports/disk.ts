@@ -1,55 +1,65 @@
-/** What reading takes of a file. */
+/** The read-only operations of a file. */
 export type ReadableFile = {
-  /** Bytes from `position` on, `length` of them or fewer at the end of the file. */
+  /** Reads `length` bytes at `position`, or fewer at the end of the file. */
   readonly read: (position: number, length: number) => Promise<Uint8Array>;
-  /** Bytes in the file now. */
+  /** Returns the current file size in bytes. */
   readonly size: () => Promise<number>;
 };
 
-/** An open file. One caller at a time; the bytes given are not changed until the promise settles. */
+/**
+ * An open file. Calls must not overlap, and buffers must not be modified until the promise settles.
+ */
 export type DiskFile = ReadableFile & {
-  /** Writes all of `parts`, one after the other, from `position` on. Not durable before `sync`. */
+  /** Writes all the buffers consecutively, starting at `position`. Not durable until `sync`. */
   readonly write: (position: number, parts: readonly Uint8Array[]) => Promise<void>;
   /**
-   * Makes what was written durable, and the size. Once this has failed nothing is known of what
-   * reached the disk: the process must end and read back (fsyncgate; Rebello et al., ATC 2020).
+   * Makes the written data and the file size durable. After a failure the state on disk is unknown,
+   * so the process must exit and recover (fsyncgate; Rebello et al., ATC 2020).
    */
   readonly sync: () => Promise<void>;
-  /** Cuts the file, or lengthens it with zeros, to `size` bytes. Not durable before `sync`. */
+  /** Shrinks the file to `size` bytes, or extends it with zeros. Not durable until `sync`. */
   readonly truncate: (size: number) => Promise<void>;
-  /** Gives the file back. Makes nothing durable. May be called once. */
+  /** Closes the file without syncing it. Call at most once. */
   readonly close: () => Promise<void>;
 };
 
-/** A folder that is held by this process alone. */
+/** An exclusive lock on a directory, held by this process. */
 export type DiskLock = {
-  /** Others may take the folder from now on. May be called twice. */
+  /** Releases the lock. Idempotent. */
   readonly release: () => Promise<void>;
 };
 
 /**
- * A folder on a disk. Paths are relative to it, with `/`. Every failure but "not there" is a
- * `ClusterError` ERR_DISK_FAILED that names the file and the operation; its cause has the `code`.
+ * A directory on disk. Paths are relative to it and use `/`. Every failure except a missing file
+ * throws a `ClusterError` ERR_DISK_FAILED that names the file and the operation. Its cause carries
+ * the system error `code`.
  */
 export type Disk = {
-  /** For people: where it is. */
+  /** The location, for use in messages. */
   readonly name: string;
-  /** `create`: made new and empty, fails if it exists. `write`: exists. `read`: exists. `null`: not there. */
+  /**
+   * Opens a file. `create` makes a new, empty file and fails if it exists. `write` and `read` open
+   * an existing file and return `null` if it is missing.
+   */
   readonly open: (path: string, how: 'create' | 'write' | 'read') => Promise<DiskFile | null>;
-  /** Names in a folder, sorted; empty when it does not exist. */
+  /** Returns the sorted names in a directory, or an empty list if the directory does not exist. */
   readonly list: (folder: string) => Promise<readonly string[]>;
-  /** Whether a file or folder of this name is there. */
+  /** Returns true if a file or directory exists at `path`. */
   readonly exists: (path: string) => Promise<boolean>;
-  /** Makes the folder and its parents, durably. */
+  /** Durably creates the directory and its parents. */
   readonly makeFolder: (folder: string) => Promise<void>;
-  /** Replaces `to` at once. Durable after `syncFolder` of both folders. */
+  /** Atomically replaces `to`. Durable once both directories have been synced. */
   readonly rename: (from: string, to: string) => Promise<void>;
-  /** A file or a whole folder; nothing if it is not there. */
+  /** Removes a file, or a directory recursively. Does nothing if the path does not exist. */
   readonly remove: (path: string) => Promise<void>;
-  /** Makes the names in a folder durable. `''` is the disk's own folder. */
+  /** Makes a directory's entries durable. Pass `''` for the root directory. */
   readonly syncFolder: (folder: string) => Promise<void>;
-  /** Bytes that may still be written; `null` where nobody can say. */
+  /** Returns the free space in bytes, or `null` if it is unknown. */
   readonly free?: () => Promise<number | null>;
-  /** Takes the folder for this process. @throws ERR_LOCKED naming the process that holds it. */
+  /**
+   * Locks the directory for this process.
+   *
+   * @throws ERR_LOCKED, naming the process that holds the lock.
+   */
   readonly lock: (path: string) => Promise<DiskLock>;
 };

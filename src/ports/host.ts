@@ -2,28 +2,31 @@ import type { Alarms, LogLevel } from '../base/index.ts';
 import type { BackupHealth } from '../protocol/client/index.ts';
 
 /**
- * The process and machine that a node runs in, as its operator sees and turns them. One for all lives of a
- * process.
+ * Status and operator controls of the process and machine that a node runs in. Shared by all node
+ * instances of a process.
  */
 export type Host = {
-  /** Since the process was started. */
+  /** Returns the time since the process started. */
   readonly uptimeMs: () => number;
-  /** As of a few seconds ago; `null` where nobody can say. */
+  /** Returns disk usage as of a few seconds ago. Unknown values are `null`. */
   readonly disk: () => { readonly freeBytes: number | null; readonly dataBytes: number | null };
-  /** What it took lately to make the log durable, in the mean; `null`: nothing was saved. */
+  /** Returns the mean duration of recent log syncs, or `null` if nothing has been saved. */
   readonly syncMs: () => number | null;
-  /** A duration that several recent saves of the log reached, or that the save in progress has; 0: none. */
+  /**
+   * Returns a duration reached by several recent log saves or by the save in progress, or 0 if
+   * there is none.
+   */
   readonly sustainedSyncMs: () => number;
-  /** What the machine's clock shows, since 1970: for people, nothing is decided by it. */
+  /** Returns the wall-clock time in Unix milliseconds. For display only. */
   readonly clockMs: () => number;
-  /** `null`: nothing is copied from here. */
+  /** Returns the backup status, or `null` if this node does not write backups. */
   readonly backup: () => BackupHealth | null;
-  /** Lines of the log that could not be written. */
+  /** Returns the number of log lines that could not be written. */
   readonly lostLogLines: () => number;
-  /** How much is logged now. */
+  /** Returns the current log level. */
   readonly logLevel: () => LogLevel;
-  /** Holds until the next call or the end of the process. */
+  /** Sets the log level until the next call or until the process exits. */
   readonly setLogLevel: (level: LogLevel) => void;
-  /** What is the matter here, whoever found out. */
+  /** This node's alarms, from all components. */
   readonly alarms: Alarms;
 };

@@ -1,3 +1,7 @@
+// Interfaces to the outside world: disk, network, clock, randomness, logging and object storage.
+// This module contains only types. Other modules receive these as dependencies, so the same code
+// runs on the real system and in the deterministic simulator. The doc comments are the contract
+// that every implementation must meet.
 export type { Clock, Timer } from './clock.ts';
 export type { Dial, Socket } from './connection.ts';
 export type { Disk, DiskFile, DiskLock, ReadableFile } from './disk.ts';

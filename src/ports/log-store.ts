@@ -2,86 +2,110 @@ import type { BootNumber, LogIndex } from '../base/index.ts';
 import type { Entry, HardState, Persist, Position, SnapshotMeta } from '../raft/index.ts';
 import type { Upkeep } from './upkeep.ts';
 
-/** What a restart found on disk. All of it is durable again. */
+/** The state recovered from disk at startup. All of it is durable. */
 export type Recovered = {
-  /** The last term and vote that were made durable. */
+  /** The last durable term and vote. */
   readonly hardState: HardState;
-  /** This start's number, raised durably. */
+  /** The boot number of this start, already incremented on disk. */
   readonly boot: BootNumber;
-  /** The newest whole snapshot, or a meta of index 0 with an empty membership. */
+  /** The latest intact snapshot. If there is none, this has index 0 and an empty membership. */
   readonly snapshot: SnapshotMeta;
-  /** From `snapshot.index + 1`, without a gap. */
+  /** Consecutive entries, starting at `snapshot.index + 1`. */
   readonly entries: readonly Entry[];
-  /** Evidence of something promised that cannot be shown any more (consensus 11). */
+  /**
+   * A position that the node may have acknowledged but can no longer read from its log, or `null`.
+   */
   readonly suspect: Position | null;
 };
 
-/** What a reader gets of the log. Entries as `encodeEntry` writes them, from the one after `after` on, without a gap. */
+/**
+ * The result of a log read: consecutive entries following the position `after`, as encoded by
+ * `encodeEntry`.
+ */
 export type LogPiece =
   | { readonly kind: 'entries'; readonly entries: readonly Uint8Array[] }
-  /** The log begins after that position. */
+  /** The requested position is before the start of the log. */
   | { readonly kind: 'compacted' }
-  /** It holds another entry there. */
+  /** The log has a different entry at the requested position. */
   | { readonly kind: 'diverged' };
 
-/** The durable log of one node. One writer; calls never overlap, but for `read`. */
+/**
+ * The durable log of one node. It has a single writer, and only `read` may overlap with other
+ * calls.
+ */
 export type LogStore = {
   /**
    * Makes `batch` durable.
    *
-   * Order on disk: snapshot (as the new base of the log), hard state, truncation, entries. When
-   * the promise resolves a power cut cannot lose any of it. One sync serves all entries.
+   * The write order is: snapshot (as the new base of the log), hard state, truncation, entries.
+   * Once the promise resolves, all of it survives a power failure. A single sync covers all
+   * entries.
    *
-   * @throws ERR_DISK_FAILED when the disk refuses: the node must stop, what reached the disk is
-   *   unknown.
+   * @throws ERR_DISK_FAILED on an I/O error. The node must stop, because the state on disk is
+   * unknown.
    */
   readonly save: (batch: Persist) => Promise<void>;
-  /** Entries through `index` are covered by a durable snapshot; their segments may go. */
+  /**
+   * Allows the segments up to `through` to be removed. A durable snapshot must cover those entries.
+   */
   readonly compact: (through: LogIndex) => Promise<void>;
   /**
-   * Entries after `after`, through `through` at most: about `bytesMax` bytes of them, or a single larger
-   * one. None: `after` is at `through` or beyond. `through` is committed, and durable here (the core's
-   * `durableIndex`): what is committed may still have to replace an older end of this log. Never makes the
-   * log fail, and may be called at any time, by several at once. Absent where there is no disk.
+   * Reads the entries after `after`, up to and including `through`. Returns about `bytesMax` bytes
+   * or a single larger entry, and no entries if `after` is at or beyond `through`.
+   *
+   * `through` must be both committed and locally durable (Raft's `durableIndex`), because committed
+   * entries may still have to replace a stale tail of this log. Reads may run concurrently at any
+   * time and never put the log into a failed state. Absent on a node without a disk.
    */
   readonly read?: (after: Position, through: LogIndex, bytesMax: number) => Promise<LogPiece>;
-  /** Waits for what is under way and closes the files. Nothing may be called afterwards. */
+  /** Waits for pending operations and closes the files. No method may be called afterwards. */
   readonly stop: () => Promise<void>;
-  /** Absent where there is no disk. */
+  /** Disk maintenance. Absent on a node without a disk. */
   readonly upkeep?: Upkeep;
 };
 
-/** A snapshot being written aside. Nobody sees it before `finish`. */
+/** A snapshot that is being written. It is not visible until `finish`. */
 export type SnapshotSink = {
-  /** Adds bytes to the end. One call at a time; they are not changed until the promise settles. */
+  /**
+   * Appends bytes. Calls must not overlap, and the buffer must not be modified until the promise
+   * settles.
+   */
   readonly write: (bytes: Uint8Array) => Promise<void>;
-  /** Synced, renamed, its folder synced; then older ones are removed. */
+  /** Syncs the file, renames it and syncs its directory, then removes older snapshots. */
   readonly finish: () => Promise<void>;
-  /** Gives it up; what was written is removed. */
+  /** Abandons the snapshot and removes the partial data. */
   readonly abort: () => Promise<void>;
 };
 
-/** A durable snapshot, open for reading. It stays readable until closed, also when it is replaced. */
+/**
+ * A durable snapshot, open for reading. It stays readable until closed, even if a newer one
+ * replaces it.
+ */
 export type SnapshotSource = {
-  /** What it stands for. */
+  /** The log position and membership of the snapshot. */
   readonly meta: SnapshotMeta;
   /** Size of the encoded state. */
   readonly bytes: number;
-  /** Bytes from `position` on, `length` of them or fewer at the end. @throws ERR_DISK_CORRUPT when they cannot be read. */
+  /**
+   * Reads `length` bytes at `position`, or fewer at the end.
+   *
+   * @throws ERR_DISK_CORRUPT if the bytes cannot be read.
+   */
   readonly read: (position: number, length: number) => Promise<Uint8Array>;
-  /** Gives it back. */
+  /** Closes the snapshot. */
   readonly close: () => Promise<void>;
 };
 
 /** The durable snapshots of one node. */
 export type SnapshotStore = {
-  /** Begins a snapshot of the state at `meta`. At most one is written at a time. */
+  /** Starts writing a snapshot of the state at `meta`. Only one may be written at a time. */
   readonly begin: (meta: SnapshotMeta) => Promise<SnapshotSink>;
-  /** The newest durable snapshot, or `null`. */
+  /** Opens the latest durable snapshot, or returns `null` if there is none. */
   readonly newest: () => Promise<SnapshotSource | null>;
   /**
-   * Begins to keep a state that turned out to be wrong, for people. It is never a snapshot of this
-   * store. `null`: enough are kept already. Absent: this store keeps none.
+   * Starts saving a diverged state for later diagnosis. The store never uses it as a snapshot.
+   * Returns `null` if the limit of such files has been reached. Absent if the store does not
+   * support this.
    */
   readonly setAside?: (meta: SnapshotMeta) => Promise<SnapshotSink | null>;
 };

@@ -1,16 +1,22 @@
-/** What a line is about: the glossary's names, and values that are neither secret nor a file's body. */
+/**
+ * Structured fields of a log line. Use the glossary's terms as keys. Never include secrets or file
+ * contents.
+ */
 export type LogFields = Readonly<
   Record<string, string | number | boolean | null | readonly string[]>
 >;
 
-/** Where a room says what happened. Never secrets, never values; paths are fine. */
+/** A structured logger. Paths may be logged, but secrets and values must not be. */
 export type Logger = {
-  /** Someone must look: a broken invariant, corrupt data, a disk. */
+  /**
+   * Logs a problem that needs an operator, such as a violated invariant, corrupt data or a disk
+   * error.
+   */
   readonly error: (fields: LogFields, message: string) => void;
-  /** The state of the cluster changed. A normal day fits a screen. */
+  /** Logs a change of cluster state. A normal day's output should fit on one screen. */
   readonly info: (fields: LogFields, message: string) => void;
-  /** The rest; off by default. */
+  /** Logs diagnostic detail. Disabled by default. */
   readonly debug: (fields: LogFields, message: string) => void;
-  /** The same, with `fields` on every line. */
+  /** Returns a logger that adds `fields` to every line. */
   readonly child: (fields: LogFields) => Logger;
 };

@@ -1,48 +1,55 @@
-/** An object as a listing shows it. */
+/** An entry of an object listing. */
 export type StoredObject = {
-  /** As it was stored. */
+  /** The full object name. */
   readonly name: string;
-  /** Its length. */
+  /** The size in bytes. */
   readonly bytes: number;
-  /** When it was stored, by the store's clock, in ms since 1970. */
+  /** The time of the write in Unix milliseconds, by the store's clock. */
   readonly storedMs: number;
 };
 
 /**
- * Where backups are kept: a folder or a bucket. Objects come whole or not at all, and a name is never given to other
- * bytes. Names are words of `A-Za-z0-9._=-` joined by `/`; none begins with a dot, and none is another one's folder.
+ * Storage for backups: a directory or a bucket. Writes are atomic, and a name is never reused for
+ * different contents. A name consists of components of `A-Za-z0-9._=-` joined by `/`. No component
+ * starts with a dot, and no name is the directory of another.
  *
- * Every call fails after a bounded time without progress, retries included.
+ * Every call times out after a bounded time without progress, including retries.
  *
- * @throws ERR_STORE_UNREACHABLE for what may pass by itself, ERR_STORE_REFUSED where somebody has to change something.
+ * @throws ERR_STORE_UNREACHABLE for transient failures, ERR_STORE_REFUSED for failures that need an
+ * operator.
  */
 export type ObjectStore = {
-  /** For people: where it is, without secrets. */
+  /** The location, without secrets, for use in messages. */
   readonly name: string;
-  /** Durable when the promise resolves. Repeating it is harmless. */
+  /** Writes an object, which is durable when the promise resolves. Idempotent. */
   readonly create: (name: string, bytes: Uint8Array) => Promise<void>;
   /**
-   * As `create`, and only if there is no object of that name. `false`: there is one, and it is not this. Some stores
-   * overwrite it instead (`holdsClaims` tells): there, read first.
+   * Like `create`, but only writes if the name is unused. Returns false if a different object
+   * already has the name. Some stores ignore the condition and overwrite (see `holdsClaims`), so
+   * callers must read first on those.
    *
-   * @throws ERR_OUTCOME_UNKNOWN when an answer was lost and the name cannot be read back.
+   * @throws ERR_OUTCOME_UNKNOWN if a response was lost and the object cannot be read back.
    */
   readonly claim: (name: string, bytes: Uint8Array) => Promise<boolean>;
   /**
-   * The whole object, or so many bytes of it from `from` on; `null`: there is none.
+   * Reads an object, or the given byte range of it. Returns `null` if it does not exist.
    *
-   * @throws ERR_STORE_REFUSED with the cause `{ isArchived: true }` if the object is in cold storage.
+   * @throws ERR_STORE_REFUSED with the cause `{ isArchived: true }` if the object is in cold
+   * storage.
    */
   readonly read: (
     name: string,
     range?: { readonly from: number; readonly bytes: number },
   ) => Promise<Uint8Array | null>;
-  /** Objects whose names begin with `prefix`, in byte order, those after the name `after` only. */
+  /**
+   * Lists the objects whose names start with `prefix`, in byte order, starting after the name
+   * `after`.
+   */
   readonly list: (prefix: string, after?: string) => AsyncIterable<StoredObject>;
-  /** The first words of names that have several, in byte order. What others keep in such a folder is not looked at. */
+  /** Lists the top-level directories in byte order, without examining their contents. */
   readonly folders: () => Promise<readonly string[]>;
-  /** What is not there is no failure. */
+  /** Removes objects. Missing objects are ignored. */
   readonly remove: (names: readonly string[]) => Promise<void>;
-  /** What the store's clock shows, in ms since 1970. */
+  /** Returns the time on the store's clock in Unix milliseconds. */
   readonly nowMs: () => Promise<number>;
 };

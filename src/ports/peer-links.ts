@@ -1,17 +1,25 @@
 import type { BootNumber, Direction, NodeId } from '../base/index.ts';
 import type { PeerFrame } from '../protocol/index.ts';
 
-/** What a node hears from its peers. Handlers only enqueue. */
+/** Events from a node's peer links. Handlers must only enqueue work. */
 export type PeerEvents = {
-  /** Frames of one link arrive in order. Bytes inside are the receiver's to keep. */
+  /**
+   * A frame arrived. Frames on one link arrive in order. The handler may retain the frame's bytes.
+   */
   readonly frame: (from: NodeId, boot: BootNumber, frame: PeerFrame) => void;
-  /** A frame that takes long to arrive made progress: one from `peer`, or one that it receives. */
+  /** A slow frame to or from `peer` made progress. */
   readonly progress: (peer: NodeId, direction: Direction) => void;
-  /** A link with this peer closed, though another may be up, or none could be opened. */
+  /** A link to `peer` closed or could not be opened. Another link to it may still be up. */
   readonly closed: (peer: NodeId) => void;
-  /** What is said to `peer` on a new link before any frame. `isElsewhere`: there is a link with it at another address. */
+  /**
+   * Returns the report to send to `peer` on a new link, before any frame. `isElsewhere` is true if
+   * a link to that peer already exists at another address.
+   */
   readonly report: (peer: NodeId, isElsewhere: boolean) => Uint8Array;
-  /** What `peer`, which is at `address`, says there; `null`: its version says nothing. Returns why there can be no link, or `null`. */
+  /**
+   * Handles the report from `peer` at `address`. `report` is `null` if the peer's version does not
+   * send one. Returns a reason to reject the link, or `null` to accept it.
+   */
   readonly reported: (
     peer: NodeId,
     address: string,
@@ -21,28 +29,37 @@ export type PeerEvents = {
 };
 
 /**
- * Links to other nodes. Best effort by contract: frames may be lost, late, repeated or out of
- * order across links; never altered. Nothing here blocks the caller. Beyond
- * `limits.unsentPeerBytesMax` unsent bytes to a peer its frames are dropped.
+ * Best-effort links to other nodes. Frames may be lost, delayed, duplicated or reordered across
+ * links, but are never altered. No method blocks the caller. Frames to a peer are dropped while
+ * more than `limits.unsentPeerBytesMax` bytes are queued for it.
  */
 export type PeerLinks = {
-  /** Called once, before anything else. */
+  /** Starts the links. Call once, before any other method. */
   readonly start: (events: PeerEvents) => void;
   /**
-   * Keep links to these, by the membership and this node among them: dial on and on, with back-off and jitter, also
-   * where else they may be; close the links to all others that we opened.
+   * Sets the peers to stay connected to: the membership, including this node. Redials indefinitely
+   * with backoff and jitter, also at a peer's other known addresses. Closes outgoing links to all
+   * other nodes.
    */
   readonly setPeers: (addresses: ReadonlyMap<NodeId, string>) => void;
-  /** One frame, in one write. Uses our own link or, for a stranger, the one it opened to us. */
+  /**
+   * Sends one frame in a single write. Uses the outgoing link or, for a non-member, its incoming
+   * link.
+   */
   readonly send: (to: NodeId, frame: PeerFrame) => void;
-  /** The newest version of the protocol that a peer speaks; `null`: there is no link with it. */
+  /**
+   * Returns the latest protocol version that a peer supports, or `null` if there is no link to it.
+   */
   readonly versionOf: (peer: NodeId) => number | null;
-  /** Bytes not yet taken by the socket, to pace snapshot pieces. */
+  /** Returns the bytes queued for a peer. Used to pace snapshot chunks. */
   readonly unsentBytes: (to: NodeId) => number;
-  /** Why there is no link with a peer, for people; `null`: there is one, or nobody knows. Absent: the same. */
+  /**
+   * Returns a human-readable reason why there is no link to a peer, or `null` if a link exists or
+   * the reason is unknown. A missing method is treated as `null`.
+   */
   readonly troubleWith?: (peer: NodeId) => string | null;
-  /** Peers that know only a secret that another has replaced. Absent: there are no secrets. */
+  /** Returns the peers that only know the old secret. Absent if the links use no secrets. */
   readonly oldSecretPeers?: () => readonly { readonly id: NodeId; readonly address: string }[];
-  /** Closes every link; nothing is heard afterwards. May be called twice. */
+  /** Closes all links. No events are delivered afterwards. Idempotent. */
   readonly stop: () => Promise<void>;
 };

@@ -1,7 +1,7 @@
-/** Chance that may not be guessed. */
+/** A source of unpredictable random numbers. */
 export type Random = {
-  /** `count` random bytes, 1 to 1024. */
+  /** Returns `count` random bytes, from 1 to 1024. */
   readonly bytes: (count: number) => Uint8Array;
-  /** A 32-bit seed for a `Prng`. */
+  /** Returns a 32-bit seed for a `Prng`. */
   readonly seed: () => number;
 };

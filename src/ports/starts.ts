@@ -1,9 +1,13 @@
 import type { KnownStarts } from '../protocol/index.ts';
 
-/** Where a node keeps what is known of starts, its own and others'. */
+/** Durable storage for the boot history of this node and its peers. */
 export type StartsStore = {
-  /** With this start as the last of its own, durable. */
+  /** The history loaded at startup. It already includes the current start, durably. */
   readonly found: KnownStarts;
-  /** Durable when the promise resolves. Calls never overlap. @throws ERR_DISK_FAILED, ERR_DISK_FULL */
+  /**
+   * Saves the history, which is durable when the promise resolves. Calls must not overlap.
+   *
+   * @throws ERR_DISK_FAILED, ERR_DISK_FULL
+   */
   readonly save: (known: KnownStarts) => Promise<void>;
 };

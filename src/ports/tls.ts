@@ -1,21 +1,23 @@
-/** Names of PEM files. A certificate and its key come together; a CA may come alone. */
+/**
+ * Paths of PEM files. A certificate and its key must be given together. A CA may be given alone.
+ */
 export type TlsFiles = {
-  /** The certificates that are trusted, one or more. */
+  /** One or more trusted CA certificates. */
   readonly caFile?: string;
-  /** The certificate to show, with those between it and its CA after it. */
+  /** The certificate to present, followed by any intermediate certificates. */
   readonly certFile?: string;
-  /** The key of that certificate, without a passphrase. */
+  /** The certificate's private key, without a passphrase. */
   readonly keyFile?: string;
 };
 
-/** The same as texts, PEM. */
+/** TLS settings as PEM strings. */
 export type TlsTexts = {
-  /** The certificates that are trusted; absent: the public CAs. */
+  /** The trusted CA certificates. Defaults to the public CAs. */
   readonly ca?: string | readonly string[];
-  /** The certificate to show, with those between it and its CA after it. */
+  /** The certificate to present, followed by any intermediate certificates. */
   readonly cert?: string;
-  /** The key of that certificate, without a passphrase. */
+  /** The certificate's private key, without a passphrase. */
   readonly key?: string;
-  /** Whom the certificate of the other side has to name. Default: the host that is dialled. */
+  /** The host name that the remote certificate must match. Defaults to the host being dialled. */
   readonly certifiedHost?: string;
 };

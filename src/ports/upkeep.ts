@@ -1,32 +1,35 @@
 import type { LogIndex } from '../base/index.ts';
 
-/** How much room there is for a node's data. */
+/** The space available for a node's data. */
 export type Room = {
-  /** No more may be taken on but what makes things smaller. Has hysteresis. */
+  /** If true, the node may only accept writes that reduce its data. Has hysteresis. */
   readonly isFull: boolean;
-  /** Bytes the disk has left; `null` where nobody can say. */
+  /** The free space in bytes, or `null` if it is unknown. */
   readonly freeBytes: number | null;
 };
 
-/** What a data folder needs besides being written to. One caller; calls never overlap. */
+/** Maintenance of a data directory. It has a single caller, and calls must not overlap. */
 export type Upkeep = {
-  /** What is known of it without looking: a writer that is fast fills a disk between two looks. */
+  /**
+   * Returns true if the disk is already known to be full. Does no I/O. Needed because a fast writer
+   * can fill the disk between two checks.
+   */
   readonly isFull: () => boolean;
   /**
-   * Looks at the disk, tries again what there was no room for, and refills the reserve. From time to
-   * time, and always before what it says is relied on.
+   * Checks the free space, retries allocations that failed for lack of space, and refills the
+   * reserve. Call it periodically, and before relying on the result.
    *
-   * @throws ERR_DISK_FAILED as a save would: the node must stop.
+   * @throws ERR_DISK_FAILED as for a save. The node must stop.
    */
   readonly look: () => Promise<Room>;
   /**
-   * Gives room to whoever needs it now, a snapshot, so that the log can get shorter: that of segments kept for
-   * readers; when there are none, the reserve's. `false`: there is nothing to give.
+   * Frees space for a snapshot, so that the log can be compacted. Removes the segments retained for
+   * readers or, if there are none, the reserve. Returns false if there is nothing to free.
    */
   readonly spendReserve: () => Promise<boolean>;
   /**
-   * Begins to read what is old, slowly. `damaged` is called when some of it cannot be read: a new snapshot at or
-   * after that index, and a log compacted through it, make good for it. Called once.
+   * Starts scrubbing old data in the background. Calls `damaged` when data is unreadable. To repair
+   * it, take a snapshot at or after `through` and compact the log up to that index. Call once.
    */
   readonly watch: (damaged: (through: LogIndex) => void) => void;
 };

@@ -1,9 +1,11 @@
-// What a restart reads may never have reached the disk: a process that was killed leaves what it wrote
-// with the system, and after a sync that failed the system may go on showing what it has dropped
-// (fsyncgate; Rebello et al., ATC 2020). Only the last sync of a log can be in doubt, since each is
-// durable before the next begins, and the head of the last segment. Before anything is promised that
-// rests on them they are written again: first aside, whole, so that a power cut on the way spoils nothing
-// that was durable before.
+// Rewrites the tail of the log at startup, because data that recovery reads may never have reached
+// the disk. A killed process leaves its writes in the page cache, and after a failed sync the
+// kernel may still serve pages that it will never write (fsyncgate; Rebello et al., ATC 2020).
+//
+// Each sync is durable before the next starts, so only the last sync and the head of the last
+// segment are in doubt. Both are rewritten before the node acknowledges anything that depends on
+// them. A complete copy goes to a separate file first, so that a power failure during the rewrite
+// cannot destroy durable data.
 import { joined } from '../base/index.ts';
 import type { Disk } from '../ports/index.ts';
 import { Reader } from '../protocol/index.ts';
@@ -15,13 +17,19 @@ import { againPath, names, recordsFrom, ringSlotAt } from './layout.ts';
 import type { LogImage } from './recovery.ts';
 import { encodeRingEntry, ringEntryBytes } from './segment.ts';
 
-/** Version 1: text path of a segment, u64 count, for each piece u64 offset and u64 length; then the bytes. */
+/**
+ * Version 1: segment path (text), u64 range count, u64 offset and u64 length of each range, then
+ * the bytes.
+ */
 const format = { magic: 'dzr-agin', version: 1 };
 
 type Piece = { readonly offset: number; readonly bytes: Uint8Array };
 type Again = { readonly segment: string; readonly pieces: readonly Piece[] };
 
-/** Makes the head of the last segment and the last sync durable, as they were read; its ring slot too. */
+/**
+ * Makes the last sync, its ring slot and the head of the last segment durable, exactly as they were
+ * read.
+ */
 export async function writeAgain(disk: Disk, image: LogImage): Promise<void> {
   const { last, lastFrom, mark } = image;
   const [head, sync] = await withFile(await openExisting(disk, last.path, 'read'), (file) =>
@@ -39,7 +47,10 @@ export async function writeAgain(disk: Disk, image: LogImage): Promise<void> {
   await writeInPlace(disk, again);
 }
 
-/** A power cut may have kept the records and lost their slot. */
+/**
+ * Restores the last sync's ring slot, which a power failure may have lost even though the records
+ * survived.
+ */
 function fillSlot(head: Uint8Array, { last, mark, replay }: LogImage): void {
   const slot = ringSlotAt(mark.sync);
   const end = { sync: mark.sync, last: replay.extent.last, end: mark.offset, checksum: mark.chain };
@@ -54,7 +65,10 @@ const encode = ({ segment, pieces }: Again): Uint8Array =>
     ...pieces.map(({ bytes }) => bytes),
   ]);
 
-/** What a start that was interrupted left to be done, or in words what is wrong with it; `null`: nothing. */
+/**
+ * Returns the tail copy left by an interrupted start, a description of its corruption, or `null` if
+ * there is no copy.
+ */
 export async function readAgain(disk: Disk): Promise<Again | string | null> {
   const body = await readWrapped(disk, againPath, format);
   if (body === null || typeof body === 'string') return body;
@@ -71,18 +85,18 @@ function decode(reader: Reader): Again {
   return { segment, pieces };
 }
 
-/** Ends what a crash interrupted. Nothing was written to the log since. */
+/** Completes a rewrite that a crash interrupted. The log has not been written since then. */
 export async function finishWriteAgain(disk: Disk): Promise<void> {
   const again = await readAgain(disk);
   if (again === null) return;
-  // A damaged copy is not needed: what a power cut tore meanwhile shows as such.
+  // A corrupt copy can be dropped, because recovery detects any torn write in the log itself.
   if (typeof again === 'string' || !(await disk.exists(again.segment))) await forget(disk);
   else await writeInPlace(disk, again);
 }
 
 /**
- * One piece after the other, each with a sync of its own: a power cut may tear records or their slot, never
- * both, so that one of them is evidence should the copy be lost too.
+ * Writes and syncs each range separately. A power failure can then tear the records or their slot
+ * but never both, so one remains as evidence even if the copy is lost too.
  */
 async function writeInPlace(disk: Disk, { segment, pieces }: Again): Promise<void> {
   await withFile(await openExisting(disk, segment, 'write'), async (file) => {

@@ -13,11 +13,14 @@ import {
   recordHeaderBytes,
 } from './record.ts';
 
-/** Bodies from here on go to the disk as they are; smaller ones are gathered, which is cheaper. */
+/**
+ * Bodies of at least this size are written without copying. Smaller ones are cheaper to copy into
+ * the staging buffer.
+ */
 const gatherBytesMax = 32 * 1024;
 const stageBytes = 256 * 1024;
 const nothing = new Uint8Array(0);
-/** What stands before an entry's payload: the record's header and the entry's own. */
+/** The bytes that precede an entry's payload: the record header and the entry header. */
 const headsBytes = recordHeaderBytes + entryHeaderBytes;
 
 type Finished = {
@@ -27,13 +30,16 @@ type Finished = {
   readonly chain: number;
 };
 
-/** The records of one sync, as few pieces for one write. Used again for the next: one at a time. */
+/**
+ * Collects the records of one sync into a few buffers for a single write. The instance is reused
+ * for each sync.
+ */
 export class Batch {
   readonly #first = new Uint8Array(stageBytes);
   #parts: Uint8Array[] = [];
   #stage = this.#first;
   #view = viewOf(this.#first);
-  /** In the stage: where the run that is no part yet begins, and where it ends. */
+  /** The range of the staging buffer that has not yet been added to the output buffers. */
   #from = 0;
   #at = 0;
   #seed = 0;
@@ -49,7 +55,7 @@ export class Batch {
     return this.#bytes === 0;
   }
 
-  /** Bytes this batch will take with one more body of this length, and its commit. */
+  /** Returns the size of the batch with one more body of this length and the commit record. */
   bytesWith(bodyLength: number): number {
     return this.#bytes + recordBytes(bodyLength) + recordHeaderBytes;
   }
@@ -66,7 +72,7 @@ export class Batch {
     this.#bytes = 0;
   }
 
-  /** A record without a body. */
+  /** Adds a record without a body. */
   add(head: RecordHead): void {
     this.#room(recordHeaderBytes);
     const at = this.#at;
@@ -85,7 +91,10 @@ export class Batch {
     this.#end(at, at + headsBytes, payload);
   }
 
-  /** Ends the record that begins at `at` in the stage with `rest`, which belongs at `restAt`. */
+  /**
+   * Completes the record at offset `at` of the staging buffer with `rest`, which belongs at
+   * `restAt`.
+   */
   #end(at: number, restAt: number, rest: Uint8Array): void {
     const end = restAt + rest.length;
     const total = alignedLength(end - at);
@@ -107,7 +116,7 @@ export class Batch {
     this.#bytes += total;
   }
 
-  /** Ends the sync. The parts stay as they are until the next `begin`. */
+  /** Adds the commit record and returns the buffers, which stay valid until the next `begin`. */
   finish(last: Position): Finished {
     assert(!this.isEmpty, 'a sync holds a record');
     this.add({ kind: commitKind, index: last.index, term: last.term });

@@ -1,5 +1,4 @@
-// What an operator wants to know of a folder: read by the same code that a start uses, and nothing
-// changed.
+// Checks a data directory for an operator. Uses the same code as recovery, but modifies nothing.
 import type { Lineage } from '../base/index.ts';
 import type { Disk } from '../ports/index.ts';
 import type { Position } from '../raft/index.ts';
@@ -15,29 +14,32 @@ import { isGap, listSegments } from './segments.ts';
 import { type HeldSnapshot, listSnapshots } from './snapshot-list.ts';
 import { wasUsed } from './used.ts';
 
-/** Sound; damaged, though a node can start on it; or of no use to a node under this id. */
+/**
+ * `sound`: intact. `damaged`: a node can still start. `unusable`: a node cannot start under this
+ * id.
+ */
 export type Verdict = 'sound' | 'damaged' | 'unusable';
 
 export type Problem = Damage & {
-  /** Whether a node can start all the same. */
+  /** Whether a node can still start. */
   readonly verdict: Exclude<Verdict, 'sound'>;
-  /** What it means, and what to do. */
+  /** The consequence and the recommended action. */
   readonly means: string;
 };
 
 export type SegmentReport = {
   readonly path: string;
   readonly bytes: number;
-  /** The log's end when it was begun: its first entry is the next one; `null`: cannot be read. */
+  /** The last log position before this segment, or `null` if the header is unreadable. */
   readonly from: Position | null;
-  /** The log's end when the next one was begun, or now; `null`: not known. */
+  /** The last log position at the end of this segment, or `null` if it is unknown. */
   readonly to: Position | null;
 };
 
 export type SnapshotReport = Position & {
   readonly path: string;
   readonly bytes: number;
-  /** Its log held it, or was restarted from it. */
+  /** True if the log contained the snapshot's position or was restarted from it. */
   readonly vouched: boolean;
 };
 
@@ -47,23 +49,26 @@ export type FolderReport = {
   readonly nodeId: string | null;
   readonly clusterName: string | null;
   readonly lineage: Lineage | null;
-  /** Term, vote, boot, and what is suspect. */
+  /** The term, vote, boot number and suspect position. */
   readonly vows: SavedState | null;
-  /** What the log can show; `null`: nothing. */
+  /** The last readable position, or `null` if the log could not be examined. */
   readonly last: Position | null;
   readonly segments: readonly SegmentReport[];
   readonly snapshots: readonly SnapshotReport[];
   readonly rejoin: RejoinNote | null;
-  /** Former contents, and copies of what was found damaged, for people. */
+  /**
+   * Paths of the directory's earlier contents and of copies of corrupt files, retained for
+   * diagnosis.
+   */
   readonly aside: readonly string[];
   readonly damagedCopies: readonly string[];
   readonly problems: readonly Problem[];
 };
 
 /**
- * Reads everything a start would read. The caller holds the folder's lock.
+ * Reads everything that recovery would read. The caller must hold the directory's lock.
  *
- * @throws ERR_DISK_FAILED when the disk refuses.
+ * @throws ERR_DISK_FAILED on an I/O error.
  */
 export async function checkFolder(disk: Disk): Promise<FolderReport> {
   const problems: Problem[] = [];
@@ -86,7 +91,8 @@ export async function checkFolder(disk: Disk): Promise<FolderReport> {
   const state = hardState?.newest.state ?? null;
   const again = await tried(() => readAgain(disk));
   if (again !== null) problems.push(interrupted(again));
-  // Half written, the end of the log cannot be judged before the next start has finished it.
+  // The tail of the log may be half rewritten, so it cannot be checked until the next start
+  // completes the rewrite.
   const isReadable = again === null || typeof again === 'string';
   const found =
     identity && state && isReadable ? await tried(() => examine(disk, identity, state)) : null;

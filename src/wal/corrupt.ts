@@ -3,7 +3,7 @@ import { unreadable } from './unreadable.ts';
 
 export type Damage = {
   readonly file: string;
-  /** Byte in the file. */
+  /** The byte offset in the file. */
   readonly offset: number;
   readonly expected: string;
   readonly found: string;
@@ -14,13 +14,13 @@ const setAside =
 
 const runThatRelease = 'run the release that wrote it, or a later one';
 
-/** What a node must do that does not know any more what it promised, or what it held. */
+/** Advice for a node that has lost its vote or acknowledged entries. */
 export const comeBackAsNew =
   'it must not come back under its id: set the data folder aside and attach this node as a new one';
 
 /**
- * Something in the folder is not what was written there. `isLost`: nothing here makes good for it, so
- * the node can only come back under another id; otherwise a person has to look first.
+ * A file in the data directory is corrupt. If `isLost` is true, it cannot be recovered locally and
+ * the node can only rejoin under a new id. Otherwise an operator must investigate first.
  */
 export class CorruptError extends ClusterError {
   readonly damage: Damage;
@@ -39,23 +39,23 @@ export class CorruptError extends ClusterError {
     this.isLost = isLost;
   }
 
-  /** A later release wrote it: nothing is damaged. */
+  /** True if the file is intact but was written by a later release. */
   get isLaterRelease(): boolean {
     return isLaterRelease(this.damage);
   }
 }
 
-/** What a damaged file means for this node, and what its operator can do. */
+/** Creates the error for a corrupt file, with advice for the operator. */
 export const corrupt = (damage: Damage, advice: string = setAside): CorruptError =>
   new CorruptError(damage, isLaterRelease(damage) ? runThatRelease : advice, false);
 
-/** The same, where nothing is left to make good for it. `what`: what is lost, in words. */
+/** Creates the error for unrecoverable corruption. `what` describes the lost data. */
 export function lost(damage: Damage, what: string): CorruptError {
   if (isLaterRelease(damage)) return corrupt(damage);
   return new CorruptError(damage, `${what}, so ${comeBackAsNew}`, true);
 }
 
-/** Says that this release does not know a version; the bytes are sound. */
+/** Describes an intact file with an unknown format version. */
 export const laterVersion = (version: number): string =>
   `format version ${version}, which this release does not know`;
 
@@ -80,9 +80,12 @@ export const unknownContents = (file: string, reason: string): CorruptError =>
     found: `a correct checksum over contents which this release does not know (${reason})`,
   });
 
-/** A later release was here: nothing is lost, and nothing may be set aside for it. */
+/**
+ * Returns true if a later release wrote the file. Nothing is lost in that case, and nothing may be
+ * moved aside.
+ */
 export const isLaterRelease = ({ found }: Damage): boolean =>
   found.includes('which this release does not know');
 
-/** Did recovery find that this folder's node can only come back under another id? */
+/** Returns true if the error means that the node can only rejoin under a new id. */
 export const isLost = (error: unknown): boolean => error instanceof CorruptError && error.isLost;

@@ -1,4 +1,4 @@
-// What was found damaged is kept for people, within a bound; nothing depends on it.
+// Retains a limited number of corrupt files for diagnosis. Nothing depends on them.
 import { isDiskFull } from '../base/index.ts';
 import type { Disk, DiskFile, ReadableFile } from '../ports/index.ts';
 import { createFile, folderOf, withFile } from './files.ts';
@@ -7,12 +7,14 @@ import { PatchedFile } from './unreadable.ts';
 
 const pieceBytes = 1024 * 1024;
 
-/** Beyond this many no more are kept. */
 const damagedFilesMax = 8;
 
 const nameOf = (path: string): string => path.slice(folderOf(path).length + 1);
 
-/** A copy of `path`, unless there is one or there are enough. A full disk goes without. */
+/**
+ * Copies `path` for diagnosis, unless a copy exists, the limit has been reached or the disk is
+ * full.
+ */
 export async function copyForPeople(disk: Disk, path: string, mark: string): Promise<void> {
   await disk.makeFolder(names.damaged);
   if ((await disk.list(names.damaged)).length >= damagedFilesMax) return;
@@ -40,7 +42,7 @@ async function copyBytes(source: ReadableFile, target: DiskFile): Promise<void> 
   await target.sync();
 }
 
-/** Moves `path` away; removes it when there are enough. */
+/** Moves `path` to the `damaged` directory, or removes it if the limit has been reached. */
 export async function keepForPeople(disk: Disk, path: string): Promise<void> {
   await disk.makeFolder(names.damaged);
   const enough = (await disk.list(names.damaged)).length >= damagedFilesMax;

@@ -1,4 +1,5 @@
-// Readers from outside get the log from its files. What they meet there is theirs alone: the log goes on.
+// Serves log reads from the segment files. A read error affects only that reader, never the log's
+// writer.
 import { ClusterError, type LogIndex } from '../base/index.ts';
 import type { Disk, LogPiece } from '../ports/index.ts';
 import type { Position } from '../raft/index.ts';
@@ -8,7 +9,7 @@ import { Replay } from './replay.ts';
 import { type Mark, type ReadRecord, Scanner } from './scanner.ts';
 import { type Passage, Stretches } from './stretches.ts';
 
-/** Gone through in one piece, while nobody else runs. */
+/** The number of bytes that are parsed without yielding to the event loop. */
 const windowBytes = 256 * 1024;
 
 const compacted: LogPiece = { kind: 'compacted' };
@@ -17,7 +18,7 @@ const nothing: LogPiece = { kind: 'entries', entries: [] };
 
 export type EntryReaderParts = {
   readonly disk: Disk;
-  /** Of the durable log. */
+  /** The extent of the durable log. */
   readonly extent: LogExtent;
   readonly stretches: Stretches;
 };
@@ -45,7 +46,7 @@ export class EntryReader {
     return reading.finally(() => this.#reading.delete(reading));
   }
 
-  /** Resolves when no file is open any more. */
+  /** Resolves once all reads have closed their files. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.allSettled(this.#reading);
@@ -71,7 +72,10 @@ export class EntryReader {
     return { kind: 'entries', entries: fitting(replay.bodies.slice(0, count), bytesMax) };
   }
 
-  /** Finds out once what a segment of an earlier start consists of; one that cannot be read is of no use. */
+  /**
+   * Indexes a segment from an earlier start on first use. An unreadable segment is dropped from the
+   * index.
+   */
   #lookThrough(passage: Passage): Promise<void> {
     const { stretches } = this.#parts;
     const { segment, from, start, through } = passage;
@@ -91,7 +95,7 @@ export class EntryReader {
     return this.#looking;
   }
 
-  /** @returns whether all of it was there. */
+  /** Returns true if the whole range could be read. */
   async #scan(
     { segment, from, to, end }: Passage,
     take: (records: readonly ReadRecord[], mark: Mark) => void,
@@ -103,14 +107,14 @@ export class EntryReader {
       const { mark } = await withFile(file, () => scanner.chain(from, take));
       return mark.sync === to.sync && mark.chain === to.chain;
     } catch (error) {
-      // Rot is for the scrubber to find, and a disk that refuses for whoever writes to it.
+      // Corruption is reported by the scrubber, and I/O errors by the writer.
       if (error instanceof ClusterError) return false;
       throw error;
     }
   }
 }
 
-/** As many as `bytesMax` holds, but at least one. */
+/** Returns as many bodies as fit in `bytesMax`, but at least one. */
 function fitting(bodies: readonly Uint8Array[], bytesMax: number): readonly Uint8Array[] {
   let bytes = 0;
   const count = bodies.findIndex((body, i) => {

@@ -1,4 +1,4 @@
-// The envelope around everything small on disk:
+// The envelope that wraps every small structure on disk:
 //
 //    0  magic, 8 ASCII characters
 //    8  u32  version
@@ -16,13 +16,16 @@ import { readOr, unreadable } from './unreadable.ts';
 
 export const envelopeBytes = 24;
 
-/** What stands in an envelope, by its magic, and the one version that this release reads and writes. */
+/**
+ * The magic that identifies an envelope's contents, and the version that this release reads and
+ * writes.
+ */
 export type Format = { readonly magic: string; readonly version: number };
 
 export type Unwrapped = {
   readonly body: Uint8Array;
   readonly checksum: number;
-  /** With the envelope. */
+  /** The total size, including the envelope. */
   readonly bytes: number;
 };
 
@@ -39,13 +42,13 @@ export function wrap(format: Format, body: Uint8Array): Uint8Array {
 
 function sumOf(bytes: Uint8Array, body: Uint8Array): number {
   const head = crc32(bytes.subarray(0, 16));
-  // Without a byte to read, `crc32` may forget what it began with and give 0.
+  // For empty input, `crc32` may ignore its initial value and return 0.
   return body.length === 0 ? head : crc32(body, head);
 }
 
 export const checksumOf = (wrapped: Uint8Array): number => viewOf(wrapped).getUint32(16, true);
 
-/** What stands at the start of `bytes`, or in words what is wrong with it. */
+/** Decodes the envelope at the start of `bytes`, or returns a description of the corruption. */
 export function unwrap(format: Format, bytes: Uint8Array): Unwrapped | string {
   if (bytes.length < envelopeBytes) return `${bytes.length} bytes`;
   const view = viewOf(bytes);
@@ -64,7 +67,10 @@ export function unwrap(format: Format, bytes: Uint8Array): Unwrapped | string {
   return { body, checksum, bytes: envelopeBytes + length };
 }
 
-/** The body of a file that is one envelope, or in words what is wrong with it; `null`: there is no file. */
+/**
+ * Reads a file that consists of one envelope. Returns its body, a description of the corruption, or
+ * `null` if the file does not exist.
+ */
 export async function readWrapped(
   disk: Disk,
   path: string,

@@ -1,4 +1,5 @@
-// What a folder holds, read and judged; nothing is changed. A start acts on it, `check` reports it.
+// Reads and evaluates a data directory without modifying it. Recovery acts on the result, and
+// `check` reports it.
 import { bootNumber, type Membership, term } from '../base/index.ts';
 import type { Disk } from '../ports/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../raft/index.ts';
@@ -22,17 +23,17 @@ export type Examined = {
   readonly places: readonly (Segment | Gap)[];
   readonly snapshots: SnapshotList;
   readonly image: LogImage;
-  /** What the log goes on from; index 0: none. */
+  /** The snapshot that the log continues from. Has index 0 if there is none. */
   readonly snapshot: SnapshotMeta;
-  /** Snapshots that the log knows nothing of. */
+  /** Snapshots that do not belong to this log. */
   readonly unwanted: readonly HeldSnapshot[];
-  /** After the snapshot, without a gap. */
+  /** Consecutive entries after the snapshot. */
   readonly entries: readonly Entry[];
-  /** What was promised once and cannot be shown. */
+  /** A position that the node may have acknowledged but can no longer read. */
   readonly suspect: Position | null;
 };
 
-/** @throws CorruptError where the folder cannot be used under this node's id, or not by this release. */
+/** @throws CorruptError if the directory cannot be used under this node's id or by this release. */
 export async function examine(
   disk: Disk,
   identity: Identity,
@@ -58,14 +59,18 @@ export async function examine(
 }
 
 /**
- * A log that goes on beyond its snapshot holds it, or lost what led there. Then its entries count for
- * nothing, and are not forgotten either.
+ * A log that extends beyond its snapshot must contain the snapshot's position. If it does not,
+ * earlier records were lost. Its entries are then unusable, and its last position is returned as
+ * suspect.
  */
 function contradiction(snapshot: Position, { replay: { extent } }: LogImage): Position | null {
   return extent.holds(snapshot) || reaches(snapshot, extent.last) ? null : extent.last;
 }
 
-/** An entry beyond the current term: the term that was durable before it is lost, and with it a vote. */
+/**
+ * An entry with a term above the current term means that a durable term, and possibly a vote, was
+ * lost.
+ */
 function checkTerm({ replay }: LogImage, { term }: SavedState): void {
   if (replay.lastTerm <= term) return;
   throw lost(
@@ -79,7 +84,10 @@ function checkTerm({ replay }: LogImage, { term }: SavedState): void {
   );
 }
 
-/** The newest membership that can still be read here, whatever else is lost; empty: none. */
+/**
+ * Returns the latest membership that is still readable, even in a corrupt directory. It is empty if
+ * there is none.
+ */
 export async function newestMembership(
   disk: Disk,
   identity: Identity,

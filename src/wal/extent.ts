@@ -1,17 +1,17 @@
 import { assert, type LogIndex, logIndex, noTerm, type Term } from '../base/index.ts';
 import type { Position } from '../raft/index.ts';
 
-/** From here on, entries are of this term. */
+/** A run of consecutive entries with the same term, starting at index `from`. */
 type Run = { readonly from: number; readonly term: Term };
 
 const origin: Position = { index: logIndex(0), term: noTerm };
 
-/** Which positions a durable log holds. */
+/** Tracks which positions (index and term) the durable log contains. */
 export class LogExtent {
-  /** Nothing is known of what is before. */
+  /** Positions before this one are unknown. */
   #floor: Position;
   #last: Position;
-  /** Ascending; the first begins after the floor. */
+  /** In ascending order. The first run starts after the floor. */
   #runs: Run[] = [];
 
   constructor(floor: Position = origin) {
@@ -44,14 +44,14 @@ export class LogExtent {
     };
   }
 
-  /** The log begins anew after `base`. */
+  /** Discards all positions and continues after `base`. */
   restart(base: Position): void {
     this.#floor = base;
     this.#last = base;
     this.#runs = [];
   }
 
-  /** Nobody will ask for positions before `index` any more. */
+  /** Discards the positions before `index`. */
   forgetBefore(index: LogIndex): void {
     const term = this.termAt(index);
     if (term === null || index <= this.#floor.index) return;
@@ -61,7 +61,7 @@ export class LogExtent {
     this.#runs = spanning ? [{ from: index + 1, term }, ...stay] : stay;
   }
 
-  /** `null`: not in this log, as far as is known. */
+  /** Returns the term at `index`, or `null` if the index is outside the known range. */
   termAt(index: LogIndex): Term | null {
     if (index > this.#last.index || index < this.#floor.index) return null;
     if (index === this.#floor.index) return this.#floor.term;

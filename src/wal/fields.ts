@@ -1,4 +1,5 @@
-// Numbers and texts of the formats: little-endian, whole numbers up to 2^53 - 1 in eight bytes.
+// Field encodings of the on-disk formats. Numbers are little-endian, and integers up to 2^53 - 1
+// take eight bytes.
 import { assert, joined, type NodeId, parseNodeId, utf8 } from '../base/index.ts';
 import type { Reader } from '../protocol/index.ts';
 import type { Position } from '../raft/index.ts';
@@ -10,14 +11,15 @@ export function putWhole(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, Math.floor(value / twoTo32), true);
 }
 
-/** The whole number at `at`; not a safe one if the bytes are no number of ours. */
+/** Reads the integer at `at`. Corrupt bytes may yield a value that is not a safe integer. */
 export const wholeAt = (view: DataView, at: number): number =>
   view.getUint32(at + 4, true) * twoTo32 + view.getUint32(at, true);
 
 export const viewOf = (bytes: Uint8Array): DataView =>
   new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-// Fields of small, rare things, which the protocol's `Reader` reads; records have their own code.
+// Encoders for small, rarely written structures, which the protocol's `Reader` decodes. Log records
+// have their own codec.
 
 export const flag = (value: boolean): Uint8Array => Uint8Array.of(value ? 1 : 0);
 

@@ -2,7 +2,7 @@ import { assert } from '../base/index.ts';
 import type { Disk, DiskFile } from '../ports/index.ts';
 import { corrupt } from './corrupt.ts';
 
-/** Hands `file` to `use`, and closes it whatever comes of that. */
+/** Calls `use` with `file` and closes the file afterwards, even on failure. */
 export async function withFile<T>(file: DiskFile, use: (file: DiskFile) => Promise<T>): Promise<T> {
   try {
     return await use(file);
@@ -12,9 +12,9 @@ export async function withFile<T>(file: DiskFile, use: (file: DiskFile) => Promi
 }
 
 /**
- * Opens a file that was there a moment ago.
+ * Opens a file that is expected to exist.
  *
- * @throws ERR_DISK_CORRUPT when it is gone: the next start judges what that means.
+ * @throws ERR_DISK_CORRUPT if it is missing. The next start determines the consequences.
  */
 export async function openExisting(
   disk: Disk,
@@ -35,7 +35,10 @@ export async function createFile(disk: Disk, path: string): Promise<DiskFile> {
   return file;
 }
 
-/** Writes the whole file aside, and puts it in place at once: a crash leaves the old or the new. */
+/**
+ * Writes a temporary file and renames it into place, so that a crash leaves either the old or the
+ * new contents.
+ */
 export async function writeAside(disk: Disk, path: string, bytes: Uint8Array): Promise<void> {
   const part = `${path}.part`;
   await disk.remove(part);
@@ -47,6 +50,6 @@ export async function writeAside(disk: Disk, path: string, bytes: Uint8Array): P
   await disk.syncFolder(folderOf(path));
 }
 
-/** The folder a path stands in; `''` at the top. */
+/** Returns the parent directory of a path, or `''` at the top level. */
 export const folderOf = (path: string): string =>
   path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '';

@@ -1,4 +1,4 @@
-// Files of others where a node keeps its own: `log` and `state` are usual names.
+// Detects unrelated files in a new data directory. Names such as `log` and `state` are common.
 import { ClusterError, textOf } from '../base/index.ts';
 import type { Disk } from '../ports/index.ts';
 import { withFile } from './files.ts';
@@ -11,7 +11,10 @@ const isOurs: Readonly<Record<string, (name: string) => boolean>> = {
   [names.snapshots]: (name) => isSnapshotName(name) || name === 'next.part',
 };
 
-/** @throws ERR_BAD_ARGUMENT naming the first: a new node would remove it, or write over it. */
+/**
+ * @throws ERR_BAD_ARGUMENT naming the first unrelated file that a new node would remove or
+ * overwrite.
+ */
 export async function refuseForeign(disk: Disk): Promise<void> {
   const found: string[] = [];
   for (const [folder, isKnown] of Object.entries(isOurs)) {
@@ -28,7 +31,11 @@ export async function refuseForeign(disk: Disk): Promise<void> {
   );
 }
 
-/** Clears away what an interrupted restore left. @throws ERR_BAD_ARGUMENT if there is anything else. */
+/**
+ * Removes the leftovers of an interrupted restore.
+ *
+ * @throws ERR_BAD_ARGUMENT if the directory contains anything else.
+ */
 export async function clearForRestore(disk: Disk): Promise<void> {
   const known = ['lost+found', `${names.identity}.part`];
   if (await isUnfinished(disk)) {
@@ -36,7 +43,8 @@ export async function clearForRestore(disk: Disk): Promise<void> {
     for (const name of [hardState, log, reserve, snapshots]) await disk.remove(name);
     known.push(identity);
   }
-  // The lock is held, and one that was killed may have left its draft. File systems show `.snapshot`; no name of a node is hidden.
+  // Allow the lock file, a temporary lock file from a killed process, and hidden names. Some file
+  // systems show `.snapshot`, and a node creates no hidden files.
   const isKnown = (name: string) => /^(\.|lock(\.|$))/.test(name) || known.includes(name);
   const first = (await disk.list('')).find((name) => !isKnown(name));
   if (first === undefined) return;
@@ -45,13 +53,16 @@ export async function clearForRestore(disk: Disk): Promise<void> {
   throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot restore into "${disk.name}": ${why}`);
 }
 
-/** Who lost a cluster has nodes that wait for it, and types the folder of one. */
+/**
+ * After losing a cluster, an operator may well pass the directory of a node that is waiting for
+ * that cluster.
+ */
 const whyOwned = ({ clusterName, lineage, nodeId }: Identity): string =>
   lineage === null
     ? `it is that of node ${nodeId}, which has joined no cluster yet; empty it, and type this again`
     : `it is that of node ${nodeId} of cluster "${clusterName}"; start that, or name an empty folder`;
 
-/** What a node writes there begins with a magic, or with zeros, also where a crash cut it. */
+/** A node's files start with a magic or with zeros, even after a torn write. */
 async function isForeign(disk: Disk, path: string): Promise<boolean> {
   const head = await readOr(async () => {
     const file = await disk.open(path, 'read');

@@ -18,16 +18,19 @@ import { createFile, openExisting, withFile } from './files.ts';
 import { names } from './layout.ts';
 import { readOr, unreadable } from './unreadable.ts';
 
-/** What a node promised outside its log. */
+/** The durable state of a node apart from its log. */
 export type SavedState = HardState & {
   readonly boot: BootNumber;
-  /** Evidence of something promised that this disk cannot show any more; kept until it is overtaken. */
+  /**
+   * A position that the node may have acknowledged but can no longer read. Retained until the log
+   * reaches it.
+   */
   readonly suspect: Position | null;
 };
 
 /**
- * Version 1: generation, node id, term, vote (empty text for none), boot, and after a byte of 1 the
- * index and term that are suspect. Two slots, a page apart.
+ * Version 1: generation, node id, term, vote (empty for none), boot number, and a flag followed by
+ * the suspect index and term if set. Stored in two slots, one page apart.
  */
 const format = { magic: 'dzr-vows', version: 1 };
 const slotBytes = 4096;
@@ -36,15 +39,15 @@ type Slot = { readonly generation: number; readonly state: SavedState };
 
 type Found = {
   readonly newest: Slot;
-  /** The slot it stands in. */
+  /** The slot that contains `newest`. */
   readonly at: 0 | 1;
-  /** What is wrong with the other one. */
+  /** The corruption in the other slot, if any. */
   readonly damage: Damage | null;
 };
 
 /**
- * Term, vote and boot in two slots. Both are written and synced, in turn, before any promise made
- * under them leaves: so whatever was promised stands twice, and one corrupt slot forgets nothing.
+ * Stores the term, vote and boot number in two slots. Both are written and synced, one after the
+ * other, before any dependent message is sent, so a single corrupt slot loses nothing.
  */
 export class HardStateFile {
   readonly #file: DiskFile;
@@ -68,7 +71,8 @@ export class HardStateFile {
   async save(state: SavedState): Promise<void> {
     assert(state.term >= this.#state.term, 'R3: the current term never falls');
     const bytes = encodeSlot(this.#generation + 1, this.#nodeId, state);
-    // The newest comes last: it may be the only good one, and a torn write would lose both.
+    // Write the newest slot last. It may be the only intact one, so tearing it first would lose
+    // both.
     for (const slot of [1 - this.#newestAt, this.#newestAt]) {
       await this.#file.write(slot * slotBytes, [bytes]);
       await this.#file.sync();
@@ -82,7 +86,7 @@ export class HardStateFile {
   }
 }
 
-/** A new file, not yet durable by name: the caller syncs the folder. */
+/** Creates the file. The caller must sync the directory to make its name durable. */
 export async function createHardState(disk: Disk, nodeId: NodeId): Promise<void> {
   const state = { term: term(0), votedFor: null, boot: bootNumber(0), suspect: null };
   const slot = encodeSlot(1, nodeId, state);
@@ -97,7 +101,9 @@ export async function openHardState(disk: Disk, nodeId: NodeId): Promise<HardSta
   return new HardStateFile(await openExisting(disk, names.hardState, 'write'), nodeId, found);
 }
 
-/** @throws ERR_DISK_CORRUPT when neither slot can be read: what was promised is not known any more. */
+/**
+ * @throws ERR_DISK_CORRUPT if neither slot is readable, in which case the term and vote are lost.
+ */
 export async function readHardState(disk: Disk, nodeId: NodeId): Promise<Found> {
   const [a, b] = (await readSlots(disk, nodeId)) ?? ['no file', 'no file'];
   if (typeof a === 'string') {
@@ -118,13 +124,16 @@ const damageAt = (offset: number, found: string): Damage => ({
   found,
 });
 
-/** May a node have promised something here? Not if there is no more than what `createHardState` wrote. */
+/** Returns true unless the file is missing or unchanged since `createHardState`. */
 export async function wasEverStarted(disk: Disk): Promise<boolean> {
   const slots = await readSlots(disk, null);
   return slots?.some((slot) => typeof slot === 'string' || slot.state.boot > 0) === true;
 }
 
-/** Each slot, or in words what is wrong with it; `null`: there is no file. `nodeId`: whose it must be. */
+/**
+ * Returns each slot or a description of its corruption, or `null` if the file does not exist.
+ * `nodeId` is the expected owner.
+ */
 async function readSlots(
   disk: Disk,
   nodeId: NodeId | null,

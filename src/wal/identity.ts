@@ -14,19 +14,24 @@ import { flag, readNodeId, text, u32, whole } from './fields.ts';
 import { names } from './layout.ts';
 import { unreadable } from './unreadable.ts';
 
-/** Who this folder is. The folder is a node's once this is durable, and nobody's before. */
+/**
+ * The identity of the node that owns a data directory. The directory has no owner until this is
+ * durable.
+ */
 export type Identity = {
   readonly nodeId: NodeId;
-  /** `null` until a node that attaches has learnt which cluster it joined. */
+  /** `null` until an attaching node has learnt which cluster it joined. */
   readonly lineage: Lineage | null;
   readonly clusterName: string;
-  /** The rules that its log and snapshots were written by, as far as is known. */
+  /**
+   * The behaviour version under which the log and snapshots were written, as far as it is known.
+   */
   readonly behaviourVersion: number;
-  /** A restore makes this folder, and has not ended: it is no node's yet. */
+  /** True while a restore into this directory is incomplete. No node may use it yet. */
   readonly isUnfinished?: boolean;
 };
 
-/** Node id, cluster name, and after a byte of 1 cluster id, epoch, epoch id. */
+/** Node id, cluster name, and a flag followed by the cluster id, epoch and epoch id if set. */
 const format = { magic: 'dzr-node', version: 1 };
 /**
  * The formats, newest first, each with the behaviour version from which it is written. All but version 1 end
@@ -38,7 +43,7 @@ const formats = [
   { ...format, version: 2, from: 3 },
   { ...format, from: 0 },
 ] as const;
-/** Empty: a restore has begun here, and not ended. */
+/** Marks an incomplete restore. The body is empty. */
 const unfinishedFormat = { ...format, version: 3 };
 
 export const lineageFields = (lineage: Lineage | null): Uint8Array =>
@@ -60,7 +65,7 @@ export async function isUnfinished(disk: Disk): Promise<boolean> {
   return body !== null && typeof body !== 'string';
 }
 
-/** @throws ERR_DISK_CORRUPT; ERR_BAD_ARGUMENT after a restore that did not end. */
+/** @throws ERR_DISK_CORRUPT, or ERR_BAD_ARGUMENT after an incomplete restore. */
 export async function readIdentity(disk: Disk): Promise<Identity | null> {
   let body: Uint8Array | string | null = null;
   let hasBehaviourVersion = false;

@@ -1,22 +1,25 @@
-// Where things stand in a data folder. docs/wal-format.md says why, and shows the bytes.
+// The layout of a data directory. The format is specified in wal-format.md in the docs.
 
-/** Files and folders, relative to the data folder. */
+/** File and directory names, relative to the data directory. */
 export const names = {
   lock: 'lock',
   identity: 'node',
   hardState: 'state',
-  /** Starts of this node, and of others as they reported them: how an older copy of a folder is found out. */
+  /**
+   * The boot history of this node and its peers, used to detect a directory restored from an older
+   * copy.
+   */
   starts: 'starts',
   log: 'log',
   snapshots: 'snapshots',
-  /** Copies of segments in which something was damaged, for people. */
+  /** Copies of corrupt files, retained for diagnosis. */
   damaged: 'damaged',
   rejoin: 'rejoin',
-  /** Empty: the folder is that of a replica. */
+  /** An empty file that marks a replica's directory. */
   replica: 'replica',
-  /** Former contents of this folder, numbered. */
+  /** Earlier contents of this directory, in numbered subdirectories. */
   aside: 'aside',
-  /** Room kept for a disk that is full. */
+  /** Space reserved for use when the disk is full. */
   reserve: 'reserve',
 } as const;
 
@@ -24,39 +27,47 @@ const padded = (n: number, digits: number): string => String(n).padStart(digits,
 
 export const segmentPath = (number: number): string => `${names.log}/${padded(number, 8)}.seg`;
 
-/** The number in a segment's file name, or `null` for any other file. */
+/** Returns the number in a segment's file name, or `null` for any other file. */
 export function segmentNumber(name: string): number | null {
   const [, digits] = /^(\d{8,16})\.seg$/.exec(name) ?? [];
   return digits === undefined ? null : Number(digits);
 }
 
-/** The next segment, zero-filled and durable, without a number yet; and while it is being filled. */
+/**
+ * The next segment, zero-filled and durable but not yet numbered. It has the `.part` name while it
+ * is being filled.
+ */
 export const preparedPath = `${names.log}/prepared`;
 export const preparingPath = `${names.log}/prepared.part`;
-/** While a node starts: a copy of the end of the log. */
+/** A temporary copy of the tail of the log, written during startup. */
 export const againPath = `${names.log}/again`;
 
 export const snapshotPath = (index: number, term: number): string =>
   `${names.snapshots}/${padded(index, 16)}-${padded(term, 16)}.snap`;
 export const isSnapshotName = (name: string): boolean => /^\d{16}-\d{16}\.snap$/.test(name);
-/** A state that a majority contradicted, for people. */
+/** The path of a state that diverged from the majority, retained for diagnosis. */
 export const evidencePath = (index: number, term: number): string =>
   `${names.damaged}/state-${padded(index, 16)}-${padded(term, 16)}.snap`;
 export const isEvidenceName = (name: string): boolean => name.startsWith('state-');
 export const snapshotPartPath = `${names.snapshots}/next.part`;
 
-/** A segment: two copies of its header, a ring with a slot for each of the last syncs, records. */
+/**
+ * A segment contains two copies of its header, a ring with one slot for each recent sync, and then
+ * the records.
+ */
 export const headerCopyAt = [0, 2048] as const;
 export const headerBytes = 4096;
-/** In the header's last sector: that a next segment was begun. */
+/**
+ * The offset of the marker, in the header's last sector, which records that a next segment exists.
+ */
 export const nextAt = 3584;
 export const nextBytes = 512;
 export const ringSlots = 16;
-/** A slot has a sector of its own, so that writing one cannot tear another. */
+/** Each slot has its own sector, so that writing one cannot tear another. */
 export const ringSlotBytes = 512;
 export const ringSlotAt = (sync: number): number =>
   headerBytes + (sync % ringSlots) * ringSlotBytes;
 export const recordsFrom = headerBytes + ringSlots * ringSlotBytes;
 
-/** The least a segment may be: room for some records behind header and ring. */
+/** The minimum segment size, which leaves space for a few records after the header and ring. */
 export const segmentBytesMin = recordsFrom + 4096;

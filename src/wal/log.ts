@@ -20,7 +20,7 @@ import { beginSegment, type Segment } from './segments.ts';
 import type { Snapshots } from './snapshots.ts';
 import type { Stretches } from './stretches.ts';
 
-/** One sync takes no more than this, but for a single larger record. */
+/** The maximum size of one sync, unless a single record is larger. */
 const syncBytesMax = 8 * 1024 * 1024;
 
 export type LogParts = {
@@ -32,13 +32,13 @@ export type LogParts = {
   readonly segmentBytes: number;
   readonly reserveBytes: number;
   readonly readableBytes: number;
-  /** `null`: nothing is scrubbed. */
+  /** `null` disables scrubbing. */
   readonly clock: Clock | null;
 };
 
 /**
- * The log on disk, from its end on. A save is one write of records, one of a ring slot, one sync; with
- * a new term or vote two syncs more, before.
+ * Appends to the log on disk. A save costs one write for the records, one for a ring slot, and one
+ * sync. A new term or vote adds two syncs before that.
  */
 export class Log implements LogStore {
   readonly #parts: LogParts;
@@ -50,25 +50,25 @@ export class Log implements LogStore {
   readonly #extent: LogExtent;
   readonly #stretches: Stretches;
   readonly #reader: EntryReader;
-  /** Before `#segments`, without a gap. */
+  /** The segments that immediately precede `#segments`. */
   readonly #old: OldSegments;
-  /** In order; the last is written to. */
+  /** In log order. The last one is the active segment. */
   #segments: Segment[];
-  /** Files of segments before those, of no use and covered by a snapshot. */
+  /** Paths of earlier, unusable segments that a snapshot covers. */
   #dead: readonly string[];
   #file: DiskFile;
   #size: number;
   #mark: Mark;
   #alone = false;
   #base: Position;
-  /** The end of the log with the records that are in the batch. */
+  /** The last position, including the records in the batch. */
   #pending: Position;
-  /** What the batch does to the extent once it is durable. */
+  /** Changes to apply to the extent once the batch is durable. */
   #truncatedFrom: LogIndex | null = null;
   #appended: Entry[] = [];
   #saving = false;
   #compacting: Promise<void> = Promise.resolve();
-  /** What the disk refused. Nothing is known of what reached it, so nothing is written any more. */
+  /** The first I/O error. After it the state on disk is unknown, so nothing more is written. */
   #failure: unknown = null;
   #stopped = false;
 
@@ -124,7 +124,7 @@ export class Log implements LogStore {
     }
   }
 
-  /** The log begins anew after `base`, a durable snapshot. */
+  /** Discards the log and continues after `base`, which must be a durable snapshot. */
   async restart(base: Position): Promise<void> {
     await this.#makeRoom(0);
     this.#stretches.forget();
@@ -135,7 +135,7 @@ export class Log implements LogStore {
     this.#base = this.#pending;
   }
 
-  /** A truncation that was durable once and whose record is lost. */
+  /** Rewrites a truncation that was durable but whose record has been lost. */
   async truncateAgain(to: Position): Promise<void> {
     await this.#truncate(logIndex(to.index + 1));
     await this.#flush();
@@ -210,7 +210,8 @@ export class Log implements LogStore {
   async #saveHardState({ term, votedFor }: HardState): Promise<void> {
     const { hardState } = this.#parts;
     const { boot, suspect } = hardState.state;
-    // Overtaken evidence is dropped with the next write; until then it harms nobody.
+    // A suspect position that the log has reached is harmless, so it is only cleared with the next
+    // write.
     const stays = suspect !== null && !reaches(this.#extent.last, suspect);
     await hardState.save({ term, votedFor, boot, suspect: stays ? suspect : null });
   }
@@ -231,15 +232,17 @@ export class Log implements LogStore {
     return bytes <= syncBytesMax && this.#mark.offset + bytes <= this.#size;
   }
 
-  /** Room for one more body, in this sync or, after ending it, in the next, in this segment or the next. */
+  /**
+   * Makes space for one more record, flushing the batch and starting a new segment if necessary.
+   */
   async #makeRoom(bodyLength: number): Promise<void> {
     if (this.#fits(bodyLength)) return;
     if (!this.#batch.isEmpty) await this.#flush();
-    // A record larger than a whole segment makes its segment grow.
+    // A record that is larger than a whole segment extends its segment.
     if (!this.#fits(bodyLength) && this.#mark.offset > recordsFrom) await this.#roll();
   }
 
-  /** Ends the sync: records, ring slot, one sync. Afterwards all of the batch is durable. */
+  /** Makes the batch durable: writes the records and the ring slot, then syncs once. */
   async #flush(): Promise<void> {
     const last = this.#pending;
     const { parts, bytes, chain } = this.#batch.finish(last);
@@ -250,8 +253,9 @@ export class Log implements LogStore {
     const slot = ringSlotAt(sync);
     if (!this.#alone) await this.#file.write(slot, [this.#ringEntry]);
     await this.#file.sync();
-    // A power cut may leave a slot and lose its records, and a doubt that others would clear would
-    // stop a lone node for ever: its slots follow their records, and are durable one sync later.
+    // A power failure may persist a slot but not its records, which makes the node suspect. A sole
+    // voter has no peer to clear that and could never start again. It therefore writes the slot
+    // after the sync, and the slot becomes durable one sync later.
     if (this.#alone) await this.#file.write(slot, [this.#ringEntry]);
     this.#mark = { offset: end, sync, chain };
     this.#size = Math.max(this.#size, end);
@@ -282,7 +286,10 @@ export class Log implements LogStore {
     return segment;
   }
 
-  /** Segments double from the first one's size, so that a small log stays small on disk. */
+  /**
+   * Each segment is twice the size of the previous one, up to a limit, so that a small log stays
+   * small on disk.
+   */
   #nextSize(): number {
     return Math.min(this.#parts.segmentBytes, this.#size * 2);
   }
@@ -326,7 +333,8 @@ export class Log implements LogStore {
     if (upTo > 0) closed += await this.#removeDead();
     for (;;) {
       const [first, second] = this.#segments;
-      // What is left of the log after `upTo` was written after the second segment began.
+      // The first segment is obsolete if all entries after `upTo` were written after the second one
+      // started.
       if (first === undefined || second === undefined || second.header.previous.index > upTo) break;
       this.#segments.shift();
       this.#old.add(first);

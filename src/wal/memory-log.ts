@@ -9,9 +9,12 @@ import type {
 import type { SnapshotMeta } from '../raft/index.ts';
 import { noSnapshot } from './recovery.ts';
 
-/** A log for a node without a disk: nothing survives its process, and it starts under a new id each time. */
+/**
+ * The log of a node without a disk. Nothing survives the process, so the node uses a new id on
+ * every start.
+ */
 export type MemoryLog = {
-  /** What every such node begins with. */
+  /** The empty initial state. */
   readonly recovered: Recovered;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
@@ -25,7 +28,7 @@ export const memoryLog = (): MemoryLog => ({
     entries: [],
     suspect: null,
   },
-  // The core has the entries.
+  // Raft already keeps the entries in memory.
   log: { save: async () => {}, compact: async () => {}, stop: async () => {} },
   snapshots: new MemorySnapshots(),
 });

@@ -3,7 +3,7 @@ import { names } from './layout.ts';
 import type { Segment } from './segments.ts';
 import type { Stretches } from './stretches.ts';
 
-/** All old segments together take at most this share of the room that there would be without them. */
+/** Old segments may use at most this fraction of the space that would be free without them. */
 const shareOfRoom = 1 / 10;
 
 export type OldSegmentsParts = {
@@ -12,10 +12,13 @@ export type OldSegmentsParts = {
   readonly bytesMax: number;
 };
 
-/** Segments that no start needs: they stay for readers, while there is room. */
+/**
+ * Segments that recovery no longer needs. They are retained for log readers while there is enough
+ * space.
+ */
 export class OldSegments {
   readonly #parts: OldSegmentsParts;
-  /** The oldest first. */
+  /** Oldest first. */
   #held: Segment[];
   #removing: Promise<unknown> = Promise.resolve();
 
@@ -32,23 +35,29 @@ export class OldSegments {
     this.#held.push(segment);
   }
 
-  /** Keeps what may be kept beside `freeBytes`; `null`: nobody can say. @returns whether any went. */
+  /**
+   * Shrinks to the limit for `freeBytes` of free space (`null` if unknown). Returns true if a
+   * segment was removed.
+   */
   fit(freeBytes: number | null): Promise<boolean> {
     const room = (freeBytes ?? Number.POSITIVE_INFINITY) + this.#bytes();
     return this.shrink(Math.min(this.#parts.bytesMax, room * shareOfRoom));
   }
 
-  /** Removes the oldest until the others take `bytesMax` at most. @returns whether any went. */
+  /**
+   * Removes the oldest segments until the rest fit in `bytesMax`. Returns true if a segment was
+   * removed.
+   */
   shrink(bytesMax: number): Promise<boolean> {
     return this.#removeWhile(() => this.#bytes() > bytesMax);
   }
 
-  /** Removes those that no reader can use. @returns whether any went. */
+  /** Removes the segments that no reader can use. Returns true if a segment was removed. */
   removeUseless(): Promise<boolean> {
     return this.#removeWhile((first) => !this.#parts.stretches.reaches(first));
   }
 
-  /** Removes a damaged one and those before it; `false`: it is none of these. */
+  /** Removes a corrupt segment and all earlier ones. Returns false if it is not an old segment. */
   async removeThrough(segment: Segment): Promise<boolean> {
     if (!this.#held.includes(segment)) return false;
     await this.#removeWhile((first) => first.header.number <= segment.header.number);
@@ -67,7 +76,8 @@ export class OldSegments {
         this.#held.shift();
         stretches.drop(first);
         await disk.remove(first.path);
-        // One at a time: a crash that brought back an older one alone would leave a hole.
+        // Sync after each removal. Otherwise a crash could bring back only an older segment and
+        // leave a gap.
         await disk.syncFolder(names.log);
         removed = true;
       }

@@ -1,7 +1,7 @@
 // Logs are compared by the term of their last entry, then by its index (Raft 5.4.1).
 import type { Position } from '../raft/index.ts';
 
-/** Is a log that ends at `last` at least as far as `position`? */
+/** Returns true if a log that ends at `last` is at least as up to date as `position`. */
 export const reaches = (last: Position, position: Position): boolean =>
   last.term > position.term || (last.term === position.term && last.index >= position.index);
 

@@ -1,4 +1,4 @@
-// The next segment, made of zeros ahead of use, and what stands in for it when the disk has no room.
+// Preallocates the next segment, and falls back to the reserve when the disk is full.
 import { assert, isDiskFull } from '../base/index.ts';
 import type { Disk, DiskFile, Logger } from '../ports/index.ts';
 import { createFile, folderOf } from './files.ts';
@@ -7,21 +7,21 @@ import { headerBytes, names, preparedPath } from './layout.ts';
 export type PreparedSegment = { readonly file: DiskFile; readonly size: number };
 
 /**
- * Linux keeps what one write brought in as large a folio as it can, and looks through all of it whenever a part is
- * synced. The log will sync a few KB at a time.
+ * Linux caches each write in the largest folio it can, and scans the whole folio whenever part of
+ * it is synced. The log syncs a few KB at a time, so these writes are kept small.
  */
 const pieceBytes = 128 * 1024;
-/** Synced that often on the way: one big burst would make the log's own sync wait. */
+/** Sync at this interval while filling, because one large burst would delay the log's own syncs. */
 const syncedBytes = 1024 * 1024;
 const zeros = new Uint8Array(pieceBytes);
-/** No smaller segment is made for want of room. */
+/** The smallest segment to try when space is short. */
 const leastBytes = 1024 * 1024;
 
 /**
- * Makes a durable file of zeros at `path` and returns it open; `null` when it was given up. What a full
- * disk leaves of it is thrown away whole: nothing was ever promised on it.
+ * Creates a durable, zero-filled file at `path` and returns it open, or returns `null` if stopped.
+ * If the disk is full, the partial file is removed, which is safe because it contains no data.
  *
- * @throws ERR_DISK_FAILED, also when the disk is full (`isDiskFull`).
+ * @throws ERR_DISK_FAILED, including when the disk is full (`isDiskFull`).
  */
 export async function zeroFilled(
   disk: Disk,
@@ -48,14 +48,16 @@ export async function zeroFilled(
     return null;
   }
   await disk.rename(part, path);
-  // Durable before it is renamed again: no other file of that name may come to stand for it.
+  // Make this rename durable before the next one, so that an earlier file of the same name cannot
+  // take its place after a crash.
   await disk.syncFolder(folderOf(path));
   return file;
 }
 
 /**
- * A crash may have come between a header and its name, and the log gone on in the segment before. Such
- * a header must not come to stand for the one that is written next, should that write not arrive.
+ * Clears a stale header. After a crash between writing a header and renaming the file, the log may
+ * have continued in the previous segment. If the next header write were then lost, the stale header
+ * would be mistaken for it.
  */
 async function clearHeader(file: DiskFile): Promise<void> {
   const block = await file.read(0, headerBytes);
@@ -64,16 +66,18 @@ async function clearHeader(file: DiskFile): Promise<void> {
   await file.sync();
 }
 
-/** Fills the next segment with zeros while the log writes into this one. */
+/** Fills the next segment with zeros while the log writes to the current one. */
 export class Preparer {
   readonly #disk: Disk;
   readonly #logger: Logger;
-  /** Gives up what is there for want of a better use; `false`: there was nothing. */
+  /** Frees space by removing expendable files. Returns false if there was nothing to remove. */
   readonly #makeRoom: () => Promise<boolean>;
   #next: Promise<PreparedSegment | null> | null = null;
-  /** What the background met, for whoever needs the segment. Nothing is tried again after it. */
+  /**
+   * An error from background preparation, thrown when the segment is needed. It is never retried.
+   */
   #failure: unknown = null;
-  /** Bytes there was no room for; 0: there was room. */
+  /** The size of the allocation that failed for lack of space, or 0. */
   #lacking = 0;
   #taking = false;
   #isPreparing = false;
@@ -85,12 +89,12 @@ export class Preparer {
     this.#makeRoom = makeRoom;
   }
 
-  /** What is known to have failed is not waited for. */
+  /** The background error, if any, so that callers can fail early. */
   get failure(): unknown {
     return this.#failure;
   }
 
-  /** Bytes that the disk had no room for when last tried; 0: it had. */
+  /** The size of the last allocation if it failed for lack of space, otherwise 0. */
   get lackingBytes(): number {
     return this.#lacking;
   }
@@ -100,10 +104,10 @@ export class Preparer {
     this.#next = this.#prepareOrFail(size, null);
   }
 
-  /** Tries anew where there was no room for any. */
+  /** Retries a preparation that failed for lack of space. */
   again(size: number): void {
     if (this.#lacking === 0 || this.#taking || this.#failure !== null || this.#stopped) return;
-    // A slow disk may take longer than the pause between two looks.
+    // On a slow disk, preparation may take longer than the interval between two checks.
     if (this.#isPreparing) return;
     this.#next = this.#prepareOrFail(size, this.#next);
   }
@@ -124,7 +128,7 @@ export class Preparer {
     }
   }
 
-  /** A smaller one, where there is no room for this. */
+  /** Prepares a segment, halving its size until it fits on the disk. */
   async #prepareWhatFits(size: number): Promise<PreparedSegment | null> {
     for (let bytes = size; ; ) {
       try {
@@ -159,16 +163,16 @@ export class Preparer {
   }
 
   /**
-   * The next segment; waits if it is not ready. On a full disk the reserve becomes it.
+   * Returns the next segment, waiting for it if necessary. Uses the reserve if the disk is full.
    *
-   * @throws ERR_DISK_FAILED; also when there is neither room nor a reserve.
+   * @throws ERR_DISK_FAILED, including when there is neither free space nor a reserve.
    */
   async take(size: number): Promise<PreparedSegment> {
     this.#taking = true;
     try {
       const prepared = (await this.#taken(size)) ?? (await this.#fromReserve());
       if (prepared !== null) return prepared;
-      // The last try, and its answer counts: a log that cannot go on ends the process.
+      // This is the last attempt. If it fails, the log cannot continue and the process exits.
       const last = await this.#prepareWhatFits(size);
       assert(last !== null, 'a log that is stopped takes no segment');
       return last;
@@ -177,7 +181,7 @@ export class Preparer {
     }
   }
 
-  /** The disk refused something else: no more is asked of it. */
+  /** Stops all further I/O after a disk error elsewhere in the log. */
   halt(): void {
     this.#stopped = true;
   }
@@ -190,7 +194,7 @@ export class Preparer {
   }
 
   async #taken(size: number): Promise<PreparedSegment | null> {
-    // What did not fit a moment ago will not now, and the log waits.
+    // Retry a failed allocation only if space was freed, because the log is blocked meanwhile.
     if (this.#lacking === 0 || (await this.#makeRoom())) this.start(size);
     const prepared = await this.#next;
     this.#next = null;
@@ -216,7 +220,8 @@ export class Preparer {
   async #prepare(size: number): Promise<PreparedSegment | null> {
     const left = await this.#disk.open(preparedPath, 'write');
     if (left !== null) {
-      // Whole and zero but for a header at most: it is only renamed here once all of it is durable.
+      // A leftover file is complete and all zeros, except perhaps for a header, because it only
+      // gets this name once it is durable.
       if ((await left.size()) === size) {
         await clearHeader(left);
         return { file: left, size };

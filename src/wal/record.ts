@@ -15,13 +15,15 @@
 import { assert } from '../base/index.ts';
 import { putWhole, wholeAt } from './fields.ts';
 
-/** One entry; body: the entry's own bytes. */
+/** One log entry. The body is the encoded entry. */
 export const entryKind = 1;
-/** Entries from `index` on are forgotten; `term` is that of the entry before. No body. */
+/**
+ * Discards the entries from `index` onwards. `term` is the term of the preceding entry. No body.
+ */
 export const truncateKind = 2;
-/** The log restarts after the snapshot at (index, term); all before is forgotten. No body. */
+/** Discards all earlier entries and continues after the snapshot at (index, term). No body. */
 export const restartKind = 3;
-/** Ends a sync; (index, term) is the end of the log with it. No body. */
+/** Ends a sync. (index, term) is the last log position after that sync. No body. */
 export const commitKind = 4;
 
 export const recordHeaderBytes = 40;
@@ -32,13 +34,13 @@ export type RecordHead = {
   readonly index: number;
 };
 
-/** Not with bit operations: a length read from a damaged record may be beyond 31 bits. */
+/** Avoids bit operations, because a length read from a corrupt record may exceed 31 bits. */
 export const alignedLength = (length: number): number => Math.ceil(length / 8) * 8;
-/** Bytes a record takes in its segment. */
+/** Returns the size of a record in its segment. */
 export const recordBytes = (bodyLength: number): number =>
   recordHeaderBytes + alignedLength(bodyLength);
 
-/** Everything but the checksum, which needs the body. */
+/** Writes the record header except for the checksum, which depends on the body. */
 export function putHead(
   view: DataView,
   at: number,
@@ -56,14 +58,17 @@ export function putHead(
   putWhole(view, at + 32, sync);
 }
 
-/** True where no record was ever begun. */
+/** Returns true if the header at `at` is all zeros, meaning that no record was written there. */
 export function isBlank(view: DataView, at: number): boolean {
   for (let i = at; i < at + recordHeaderBytes; i += 4)
     if (view.getUint32(i, true) !== 0) return false;
   return true;
 }
 
-/** Could this be a record's head? Its checksum has yet to say so. */
+/**
+ * Returns true if the bytes are a plausible record header. The caller must still verify the
+ * checksum.
+ */
 export function looksLikeHead(view: DataView, at: number, spaceLeft: number): boolean {
   const kind = view.getUint32(at + 12, true);
   return (

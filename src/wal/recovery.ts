@@ -1,5 +1,5 @@
-// What a restart finds. Reading decides first and changes nothing; what cannot be read is then noted
-// durably, before anything that shows it is cleared away.
+// Reads the log at startup without modifying it. The caller records any loss durably before repair
+// removes the evidence of it.
 import { assert, emptyMembership, logIndex, nextIndex, noTerm, noTime } from '../base/index.ts';
 import type { Disk, ReadableFile } from '../ports/index.ts';
 import { decodeEntry } from '../protocol/index.ts';
@@ -30,7 +30,7 @@ const pieceBytes = 1024 * 1024;
 
 const origin: Position = { index: logIndex(0), term: noTerm };
 
-/** What stands in for a snapshot where there is none. */
+/** The placeholder used when there is no snapshot. */
 export const noSnapshot: SnapshotMeta = {
   ...origin,
   time: noTime,
@@ -38,48 +38,56 @@ export const noSnapshot: SnapshotMeta = {
   membershipAt: origin,
 };
 
-/** Damage that does no harm: a snapshot stands for what cannot be read. */
+/** Corruption that is harmless because a snapshot covers the unreadable range. */
 export type CoveredDamage = Damage & {
-  /** The first byte that could be taken for good again; `null`: nothing of the file is needed. */
+  /** The offset at which reading resumed, or `null` if no part of the file is needed. */
   readonly resumedAt: number | null;
 };
 
-/** The log as it can be shown. */
+/** The readable part of the log, and the corruption found while reading it. */
 export type LogImage = {
   readonly replay: Replay;
-  /** The segment in which the log ends, and where in it. */
+  /** The segment in which the log ends. `mark` is the end within that segment. */
   readonly last: Segment;
   readonly mark: Mark;
-  /** Where the last sync begins. */
+  /** The offset at which the last sync starts. */
   readonly lastFrom: number;
-  /** Segments up to and with `last`. */
+  /** The segments up to and including `last`. */
   readonly segments: readonly Segment[];
-  /** How many of them, from the first on, were not read: a snapshot covers them, and only readers want them. */
+  /**
+   * The number of leading segments that were skipped. A snapshot covers them, so only log readers
+   * need them.
+   */
   readonly old: number;
   readonly stretches: Stretches;
-  /** Files after `last`: they hold nothing that can be used. */
+  /** The files after `last`, which contain no usable data. */
   readonly unusable: readonly (Segment | Gap)[];
-  /** Files before `segments`, with a gap in between: a snapshot covers them. */
+  /** Files that a gap separates from the start of `segments`. A snapshot covers them. */
   readonly dead: readonly string[];
   readonly covered: readonly CoveredDamage[];
-  /** Where the bytes in `last` end that are not zero: those after `mark` are of no use. */
+  /**
+   * The end of the non-zero bytes in `last`. The bytes between `mark` and this offset are unusable.
+   */
   readonly dirtyTo: number;
-  /** Ring slots of syncs that cannot be shown. */
+  /** The syncs that have a ring slot but whose records are unreadable. */
   readonly staleSyncs: readonly number[];
-  /** Where reading stopped and why, if not at a blank. */
+  /** Where and why reading stopped, unless it stopped at unwritten space. */
   readonly broken: ChainEnd['broken'];
-  /** The first thing that is missing or cannot be read, though there is evidence of it. */
+  /** The first missing or unreadable data for which there is evidence that it was written. */
   readonly damage: Damage | null;
-  /** What cannot be read left the log here, which it holds: it truncated. `null`: not so. */
+  /**
+   * The position to which the unreadable syncs truncated the log, or `null` if they are not known
+   * to have done so.
+   */
   readonly truncatedTo: Position | null;
   readonly suspect: Position | null;
 };
 
 /**
- * Reads the log from the newest place that leaves out nothing after the newest sound snapshot that the
- * log held as it was finished.
+ * Reads the log, starting at the latest segment that still yields every entry after the latest
+ * intact, confirmed snapshot.
  *
- * @throws CorruptError where not even the evidence of what was promised can be read.
+ * @throws CorruptError if even the evidence of what the node acknowledged is unreadable.
  */
 export async function readLog(
   disk: Disk,
@@ -89,11 +97,11 @@ export async function readLog(
   const { through } = cover;
   const end = places.at(-1);
   if (end === undefined) throw noLog();
-  // The newest promises stand in the last segment: without it nobody can say what they were.
+  // The last segment contains the latest acknowledged entries. Without it, their extent is unknown.
   if (isGap(end))
     throw lost(end.damage, 'the end of the log, and what was promised there, is lost');
-  // All that is left of the log after `through` was written after a segment that began at or
-  // before it: so reading may begin with the last such one.
+  // All surviving entries after `through` were written after a segment that started at or before
+  // `through`, so reading can start at the last such segment.
   const found = places.findLastIndex(
     (place) => !isGap(place) && place.header.previous.index <= through.index,
   );
@@ -144,7 +152,10 @@ export async function readLog(
   }
 }
 
-/** A segment is begun once everything before it is durable: if the two do not fit, that is lost. */
+/**
+ * A segment is only started once everything before it is durable, so a mismatch means that data was
+ * lost.
+ */
 const follows = (next: Segment | null, mark: Mark, { extent }: Replay): boolean =>
   next !== null &&
   next.header.previousSync === mark.sync &&
@@ -163,7 +174,7 @@ type ReadingParts = {
   readonly stretches: Stretches;
 };
 
-/** Follows the chain through `segment`, and around damage where a snapshot covers it. */
+/** Follows the checksum chain through `segment`, skipping corruption that a snapshot covers. */
 async function readSegment(
   { disk, cover, stretches }: ReadingParts,
   segment: Segment,
@@ -195,7 +206,7 @@ async function readSegment(
   });
 }
 
-/** Is what comes after the end torn, or is there evidence that it was whole once? */
+/** Determines whether the data after the readable end is a torn write or was once durable. */
 async function finishImage(
   disk: Disk,
   through: Position,
@@ -241,8 +252,9 @@ async function finishImage(
 }
 
 /**
- * Other damage behind the end is cleared away, since it stays. What the disk may read one day is not: it may be all that
- * is left of what was acknowledged.
+ * Finds a read error after the end of the log. Other corruption there is permanent and gets
+ * cleared, but a read error may be temporary, and the data may be the only remaining copy of
+ * acknowledged entries.
  */
 function unreadableBehind(
   last: Segment,
@@ -256,7 +268,7 @@ function unreadableBehind(
   return damages.find(({ found }) => found === unreadable);
 }
 
-/** Where the bytes end that are not zero; `from`: all are, from there on. */
+/** Returns the end of the non-zero bytes, or `from` if there are only zeros after it. */
 async function endOfBytes(file: ReadableFile, from: number): Promise<number> {
   const size = await file.size();
   let end = from;
@@ -269,10 +281,10 @@ async function endOfBytes(file: ReadableFile, from: number): Promise<number> {
   return end;
 }
 
-/** Where a sync left the log, by other evidence than its records. */
+/** The last log position after a sync, as recorded in a ring slot or a segment header. */
 type Trace = { readonly sync: number; readonly last: Position };
 
-/** What the syncs that cannot be read did to the log. */
+/** Infers the effect of the unreadable syncs on the log. */
 function lostAfter(
   { replay: { extent }, mark }: Pick<LogImage, 'replay' | 'mark'>,
   traces: readonly Trace[],
@@ -284,20 +296,22 @@ function lostAfter(
   const { last } = extent;
   if (!reaches(last, suspect)) return { truncatedTo: null, suspect };
   const newest = others.reduce((most, one) => (one.sync > most.sync ? one : most), first);
-  // Two logs that hold an entry of one index and term agree up to there (R5): so what was left is known
-  // whole, and what comes after it was truncated (D2).
+  // Two logs that contain an entry with the same index and term are identical up to it (R5). The
+  // resulting log is therefore fully known, and everything after it was truncated (D2).
   const isKnown =
     newest.sync >= mark.sync && newest.last.index >= through.index && extent.holds(newest.last);
   if (isKnown) {
     return { truncatedTo: newest.last.index < last.index ? newest.last : null, suspect: null };
   }
-  // A later leader replaced the end by entries of earlier terms than it had. What is shown may be that
-  // old end, or the newest that was promised, if a power cut took the replacement: only an entry of a later
-  // term than all of it ends the doubt.
+  // A later leader replaced the tail with entries from earlier terms. The readable tail is either
+  // the replaced one or, if a power failure lost the replacement, the last one acknowledged. Only
+  // an entry from a later term resolves the doubt.
   return { truncatedTo: null, suspect: { index: nextIndex(last.index), term: last.term } };
 }
 
-/** The newest snapshot that belongs to this log, and those that belong to nothing. */
+/**
+ * Returns the latest snapshot that belongs to this log, and the snapshots that do not belong to it.
+ */
 export function chooseSnapshot(
   held: readonly HeldSnapshot[],
   replay: Replay,
@@ -307,14 +321,16 @@ export function chooseSnapshot(
     (meta.index === replay.base.index && meta.term === replay.base.term) ||
     replay.extent.holds(meta);
   const chosen = held.findLast(belongs) ?? null;
-  // One from a leader that came whole, while the log was never restarted from it: as if it had not.
+  // A snapshot from a leader is ignored if it arrived completely but the log was never restarted
+  // from it.
   return { chosen, unwanted: held.filter((snapshot) => !belongs(snapshot)) };
 }
 
 /**
- * The entries after the snapshot. `damaged`: what is wrong with a newer snapshot, if there is one.
+ * Returns the entries after the snapshot. `damaged` describes a newer, corrupt snapshot, if there
+ * is one.
  *
- * @throws CorruptError when some between are not there.
+ * @throws CorruptError if entries are missing between the snapshot and the start of the log.
  */
 export function entriesAfter(
   snapshot: SnapshotMeta,
@@ -332,7 +348,8 @@ export function entriesAfter(
     };
     throw lost(damaged ?? damage, 'a part of what this node held is lost');
   }
-  // The log ends before the snapshot, or went another way than it: what is after it is not of it.
+  // The log ends before the snapshot or diverges from it, so none of its entries follow the
+  // snapshot.
   if (!replay.extent.holds(snapshot)) return [];
   const skip = snapshot.index + 1 - replay.bodiesFrom;
   assert(skip >= 0 || replay.bodies.length === 0, 'entries after a snapshot leave no gap');

@@ -8,19 +8,19 @@ import { lineageFields, readLineage } from './identity.ts';
 import { names } from './layout.ts';
 
 /**
- * What a removed node leaves itself before it sets its data aside. While the note is there the folder
- * may only attach to this cluster, under this new id: it can never boot a cluster of its own.
+ * The note that a removed node writes before it moves its data aside. While the note exists, the
+ * node may only attach to this cluster under the new id, and can never bootstrap a new cluster.
  */
 export type RejoinNote = {
   readonly lineage: Lineage;
   readonly clusterName: string;
-  /** Where members were last heard, host:port. */
+  /** The last known member addresses, as host:port. */
   readonly addresses: readonly string[];
-  /** The id to come back under. */
+  /** The id to rejoin under. */
   readonly nodeId: NodeId;
 };
 
-/** Version 1: lineage, cluster name, new node id, count of addresses and each. */
+/** Version 1: lineage, cluster name, new node id, address count, addresses. */
 const format = { magic: 'dzr-rejn', version: 1 };
 
 /** @throws ERR_DISK_CORRUPT */
@@ -57,7 +57,7 @@ export async function clearRejoinNote(disk: Disk): Promise<void> {
   await disk.syncFolder('');
 }
 
-/** The identity moves last: while it is in place the folder has not been set aside. */
+/** The identity moves last, so its presence shows that the move is incomplete. */
 const moved = [
   names.log,
   names.snapshots,
@@ -68,8 +68,8 @@ const moved = [
 ];
 
 /**
- * Moves everything but lock and note to `aside/<n>`, durably. Crashed on the way, it goes on where it
- * was when called again; with nothing left to move it does nothing.
+ * Durably moves the node's data to `aside/<n>`, leaving the lock and the note. Idempotent: after a
+ * crash, calling it again completes the move.
  */
 export async function setAside(disk: Disk): Promise<void> {
   const there: string[] = [];
@@ -84,7 +84,10 @@ export async function setAside(disk: Disk): Promise<void> {
   }
 }
 
-/** An unfinished one is gone on with: it has no identity, and nothing of what is left to be moved. */
+/**
+ * Returns the number of the target directory. An incomplete one is reused. It is recognised by
+ * containing neither an identity nor any of the files still to be moved.
+ */
 async function nextAside(disk: Disk, left: readonly string[]): Promise<number> {
   const newest = (await disk.list(names.aside))
     .map(Number)

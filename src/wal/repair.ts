@@ -9,14 +9,14 @@ import { writeNext } from './segments.ts';
 const pieceBytes = 1024 * 1024;
 
 /**
- * Makes the disk agree with what could be read: segments behind the end go, and what lies behind the
- * end in its segment becomes zeros, so that it can never be taken for something. Called again after a
- * crash it finds the same end.
+ * Makes the disk match the readable log. Removes the segments after the end and zeroes the rest of
+ * the last segment, so that stale bytes are never mistaken for records. If a crash interrupts it,
+ * the next recovery finds the same end.
  */
 export async function repair(disk: Disk, image: LogImage): Promise<void> {
   const { last, unusable, damage, dirtyTo, truncatedTo, mark } = image;
-  // The slot of a truncation is there before other evidence goes, and stays until the truncation is in the
-  // log again, in a sync of that number.
+  // The ring slot of a truncation is written before other evidence is removed. It stays until the
+  // truncation has been rewritten in a sync with the same number.
   const isKept = (sync: number): boolean => truncatedTo !== null && sync === mark.sync + 1;
   const staleSyncs = image.staleSyncs.filter((sync) => !isKept(sync));
   if (damage !== null) {
@@ -33,9 +33,10 @@ export async function repair(disk: Disk, image: LogImage): Promise<void> {
     encodeRingEntry(slot, end, last.seed);
     await change(disk, last.path, (file) => file.write(ringSlotAt(sync), [slot]));
   }
-  // Before the segment that it names goes: else that would be missing.
+  // Clear the marker before removing the segment that it names, which would otherwise appear to be
+  // missing.
   if (last.next !== null) await writeNext(disk, last.path, null);
-  // From the end, so that a crash in between leaves no hole.
+  // Remove in reverse order, so that a crash cannot leave a gap.
   for (const { path } of unusable.toReversed()) {
     await disk.remove(path);
     await disk.syncFolder(names.log);
@@ -49,7 +50,7 @@ export async function repair(disk: Disk, image: LogImage): Promise<void> {
   });
 }
 
-/** Durably. */
+/** Modifies a file and syncs it. */
 const change = async (
   disk: Disk,
   path: string,

@@ -5,14 +5,14 @@ import { LogExtent } from './extent.ts';
 import { entryKind, restartKind, truncateKind } from './record.ts';
 import type { ReadRecord } from './scanner.ts';
 
-/** Follows the records of a log from some place on, and holds what is left of it at the end. */
+/** Applies log records from a starting position and collects the entries that remain at the end. */
 export class Replay {
-  /** Entries through here are not kept: a snapshot has them. */
+  /** Entries up to this index are not retained, because a snapshot covers them. */
   readonly #through: LogIndex;
   readonly extent: LogExtent;
-  /** The newest snapshot the log was restarted from; index 0 if it never was. */
+  /** The latest snapshot that the log was restarted from. Has index 0 if there was no restart. */
   base: Position;
-  /** Bytes of the entries after `#through`, from `bodiesFrom` on without a gap. */
+  /** The encoded entries after `#through`, consecutive from index `bodiesFrom`. */
   bodies: Uint8Array[] = [];
   bodiesFrom: LogIndex;
 
@@ -23,7 +23,7 @@ export class Replay {
     this.bodiesFrom = logIndex(Math.max(start.index, through) + 1);
   }
 
-  /** The highest term of any entry that is left. */
+  /** The highest term among the retained entries. */
   get lastTerm(): Term {
     return this.bodies.length === 0 ? noTerm : this.extent.last.term;
   }
@@ -61,9 +61,9 @@ export class Replay {
       this.bodies.length = Math.min(this.bodies.length, Math.max(0, index - this.bodiesFrom));
       return;
     }
-    // Reading began in the middle of the log's life. What was truncated then is before the snapshot
-    // that made it possible, and whatever of it still counts is written again further on. The record
-    // names the entry that is left, which may be the snapshot's.
+    // The truncation reaches back before the point where replay started. That part of the log is
+    // covered by the snapshot, and any entries that still matter are rewritten by later records.
+    // The record names the last remaining entry, which may be the snapshot's position.
     this.#beginAfter({ index: logIndex(index - 1), term: termBefore });
   }
 

@@ -1,4 +1,4 @@
-// What recovery found, in the log of the process.
+// Logs the findings of recovery.
 import type { Logger } from '../ports/index.ts';
 import type { Examined } from './examine.ts';
 import { names } from './layout.ts';

@@ -1,28 +1,28 @@
-// Room on the disk: how much there is, and the reserve for when there is none.
+// Monitors free disk space and maintains the reserve file.
 import { isDiskFull, limits } from '../base/index.ts';
 import type { Disk, Room } from '../ports/index.ts';
 import { names } from './layout.ts';
 import type { OldSegments } from './old-segments.ts';
 import { type Preparer, zeroFilled } from './preparer.ts';
 
-/** A node that has just started has better things for its disk to do. */
+/** Skip the refill on the first check, so that it does not compete with startup for the disk. */
 const refillFromLook = 2;
 
 export type ReserveParts = {
   readonly disk: Disk;
   readonly preparer: Preparer;
-  /** They go before anything else is short of room. */
+  /** Old segments are the first to be removed when space is short. */
   readonly old: OldSegments;
-  /** 0: no reserve is kept. */
+  /** 0 disables the reserve. */
   readonly reserveBytes: number;
-  /** Size of the segment that the log will want next. */
+  /** Returns the size of the next segment. */
   readonly nextSize: () => number;
 };
 
 /**
- * Says when the disk is full, long before the log meets it: the segment that is written to has its
- * room already, and the next one is made as soon as that one is begun. If it could not be made, there
- * is a whole segment left, and after it the reserve.
+ * Detects a full disk well before the log runs out of space. The active segment is already
+ * allocated, and the next is allocated as soon as the active one starts. If that fails, a whole
+ * segment remains, followed by the reserve.
  */
 export class Reserve {
   readonly #parts: ReserveParts;
@@ -36,7 +36,7 @@ export class Reserve {
     this.#parts = parts;
   }
 
-  /** As far as is known without looking. */
+  /** Based on the last check and the last allocation. Does no I/O. */
   get isFull(): boolean {
     return this.#isFull || this.#parts.preparer.lackingBytes > 0;
   }
@@ -68,7 +68,7 @@ export class Reserve {
     return true;
   }
 
-  /** The log took it for a segment. */
+  /** Signals that the log may have used the reserve as a segment. */
   spent(): void {
     this.#hasReserve = null;
   }
@@ -93,7 +93,7 @@ export class Reserve {
       await file?.close();
       this.#hasReserve = file !== null;
     } catch (error) {
-      // Others took the room meanwhile; the next look sees that.
+      // Another writer used the space in the meantime. The next check detects that.
       if (!isDiskFull(error)) throw error;
     }
   }

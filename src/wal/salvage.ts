@@ -1,4 +1,5 @@
-// Damage to what a snapshot covers loses nothing, if what follows can be shown to be whole all the same.
+// Skips corruption in a range that a snapshot covers. No data is lost if the records after it can
+// be verified.
 import { logIndex, term } from '../base/index.ts';
 import type { ReadableFile } from '../ports/index.ts';
 import type { Position } from '../raft/index.ts';
@@ -12,30 +13,39 @@ import type { Segment } from './segments.ts';
 export type Salvage = {
   readonly replay: Replay;
   readonly end: ChainEnd;
-  /** The first byte that is taken for good again. */
+  /** The offset at which reading resumed. */
   readonly resumedAt: number;
 };
 
-/** What sound snapshots stand for. */
+/** The positions covered by intact snapshots. */
 export type Cover = {
-  /** The newest whose position the log held as it was finished; index 0: none. */
+  /**
+   * The latest snapshot whose position was in the log when it was finished. Has index 0 if there is
+   * none.
+   */
   readonly through: Position;
-  /** A leader's, finished aside: they count where the log says that it was restarted from them. */
+  /**
+   * Complete snapshots received from a leader. Each is valid only if the log has a restart record
+   * for it.
+   */
   readonly waiting: readonly Position[];
 };
 
-/** A place from which the chain can be followed, with where the log ends there. */
+/**
+ * A point from which the checksum chain can be followed, and the last log position at that point.
+ */
 type Resumption = { readonly start: Mark; readonly position: Position; readonly base: Position };
 
 /**
- * Goes on behind the place where the chain ended: after the last whole record with which the log
- * ended at or before a snapshot's position, or was restarted from one; or at the entry that follows a
- * snapshot's. That snapshot holds everything up to there, and all that came after it stands behind that
- * record. `null` when that cannot be shown: nothing chains on from it, or neither the ring nor the next
- * segment knows the chain.
+ * Resumes reading after a break in the checksum chain. It resumes after the last intact record that
+ * leaves the log at or before a snapshot's position or restarts it from a snapshot, or at the entry
+ * that follows a snapshot. The snapshot covers everything before that point, and all later entries
+ * come after it. Returns `null` if there is no such point, or if neither the ring nor the next
+ * segment confirms the chain.
  *
- * A record's checksum begins with that of its segment's header, which stands in no value; and the chain
- * has to meet what was written elsewhere in the same sync. So no value is taken for a record.
+ * A stored value cannot be mistaken for a record. Record checksums are seeded from the segment
+ * header, which no value contains, and the chain must match a checksum written elsewhere in the
+ * same sync.
  */
 export async function salvage(
   file: ReadableFile,
@@ -71,7 +81,7 @@ export async function salvage(
       next.header.previousChecksum === end.mark.chain;
     return proven ? { replay, end, resumedAt: start.offset } : null;
   } catch (error) {
-    // What follows contradicts it: it is no log.
+    // The following records contradict this starting point, so it is not valid.
     if (error instanceof CorruptError) return null;
     throw error;
   }
@@ -101,7 +111,7 @@ function resumption(
   return { start: after, position, base: kind === restartKind ? position : header.base };
 }
 
-/** Where the log ends with this record. */
+/** Returns the last log position after this record is applied. */
 const endWith = ({ kind, index, term: of }: StrayRecord): Position => ({
   index: logIndex(kind === truncateKind ? Math.max(0, index - 1) : index),
   term: term(of),

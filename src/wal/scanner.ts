@@ -1,4 +1,5 @@
-// Reads a segment in big pieces: along the chain, or whatever whole records there are.
+// Reads a segment in large chunks, either along the checksum chain or by searching for intact
+// records.
 import { crc32 } from 'node:zlib';
 import { assert } from '../base/index.ts';
 import type { ReadableFile } from '../ports/index.ts';
@@ -7,25 +8,25 @@ import { commitKind, isBlank, looksLikeHead, recordBytes, recordHeaderBytes } fr
 
 const windowBytesUsual = 1024 * 1024;
 
-/** A place in the log's bytes, at the end of a sync. */
+/** The byte offset, sync number and chain checksum at the end of a sync. */
 export type Mark = { readonly offset: number; readonly sync: number; readonly chain: number };
 
 export type ReadRecord = {
-  /** Where it stands in its segment. */
+  /** The offset in the segment. */
   readonly at: number;
   readonly kind: number;
   readonly term: number;
   readonly index: number;
-  /** A view of what was read. */
+  /** A view into the read buffer. */
   readonly body: Uint8Array;
 };
 
 export type ChainEnd = {
-  /** After the last whole sync. */
+  /** The end of the last complete sync. */
   readonly mark: Mark;
-  /** Where that sync begins; the place itself if none was read. */
+  /** The offset at which that sync starts, or the starting offset if no sync was read. */
   readonly lastFrom: number;
-  /** What stands where the next record should be, or `null` where there was never one. */
+  /** Where and why the chain broke, or `null` if it ended at unwritten space. */
   readonly broken: { readonly offset: number; readonly reason: string } | null;
 };
 
@@ -33,7 +34,7 @@ export class Scanner {
   readonly #file: ReadableFile;
   readonly #seed: number;
   readonly size: number;
-  /** Read and gone through in one piece, without letting anybody else run. */
+  /** The number of bytes that are read and parsed without yielding to the event loop. */
   readonly #windowBytes: number;
   #from = 0;
   #bytes: Uint8Array = new Uint8Array(0);
@@ -47,8 +48,9 @@ export class Scanner {
   }
 
   /**
-   * Hands each whole sync to `take`, in order, with the mark at its end, and says where the chain ends.
-   * `start` may be inside a sync: then its mark is that of the sync before, with the chain so far.
+   * Passes each complete sync and its end mark to `take`, in order, and returns where the chain
+   * ends. `start` may be inside a sync, in which case it has the previous sync's number and the
+   * chain checksum so far.
    */
   async chain(
     start: Mark,
@@ -96,7 +98,9 @@ export class Scanner {
     }
   }
 
-  /** Every whole record of sync `least` or later, whether a chain leads to it or not. */
+  /**
+   * Yields every intact record of sync `minSync` or later, whether or not it is part of the chain.
+   */
   async *strays(from: number, least: number): AsyncGenerator<StrayRecord> {
     for (let at = from; at + recordHeaderBytes <= this.size; ) {
       if (!this.#holds(at, recordHeaderBytes)) await this.#read(at, recordHeaderBytes);
@@ -111,7 +115,10 @@ export class Scanner {
     }
   }
 
-  /** The record at `at`, which is in the window whole; `null` if its checksum is wrong. */
+  /**
+   * Parses the record at `at`, which must be entirely in the window. Returns `null` if its checksum
+   * is wrong.
+   */
   #record(at: number): Parsed | null {
     const i = at - this.#from;
     const view = this.#view;
@@ -135,7 +142,7 @@ export class Scanner {
     return at >= this.#from && at + length <= this.#from + this.#bytes.length;
   }
 
-  /** Brings [at, at + length) into the window; false when the file ends before. */
+  /** Loads [at, at + length) into the window. Returns false if the file is too short. */
   async #read(at: number, length: number): Promise<boolean> {
     if (at + length > this.size) return false;
     const bytes = await this.#file.read(
@@ -150,7 +157,7 @@ export class Scanner {
   }
 }
 
-/** A whole record that no chain leads to. */
+/** An intact record found without following the chain. */
 export type StrayRecord = Parsed & { readonly end: number };
 
 type Parsed = ReadRecord & {

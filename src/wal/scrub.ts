@@ -1,5 +1,5 @@
-// What was written long ago is read again from time to time, while there is still something to make good
-// for it with: the tree in memory, and the other nodes.
+// Periodically rereads old data to detect corruption while it can still be repaired from the
+// in-memory tree or from other nodes.
 import { type LogIndex, limits, logIndex } from '../base/index.ts';
 import type { Clock, Disk, DiskFile, Logger, ReadableFile, Timer } from '../ports/index.ts';
 import { CorruptError, type Damage } from './corrupt.ts';
@@ -15,23 +15,31 @@ export type ScrubParts = {
   readonly disk: Disk;
   readonly logger: Logger;
   readonly clock: Clock;
-  /** Only readers want them; in order, and before `segments`. */
+  /** The segments retained only for log readers, in order. They precede `segments`. */
   readonly old: () => readonly Segment[];
-  /** Removes a damaged one, with those before it; `false`: it is none of these. */
+  /**
+   * Removes a corrupt old segment and all earlier ones. Returns false if it is not an old segment.
+   */
   readonly removeOld: (segment: Segment) => Promise<boolean>;
-  /** In order; the last one is being written to. */
+  /** In log order. The last one is the active segment. */
   readonly segments: () => readonly Segment[];
   readonly snapshots: () => readonly HeldSnapshot[];
-  /** A snapshot at or after `through`, and a log compacted through it, make good for `path`. */
+  /**
+   * Reports corruption in `path`. A snapshot at or after `through`, followed by compaction, repairs
+   * it.
+   */
   readonly damaged: (path: string, through: LogIndex) => void;
-  /** The disk refused a read: nothing of it can be relied on. */
+  /** Reports an I/O error, after which the disk cannot be trusted. */
   readonly failed: (error: unknown) => void;
 };
 
-/** Reads old segments and snapshots through, a slice and a pause at a time, pass after pass. */
+/** Repeatedly verifies closed segments and snapshots, pausing after each slice. */
 export class Scrubber {
   readonly #parts: ScrubParts;
-  /** Reported once: until it is made good for, each pass would report it again. */
+  /**
+   * Paths already reported. Without this, every pass would report a file again until it is
+   * repaired.
+   */
   readonly #reported = new Set<string>();
   #stopped = false;
   #timer: Timer | null = null;
@@ -42,7 +50,7 @@ export class Scrubber {
     this.#parts = parts;
   }
 
-  /** The first pass begins after a rest: a start has just read everything. */
+  /** The first pass is delayed, because recovery has just read everything. */
   start(): void {
     this.#running ??= this.#run().catch((error: unknown) => this.#parts.failed(error));
   }
@@ -84,7 +92,7 @@ export class Scrubber {
     }
   }
 
-  /** `null`: sound, or gone meanwhile, which is as good. */
+  /** Returns `null` if the file is intact or has been removed in the meantime. */
   async #read(
     path: string,
     look: (file: ReadableFile) => Promise<Damage | null>,
