@@ -1,3 +1,11 @@
+// The write-ahead log: stores Raft entries, the term and vote, and snapshots in the data directory.
+//
+// Start at `openWal`. `checkDataDir` inspects a directory without modifying it, and
+// `createMemoryLog` serves nodes without a disk.
+//
+// `save` resolves only after the sync, so callers may then acknowledge. After a crash the log has
+// no gaps and contains everything that was synced (D1), and a truncated tail never returns (D2). If
+// durable data is lost, recovery repairs it, marks the node as suspect or refuses to start (D4).
 export type { FolderReport, Problem, Verdict } from './check.ts';
 export { checkFolder } from './check.ts';
 export { isLost } from './corrupt.ts';
