@@ -1,4 +1,4 @@
-/** Milliseconds in each unit Go's durations know. Both micro signs are accepted, as there. */
+/** Milliseconds per unit of a Go duration. As in Go, both micro signs are accepted. */
 const unitMs: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,
@@ -10,11 +10,11 @@ const unitMs: Readonly<Record<string, number>> = {
   h: 3_600_000,
 };
 
-/** The longest time Go's durations hold: 2^63 - 1 nanoseconds, some 292 years. */
+/** The longest Go duration: 2^63 - 1 nanoseconds, about 292 years. */
 const longestMs = 2 ** 63 / 1e6;
 
 /**
- * A duration as Go writes it (`300ms`, `1.5h`, `1m30s`, `-2s`, `0`), in milliseconds, or `null`.
+ * Parses a Go duration (`300ms`, `1.5h`, `1m30s`, `-2s`, `0`) into milliseconds, or returns `null`.
  *
  * @see https://pkg.go.dev/time#ParseDuration
  */

@@ -22,7 +22,7 @@ export class Histogram implements HistogramView {
   constructor(bounds: readonly number[]) {
     assert(
       bounds.every((bound, i) => bound > (bounds[i - 1] ?? Number.NEGATIVE_INFINITY)),
-      'bounds rise',
+      'histogram bounds must be ascending',
     );
     this.bounds = bounds;
     this.counts = new Array<number>(bounds.length + 1).fill(0);

@@ -125,7 +125,7 @@ const missed = (members: readonly JudgedMember[]): string =>
  * not affect a hung process, and points to the log of a node that cannot run.
  */
 export const bringBack = (addresses: string): string =>
-  `at ${addresses}: \`systemctl restart doozerd\`; if that does not help, its log says why: \`journalctl -u doozerd -n 20\``;
+  `at ${addresses}: \`systemctl restart doozerd\`; if that does not help, check its log: \`journalctl -u doozerd -n 20\``;
 
 const addressesOf = (members: readonly JudgedMember[]): string =>
   members.map(({ address }) => address).join(', ');
@@ -141,7 +141,7 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
     return {
       name: 'no-leader',
       cause: 'these nodes are in no cluster yet',
-      next: 'the log of each says what it waits for: `journalctl -u doozerd -n 20`',
+      next: "check each node's log to see what it is waiting for: `journalctl -u doozerd -n 20`",
       forMs: null,
     };
   }
@@ -161,7 +161,7 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
     return {
       name: 'no-commit',
       cause: `what is written is not committed: ${cause}`,
-      next: next || 'wait, or see which disk is slow: `doozer status`',
+      next: next || 'wait, or check which disk is slow: `doozer status`',
       forMs: view.uncommittedMs,
     };
   }
@@ -177,8 +177,8 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
     cause: `nobody leads: ${cause}`,
     next:
       count < needed
-        ? `${moved}${next}; if their folders are lost for good: docs/troubleshooting.md, "Loss of the quorum"`
-        : 'an election takes a second, look again: `doozer status`',
+        ? `${moved}${next}; if their data directories are permanently lost, see docs/troubleshooting.md, "Loss of the quorum"`
+        : 'an election takes about a second; check again: `doozer status`',
     forMs: null,
   };
 }
@@ -190,7 +190,7 @@ function silentVoters(view: ClusterView, voters: readonly JudgedMember[]): reado
     {
       name: 'voter-silent',
       cause: `voter ${missed(silent)} ${isAre(silent.length)} silent`,
-      next: `${bringBack(addressesOf(silent))}; if a machine is gone for good, ${newNode(view)}`,
+      next: `${bringBack(addressesOf(silent))}; if a machine is permanently lost, ${newNode(view)}`,
       forMs: Math.max(...silent.map(({ silentMs }) => silentMs ?? 0)),
     },
   ];
@@ -202,14 +202,14 @@ function laggingVoters(voters: readonly JudgedMember[]): readonly Judged[] {
   const isFed = behind.every(({ flow }) => flow === 'snapshot');
   const why = isFed
     ? 'a snapshot is being sent'
-    : 'a disk or the network is slow, or nothing is taken any more';
+    : 'a disk or the network is slow, or replication has stalled';
   return [
     {
       name: 'voter-behind',
       cause: `voter ${named(behind)} ${isAre(behind.length)} there and ${behind.length === 1 ? 'lacks' : 'lack'} what is committed: ${why}`,
       next: isFed
-        ? 'wait; if it does not end, look at the network'
-        : `wait if the lag shrinks; else at ${addressesOf(behind)}: \`systemctl restart doozerd\``,
+        ? 'wait; if the transfer does not finish, check the network'
+        : `wait if the lag is shrinking; otherwise, at ${addressesOf(behind)}: \`systemctl restart doozerd\``,
       forMs: Math.max(...behind.map(({ behindMs }) => behindMs ?? 0)),
     },
   ];
@@ -228,7 +228,7 @@ function emptySlots(view: ClusterView, voters: number): readonly Judged[] {
       cause: `slot ${empty.join(', ')} ${isAre(empty.length)} empty: ${voters} vote, ${voters + empty.length} are wanted`,
       next:
         spares.length < empty.length
-          ? `${take}; or, to want fewer: \`doozer del /ctl/cal/${slot} -1\``
+          ? `${take}; or, to run with fewer voters: \`doozer del /ctl/cal/${slot} -1\``
           : 'wait: a spare takes an empty slot once it has received the log',
       forMs: null,
     },
@@ -246,7 +246,7 @@ function fewVoters(view: ClusterView, voters: number): readonly Judged[] {
   return [
     {
       name: 'few-voters',
-      cause: `${voters} of ${members.length} members ${voters === 1 ? 'votes' : 'vote'}: without ${voters === 1 ? 'it' : 'either'} nothing is written`,
+      cause: `${voters} of ${members.length} members ${voters === 1 ? 'votes' : 'vote'}: writes stop if ${voters === 1 ? 'it' : 'either'} fails`,
       next: [...promote, ...(promote.length < wanted ? [start] : [])].join('; '),
       forMs: null,
     },

@@ -4,8 +4,8 @@ const kib = 1024;
 const mib = 1024 * kib;
 
 /**
- * Everything that can grow, with its bound. Sizes are bytes, lengths of time milliseconds or ticks,
- * the rest counts. What is beyond a bound is refused whole, dropped, or ended, as each line says.
+ * Limits and timeouts. Sizes are in bytes, and durations in the unit that the name gives. Other
+ * values are counts. The comments say what happens when a limit is exceeded.
  */
 export const limits = {
   /** The size of a file's body. A larger write is rejected before it is proposed. */
@@ -923,44 +923,50 @@ export const limits = {
 
 assert(
   limits.valueBytesMax + limits.pathBytesMax < limits.frameBytesMax / 2,
-  'a value fits a frame',
+  'the largest value must fit in a frame',
 );
 assert(
   limits.appendBytesMax + limits.valueBytesMax + 64 * kib < limits.frameBytesMax,
-  'an append request fits a frame',
+  'an append request must fit in a frame',
 );
 assert(
   limits.lockSettleMs >= 2 * limits.lockValidMs,
-  'what the last holder of a folder had handed to the system is written when the next one begins',
+  'the last writes of the previous lock holder must finish before the next holder starts',
 );
 assert(
   (limits.connectionsMax + limits.connectionsReserve) * 600 < limits.frameBytesMax,
-  'a list of all connections fits a frame, however long their names are',
+  'the list of all connections must fit in a frame, even with the longest names',
 );
-assert(limits.frameBytesMax < limits.unfinishedBytesMax, 'one frame may be unfinished');
-assert(limits.appendBytesMax <= limits.inFlightBytesMax, 'one append request may be in flight');
+assert(
+  limits.frameBytesMax < limits.unfinishedBytesMax,
+  'unfinishedBytesMax must allow one whole frame',
+);
+assert(
+  limits.appendBytesMax <= limits.inFlightBytesMax,
+  'inFlightBytesMax must allow one append request',
+);
 assert(
   limits.heartbeatTicks * 2 < limits.electionTimeoutTicks,
-  'two heartbeats fit an election timeout',
+  'the election timeout must exceed two heartbeat intervals',
 );
 assert(
   limits.silenceMinMs >= 10 * limits.heartbeatTicks * limits.tickMs,
-  'the silent missed ten heartbeats',
+  'the minimum member timeout must cover ten heartbeats',
 );
 assert(
   limits.diskLowBytes + limits.diskReserveBytes <= limits.diskClearBytes,
-  'a disk that has cleared has room to refill the reserve',
+  'diskClearBytes must leave space to refill the reserve',
 );
 assert(
   limits.wrongSecretMsMax < limits.peerHelloTimeoutMs,
-  'who dialled with a wrong secret still hears it',
+  'a peer with a wrong secret must get the response before its hello times out',
 );
 assert(
   limits.webUnsentBytesMax > 4 * limits.webBodyBytesMax,
-  'a page that reads has room for the file it shows',
+  'the send buffer of a web page must fit the file that it shows',
 );
 assert(
   limits.drainMs + limits.farewellMs < limits.stopMs / 2,
-  'a stop has time for more than its clients',
+  'draining clients must take less than half of the shutdown deadline',
 );
-assert(limits.logKeptBytes < limits.snapshotEveryBytes, 'a snapshot makes the log shorter');
+assert(limits.logKeptBytes < limits.snapshotEveryBytes, 'a snapshot must shorten the log');

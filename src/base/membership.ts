@@ -76,7 +76,7 @@ export const emptyMembership: Membership = {
 
 /** Returns the final membership that follows the joint membership `m`. */
 export function finalOf(m: Membership): Membership {
-  assert(m.outgoing !== null, 'only a joint membership has a final one');
+  assert(m.outgoing !== null, 'only a joint membership can be finalised');
   const learners = [...m.learners, ...m.learnersNext];
   const stays = new Set([...m.voters, ...learners]);
   return {

@@ -52,7 +52,7 @@ export class Ring<T> {
       this.#to = 0;
     }
     const last = this.#pieces[this.#pieces.length - 1];
-    assert(last !== undefined, 'there is a piece to write to');
+    assert(last !== undefined, 'the ring must have a chunk to write to');
     last[this.#to++] = item;
     this.#end++;
   }
@@ -67,7 +67,7 @@ export class Ring<T> {
 
   /** Replaces an item with `null` before it reaches the front of the queue. */
   clear(number: number): void {
-    assert(number >= this.#first && number < this.#end, 'only what is kept is forgotten');
+    assert(number >= this.#first && number < this.#end, 'cannot clear an item outside the ring');
     const place = this.#from + number - this.#first;
     const piece = this.#pieces[Math.floor(place / pieceLength)];
     if (piece !== undefined) piece[place % pieceLength] = null;
@@ -76,7 +76,7 @@ export class Ring<T> {
   /** Removes and returns the oldest item. */
   shift(): T | null {
     const piece = this.#pieces[0];
-    assert(piece !== undefined && this.#first < this.#end, 'only what is kept is forgotten');
+    assert(piece !== undefined && this.#first < this.#end, 'cannot shift an empty ring');
     const oldest = piece[this.#from] ?? null;
     piece[this.#from++] = null;
     this.#first++;

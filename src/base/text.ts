@@ -55,9 +55,9 @@ export function decodeText(bytes: Uint8Array): string | null {
 
 /** Describes a likely copy-and-paste mistake in `secret`, or returns `null` if there is none. */
 export function oddityOf(secret: string): string | null {
-  if (secret !== trimmed(secret)) return 'it begins or ends with a blank or a line end';
-  if (/^(["']).+\1$/.test(secret)) return 'it stands in quotes, and they belong to it';
-  return secret.includes('\ufffd') ? 'it is not in UTF-8' : null;
+  if (secret !== trimmed(secret)) return 'it starts or ends with whitespace or a line break';
+  if (/^(["']).+\1$/.test(secret)) return 'it is enclosed in quotes, which count as part of it';
+  return secret.includes('\ufffd') ? 'it is not valid UTF-8' : null;
 }
 
 /**

@@ -42,13 +42,13 @@ export function remark(mark: StepMark, raft: RaftState): StepMark {
 
 /** Asserts the invariants that relate the states before and after a step. O(1). */
 export function checkStep(before: StepMark, after: RaftState): void {
-  assert(after.term >= before.term, 'R3: the current term never falls');
+  assert(after.term >= before.term, 'R3: the current term must not decrease');
   const isSameTerm = after.term === before.term;
   if (isSameTerm && before.votedFor !== null) {
-    assert(after.votedFor === before.votedFor, 'R3: a vote is set at most once in a term');
+    assert(after.votedFor === before.votedFor, 'R3: the vote must not change within a term');
   }
-  assert(after.commitIndex >= before.commitIndex, 'R1: the commit index never falls');
-  assert(after.appliedIndex >= before.appliedIndex, 'R1: the applied index never falls');
+  assert(after.commitIndex >= before.commitIndex, 'R1: the commit index must not decrease');
+  assert(after.appliedIndex >= before.appliedIndex, 'R1: the applied index must not decrease');
   const isLeader = after.role.kind === 'leader';
   if (isSameTerm && before.isLeader && isLeader) {
     assert(after.log.lastIndex >= before.last.index, 'R7: a leader never shortens its log');
@@ -56,7 +56,7 @@ export function checkStep(before: StepMark, after: RaftState): void {
     assert(isKept, 'R7: a leader never overwrites its log');
     if (after.commitIndex > before.commitIndex) {
       const term = after.log.termAt(after.commitIndex);
-      assert(term === after.term, 'R6: only entries of the own term are committed by counting');
+      assert(term === after.term, 'R6: a leader commits by counting replicas only in its own term');
     }
   }
 }
@@ -66,33 +66,33 @@ export function checkRaft(raft: RaftState): void {
   checkIndexes(raft);
   const { log, outbox } = raft;
   assert(log.last.term <= raft.term, 'R2: no term in the log exceeds the current term');
-  assert(raft.durableIndex <= log.lastIndex, 'R8: only what the log holds is durable');
-  assert(raft.durableIndex < outbox.unsavedFrom, 'R8: only what was saved is durable');
+  assert(raft.durableIndex <= log.lastIndex, 'R8: the durable index must be within the log');
+  assert(raft.durableIndex < outbox.unsavedFrom, 'R8: only saved entries can be durable');
   checkMemberships(raft);
   if (raft.role.kind === 'leader') {
-    assert(raft.suspect === null, 'R12: who leads is not suspect any more');
+    assert(raft.suspect === null, 'R12: a leader must not be suspect');
     for (const progress of raft.role.progress.values()) checkProgress(raft, progress);
   }
 }
 
 function checkIndexes(raft: RaftState): void {
   assert(raft.snapshot.index <= raft.appliedIndex, 'R1: snapshot <= applied');
-  assert(raft.appliedIndex <= raft.handedIndex, 'R1: applied <= handed out');
-  assert(raft.handedIndex <= raft.commitIndex, 'R1: handed out <= commit');
+  assert(raft.appliedIndex <= raft.handedIndex, 'R1: applied <= handedIndex');
+  assert(raft.handedIndex <= raft.commitIndex, 'R1: handedIndex <= commit');
   assert(raft.commitIndex <= raft.log.lastIndex, 'R1: commit <= last');
-  assert(raft.log.base.index <= raft.snapshot.index, 'R1: the log begins within the snapshot');
+  assert(raft.log.base.index <= raft.snapshot.index, 'R1: the snapshot must cover the log base');
 }
 
 function checkMemberships(raft: RaftState): void {
   const { at } = effective(raft);
   if (at.index > raft.log.base.index) {
-    assert(raft.log.holds(at), 'R10: the membership in force stands in the log');
+    assert(raft.log.holds(at), 'R10: the effective membership must be in the log');
   }
   // Only a leader is sure to know that the joint entry before a final entry is committed.
   if (!isEstablished(raft)) return;
   const before = raft.memberships.at(-2);
   if (before !== undefined) {
-    assert(before.at.index <= raft.commitIndex, 'R10: one uncommitted membership at most');
+    assert(before.at.index <= raft.commitIndex, 'R10: at most one membership may be uncommitted');
   }
 }
 
@@ -104,13 +104,19 @@ function checkProgress(raft: RaftState, p: Progress): void {
   let bytes = 0;
   let previous = p.matched;
   for (const sent of p.flow.inFlight) {
-    assert(sent.last > previous, 'R9: in flight lies after matched, in order');
+    assert(sent.last > previous, 'R9: in-flight appends must be in order and after matched');
     previous = sent.last;
     bytes += sent.bytes;
   }
-  assert(previous < p.next, 'R9: in flight lies before next');
-  assert(bytes === p.flow.inFlightBytes, 'R9: what is in flight is what was counted');
-  assert(p.flow.inFlight.length <= raft.options.inFlightMessagesMax, 'N3: in flight is bounded');
+  assert(previous < p.next, 'R9: in-flight appends must end before next');
+  assert(
+    bytes === p.flow.inFlightBytes,
+    'R9: inFlightBytes must equal the size of the in-flight appends',
+  );
+  assert(
+    p.flow.inFlight.length <= raft.options.inFlightMessagesMax,
+    'N3: in-flight appends must not exceed the limit',
+  );
 }
 
 /**
@@ -124,8 +130,8 @@ export function checkLog(raft: RaftState): void {
   for (let i = log.firstIndex; i <= log.lastIndex; i = nextIndex(i)) {
     const entry = log.at(i);
     assert(entry !== null && entry.index === i, 'the log has no gap');
-    assert(entry.term >= term, 'R2: terms along the log never fall');
-    assert(entry.time >= time, 'cluster time never falls along the log');
+    assert(entry.term >= term, 'R2: terms in the log must not decrease');
+    assert(entry.time >= time, 'cluster time in the log must not decrease');
     term = entry.term;
     time = entry.time;
     if (entry.kind !== 'membership') continue;
@@ -133,8 +139,8 @@ export function checkLog(raft: RaftState): void {
     const isKnown = memberships.some(
       ({ at, membership }) => at.index === i && at.term === term && membership === entry.membership,
     );
-    assert(isKnown, 'R10: every membership of the log is known');
+    assert(isKnown, 'R10: every membership entry in the log must be tracked');
   }
   const inLog = memberships.filter(({ at }) => at.index > log.base.index).length;
-  assert(inLog === standing, 'R10: no membership is known that the log does not hold');
+  assert(inLog === standing, 'R10: every tracked membership must be in the log');
 }

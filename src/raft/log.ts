@@ -99,8 +99,8 @@ export class Log {
 
   /** Returns the entries in [from, upto). */
   slice(from: LogIndex, upto: LogIndex): Entry[] {
-    assert(from > this.#base.index, 'only entries the log still holds are asked for');
-    assert(upto <= this.lastIndex + 1, 'only entries the log already holds are asked for');
+    assert(from > this.#base.index, 'slice must start after the log base');
+    assert(upto <= this.lastIndex + 1, 'slice must end within the log');
     if (from >= this.#startIndex) return this.#entries.slice(this.#slot(from), this.#slot(upto));
     const entries: Entry[] = [];
     for (let i = from; i < upto; i = nextIndex(i)) {
@@ -118,7 +118,7 @@ export class Log {
     let upto = from;
     let bytes = 0;
     while (upto <= most) {
-      bytes += entryBytes(must(this.at(upto), 'only entries the log holds are asked for'));
+      bytes += entryBytes(must(this.at(upto), 'window must be within the log'));
       if (bytes > bytesMax && upto > from) break;
       upto = nextIndex(upto);
     }
@@ -127,16 +127,19 @@ export class Log {
 
   append(entry: Entry): void {
     const last = (this.#isEmpty() ? null : this.#entries.at(-1)) ?? this.#base;
-    assert(entry.index === last.index + 1, 'appends leave no gap');
-    assert(entry.term >= last.term, 'R2: terms along the log never fall');
-    assert(entry.time >= last.time, 'cluster time never falls along the log');
+    assert(entry.index === last.index + 1, 'an append must not leave a gap');
+    assert(entry.term >= last.term, 'R2: terms in the log must not decrease');
+    assert(entry.time >= last.time, 'cluster time in the log must not decrease');
     this.#entries.push(entry);
   }
 
   /** Removes the entries from `index` onwards, because they conflict with a newer leader's log. */
   truncateFrom(index: LogIndex): void {
-    assert(index > this.#base.index, 'what a snapshot covers is never truncated');
-    assert(this.#packed.length === 0 || index > this.#startIndex, 'what is packed is committed');
+    assert(index > this.#base.index, 'entries covered by a snapshot must not be truncated');
+    assert(
+      this.#packed.length === 0 || index > this.#startIndex,
+      'packed entries are committed and must not be truncated',
+    );
     this.#entries.length = this.#slot(index);
   }
 
@@ -153,7 +156,7 @@ export class Log {
 
   /** Discards the entries up to and including `through`, which becomes the new base. */
   compact(through: LogIndex): void {
-    const entry = must(this.at(through), 'compaction ends at an entry the log holds');
+    const entry = must(this.at(through), 'compaction must end at an entry in the log');
     this.#base = { index: entry.index, term: entry.term, time: entry.time };
     if (this.firstIndex >= this.#startIndex) {
       this.#packed = [];

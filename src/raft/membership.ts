@@ -60,17 +60,22 @@ function planIfAllowed(
   raft: RaftState,
   { change, ifMembershipAt }: Extract<Input, { kind: 'changeMembership' }>,
 ): Plan {
-  if (raft.role.kind !== 'leader') return refused('notLeader', 'only a leader changes members');
-  if (raft.transfer !== null) return refused('transferring', 'leadership is being handed over');
+  if (raft.role.kind !== 'leader')
+    return refused('notLeader', 'only the leader can change the membership');
+  if (raft.transfer !== null)
+    return refused('transferring', 'a leadership transfer is in progress');
   // R11: without this check, two leaders could each append a change that the other's quorum never
   // sees.
-  if (!isEstablished(raft)) return refused('notReady', 'nothing of this term is committed yet');
-  if (isChangePending(raft)) return refused('changePending', 'another change is under way');
+  if (!isEstablished(raft))
+    return refused('notReady', 'the leader has not committed an entry in its term yet');
+  if (isChangePending(raft))
+    return refused('changePending', 'another membership change is in progress');
   const { at } = effective(raft);
   const isStale =
     ifMembershipAt !== null &&
     (ifMembershipAt.index !== at.index || ifMembershipAt.term !== at.term);
-  if (isStale) return refused('stale', `the membership stands at ${at.index} of term ${at.term}`);
+  if (isStale)
+    return refused('stale', `the current membership is at index ${at.index}, term ${at.term}`);
   return plan(raft, raft.role, change);
 }
 
@@ -98,7 +103,7 @@ function planAdd(raft: RaftState, m: Membership, { id, address }: Of<'add'>): Pl
   if (isMember(m, id)) return planSetAddress(m, { kind: 'setAddress', id, address });
   const { membersMax } = raft.options;
   if (membersOf(m).length >= membersMax)
-    return refused('tooMany', `members: at most ${membersMax}`);
+    return refused('tooMany', `a cluster can have at most ${membersMax} members`);
   return append({
     ...m,
     learners: [...m.learners, id],
@@ -118,7 +123,8 @@ function planPromote(raft: RaftState, leader: Leader, m: Membership, { id }: Of<
   if (isVoter(m, id)) return done;
   if (!isLearner(m, id)) return notAMember(id);
   const { votersMax } = raft.options;
-  if (m.voters.length >= votersMax) return refused('tooMany', `voters: at most ${votersMax}`);
+  if (m.voters.length >= votersMax)
+    return refused('tooMany', `a cluster can have at most ${votersMax} voters`);
   return planVoters(raft, leader, m, {
     voters: [...m.voters, id],
     learners: without(m.learners, id),
@@ -174,9 +180,13 @@ type Target = Pick<Membership, 'voters' | 'learners' | 'learnersNext' | 'parked'
  * available.
  */
 function planVoters(raft: RaftState, leader: Leader, m: Membership, target: Target): Plan {
-  if (target.voters.length === 0) return refused('lastVoter', 'a cluster keeps one voter');
+  if (target.voters.length === 0)
+    return refused('lastVoter', 'a cluster must keep at least one voter');
   if (!target.voters.includes(raft.id)) {
-    return refused('leaderLeaves', 'the leader hands over before it leaves');
+    return refused(
+      'leaderLeaves',
+      'the leader must transfer leadership before it stops being a voter',
+    );
   }
   // A quorum of two voters needs both. If one has just died, the cluster would stall with the
   // change half done.
@@ -185,14 +195,14 @@ function planVoters(raft: RaftState, leader: Leader, m: Membership, target: Targ
   );
   for (const id of depended) {
     if (id !== raft.id && !isReady(raft, leader, id)) {
-      return refused('notCaughtUp', `${id} is silent or behind`);
+      return refused('notCaughtUp', `${id} is unresponsive or has not caught up`);
     }
   }
   // The joint entry also needs a majority of the new voters. Without one, the change could never
   // finish.
   const answers = (id: NodeId) => id === raft.id || isAnswering(raft, leader, id);
   if (!hasQuorum({ ...m, voters: target.voters, outgoing: null }, answers)) {
-    return refused('notCaughtUp', 'too few of the voters that would remain answer');
+    return refused('notCaughtUp', 'too few of the remaining voters are responding');
   }
   return append({ ...target, outgoing: m.voters, addresses: m.addresses });
 }
@@ -207,15 +217,19 @@ function isReady(raft: RaftState, leader: Leader, id: NodeId): boolean {
   return progress !== undefined && isCaughtUp(progress, raft.options.electionTimeoutTicks);
 }
 
-const notAMember = (id: NodeId): Plan => refused('notAMember', `${id} is not such a member`);
+const notAMember = (id: NodeId): Plan =>
+  refused('notAMember', `${id} is not a member, or does not have the required role`);
 const without = (ids: readonly NodeId[], id: NodeId): NodeId[] => ids.filter((it) => it !== id);
 
 // --- appending changes ---
 
 function appendMembership(raft: RaftState, membership: Membership, time: Entry['time']): Entry {
-  assert(raft.role.kind === 'leader', 'only a leader changes members');
-  assert(isEstablished(raft), 'R11: a change follows a commit of the own term');
-  assert(effective(raft).at.index <= raft.commitIndex, 'R10: one uncommitted membership at most');
+  assert(raft.role.kind === 'leader', 'only the leader can change the membership');
+  assert(isEstablished(raft), 'R11: a membership change requires a commit in the current term');
+  assert(
+    effective(raft).at.index <= raft.commitIndex,
+    'R10: at most one membership may be uncommitted',
+  );
   const entry = appendAsLeader(raft, { kind: 'membership', membership }, time);
   syncProgress(raft, raft.role);
   // The quorum has changed, so the commit index may advance.

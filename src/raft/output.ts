@@ -130,7 +130,7 @@ export function noteTruncated(raft: RaftState, index: LogIndex): void {
 /** Drains the outbox into an `Output`. Returns `null` if there is nothing to do. */
 export function collect(raft: RaftState): Output | null {
   const { outbox } = raft;
-  assert(outbox.saving === null, 'N1: nothing is taken between a save and its persisted');
+  assert(outbox.saving === null, 'N1: take must not be called while a save is pending');
   if (outbox.acknowledgement !== null) promiseAcknowledgement(raft);
   const hasTermNews = outbox.hardStateChanged;
   const persist = collectPersist(raft);
@@ -167,7 +167,7 @@ function promiseAcknowledgement(raft: RaftState): void {
   if (acknowledgement === null) return;
   raft.outbox.acknowledged = acknowledgement;
   const { to, term, matched } = acknowledgement;
-  assert(matched <= raft.log.lastIndex, 'R8: only what the log holds is promised');
+  assert(matched <= raft.log.lastIndex, 'R8: only entries in the log can be acknowledged');
   promise(raft, to, { kind: 'appendReply', term, matched });
   raft.outbox.acknowledgement = null;
 }
@@ -199,7 +199,7 @@ function collectPersist(raft: RaftState): Persist | null {
 
 function collectCommitted(raft: RaftState): Output['committed'] {
   const { handedIndex, commitIndex, log } = raft;
-  assert(handedIndex <= commitIndex, 'only committed entries are handed out');
+  assert(handedIndex <= commitIndex, 'only committed entries can be passed to the driver');
   if (handedIndex === commitIndex) return [];
   raft.handedIndex = commitIndex;
   return log.slice(nextIndex(handedIndex), nextIndex(commitIndex));

@@ -25,7 +25,7 @@ export class PackedEntries {
   readonly #whole = new Map<LogIndex, Entry>();
 
   constructor(entries: readonly Entry[]) {
-    this.first = must(entries[0], 'there are entries to pack').index;
+    this.first = must(entries[0], 'cannot pack an empty list of entries').index;
     this.#terms = entries.map(({ term }) => term);
     this.#times = entries.map(({ time }) => time);
     let end = 0;
@@ -47,7 +47,7 @@ export class PackedEntries {
     const whole = this.#whole.get(index);
     if (whole !== undefined) return whole;
     const nth = index - this.first;
-    const term = must(this.#terms[nth], 'the entry is among the packed ones');
+    const term = must(this.#terms[nth], 'the index must be within the packed entries');
     const bytes = this.#bytes.subarray(this.#ends[nth - 1] ?? 0, this.#ends[nth]);
     return { index, term, time: this.#times[nth] as ClusterTime, kind: 'command', bytes };
   }

@@ -181,11 +181,17 @@ function progressViews(state: RaftState): readonly ProgressView[] {
 
 function checkOptions(options: RaftOptions): void {
   const { heartbeatTicks, electionTimeoutTicks, linkHintTicksMin, linkHintTicksMax } = options;
-  assert(heartbeatTicks >= 1, 'a heartbeat takes a tick');
-  assert(heartbeatTicks * 2 < electionTimeoutTicks, 'two heartbeats fit an election timeout');
-  assert(linkHintTicksMin >= 1, 'a hint takes a tick');
-  assert(linkHintTicksMax >= linkHintTicksMin, 'jitter is drawn from a range');
-  assert(options.appendEntriesMax >= 1, 'an append carries an entry');
-  assert(options.packedEntries >= 1, 'entries are packed one or more at a time');
-  assert(options.inFlightMessagesMax >= 1, 'one message may be in flight');
+  assert(heartbeatTicks >= 1, 'heartbeatTicks must be at least 1');
+  assert(
+    heartbeatTicks * 2 < electionTimeoutTicks,
+    'electionTimeoutTicks must exceed two heartbeat intervals',
+  );
+  assert(linkHintTicksMin >= 1, 'linkHintTicksMin must be at least 1');
+  assert(
+    linkHintTicksMax >= linkHintTicksMin,
+    'linkHintTicksMax must be at least linkHintTicksMin',
+  );
+  assert(options.appendEntriesMax >= 1, 'appendEntriesMax must be at least 1');
+  assert(options.packedEntries >= 1, 'packedEntries must be at least 1');
+  assert(options.inFlightMessagesMax >= 1, 'inFlightMessagesMax must be at least 1');
 }

@@ -47,7 +47,7 @@ export function appendEntry(raft: RaftState, entry: Entry): void {
 }
 
 function truncateFrom(raft: RaftState, index: LogIndex): void {
-  assert(index > raft.commitIndex, 'R7: what is committed is never truncated');
+  assert(index > raft.commitIndex, 'R7: committed entries must not be truncated');
   raft.log.truncateFrom(index);
   noteTruncated(raft, index);
   const before = effective(raft);
@@ -69,7 +69,9 @@ export function commitThrough(raft: RaftState, index: LogIndex): void {
   assert(index <= raft.log.lastIndex, 'R1: commit <= last');
   if (raft.role.kind === 'leader') {
     for (let i = nextIndex(raft.commitIndex); i <= index; i = nextIndex(i)) {
-      raft.uncommittedBytes -= entryBytes(must(raft.log.at(i), 'uncommitted entries are held'));
+      raft.uncommittedBytes -= entryBytes(
+        must(raft.log.at(i), 'uncommitted entries must be in the log'),
+      );
     }
   }
   raft.commitIndex = index;
@@ -97,7 +99,7 @@ const timeAfter = ({ log }: RaftState, time: ClusterTime): ClusterTime =>
   clusterTime(Math.max(time, log.lastTime));
 
 function appendOwn(raft: RaftState, entry: Entry): Entry {
-  assert(raft.role.kind === 'leader', 'only a leader appends of its own accord');
+  assert(raft.role.kind === 'leader', 'only the leader can create entries');
   appendEntry(raft, entry);
   raft.uncommittedBytes += entryBytes(entry);
   return entry;
@@ -229,7 +231,10 @@ function sendAppend(
 ): Of<'appendRequest'> {
   const previous = previousIndex(progress.next);
   if (memo.message === null || memo.message.previous.index !== previous) {
-    const previousTerm = must(raft.log.termAt(previous), 'what precedes a request is known');
+    const previousTerm = must(
+      raft.log.termAt(previous),
+      'the entry before an append must have a known term',
+    );
     memo.message = {
       kind: 'appendRequest',
       term: raft.term,
@@ -246,7 +251,7 @@ function sendAppend(
 /** Sends the commit index and checks that the follower has all entries before `next`. */
 function sendEmptyAppend(raft: RaftState, id: NodeId, progress: Progress): void {
   const index = previousIndex(progress.next);
-  const term = must(raft.log.termAt(index), 'what precedes a request is known');
+  const term = must(raft.log.termAt(index), 'the entry before an append must have a known term');
   const commit = raft.commitIndex;
   progress.commitSent = commit;
   const previous = { index, term };
@@ -269,7 +274,7 @@ function windowFrom(raft: RaftState, { next }: Progress): Entry[] {
 function sendSnapshot(raft: RaftState, id: NodeId, progress: Progress): void {
   if (!isHeard(progress, raft.options.electionTimeoutTicks)) return;
   const meta = raft.snapshot;
-  assert(meta.index >= raft.log.base.index, 'a snapshot covers what the log forgot');
+  assert(meta.index >= raft.log.base.index, 'the snapshot must cover the compacted entries');
   toSnapshot(progress, meta.index, raft.commitIndex);
   request(raft, id, { kind: 'snapshot', term: raft.term, meta });
 }
@@ -358,7 +363,7 @@ export function onAppendRequest(raft: RaftState, from: NodeId, m: Of<'appendRequ
   if (index >= log.base.index && log.termAt(index) !== term) {
     // Reply false if the log holds no entry at the previous index with its term (Raft 5.3).
     const hint = log.lastIndexWithTermAtMost(lesser(index, log.lastIndex), term);
-    const hintTerm = must(log.termAt(hint), 'two logs agree at the base');
+    const hintTerm = must(log.termAt(hint), 'the two logs must agree at the base');
     reply(raft, from, {
       kind: 'appendRefusal',
       term: raft.term,
@@ -395,7 +400,7 @@ export function onAppendRequest(raft: RaftState, from: NodeId, m: Of<'appendRequ
 export function isOverruledBy({ log, commitIndex }: RaftState, { index, term }: Position): boolean {
   if (index < log.base.index) return term > log.base.term;
   if (index > commitIndex)
-    return term < must(log.termAt(commitIndex), 'the log reaches its commit');
+    return term < must(log.termAt(commitIndex), 'the commit index must be within the log');
   return log.termAt(index) !== term;
 }
 

@@ -11,7 +11,7 @@ import type { Role } from './types.ts';
 
 /** Becomes a follower in `term`. `leader` is `null` if the leader is not known yet. */
 export function becomeFollower(raft: RaftState, term: Term, leader: NodeId | null): void {
-  assert(term >= raft.term, 'R3: the current term never falls');
+  assert(term >= raft.term, 'R3: the current term must not decrease');
   const wasLeading = raft.role.kind === 'leader';
   const isSame = raft.role.kind === 'follower' && raft.role.leader === leader && term === raft.term;
   if (isSame) return;
@@ -25,7 +25,7 @@ export function becomeFollower(raft: RaftState, term: Term, leader: NodeId | nul
 
 /** Records a message from the leader of the current term. */
 export function followLeader(raft: RaftState, leader: NodeId): void {
-  assert(raft.role.kind !== 'leader', 'R4: a term has one leader');
+  assert(raft.role.kind !== 'leader', 'R4: a term has at most one leader');
   if (raft.role.kind !== 'follower' || raft.role.leader !== leader) {
     becomeFollower(raft, raft.term, leader);
   }
@@ -57,8 +57,8 @@ export function becomeCandidate(raft: RaftState): void {
  */
 export function becomeLeader(raft: RaftState): void {
   assert(raft.role.kind === 'candidate', 'only a candidate becomes leader');
-  assert(raft.votedFor === raft.id, 'R4: a leader has its own vote');
-  assert(raft.suspect === null, 'R12: who leads is not suspect any more');
+  assert(raft.votedFor === raft.id, 'R4: a leader must have voted for itself');
+  assert(raft.suspect === null, 'R12: a leader must not be suspect');
   const { log } = raft;
   const termStart = nextIndex(log.lastIndex);
   const leader: Leader = { kind: 'leader', progress: new Map(), termStart };

@@ -57,16 +57,16 @@ function install(raft: RaftState, meta: SnapshotMeta): void {
 export function onCompacted(raft: RaftState, input: Extract<Input, { kind: 'compacted' }>): void {
   const { meta, compactThrough } = input;
   assert(meta.index <= raft.appliedIndex, 'R1: snapshot <= applied');
-  assert(compactThrough <= meta.index, 'only what a snapshot covers is forgotten');
+  assert(compactThrough <= meta.index, 'only entries covered by a snapshot can be compacted');
   if (meta.index > raft.snapshot.index) raft.snapshot = meta;
   if (compactThrough <= raft.log.base.index) return;
-  assert(compactThrough < raft.outbox.unsavedFrom, 'only what was saved is forgotten');
+  assert(compactThrough < raft.outbox.unsavedFrom, 'only saved entries can be compacted');
   raft.log.compact(compactThrough);
   const { memberships } = raft;
   let covered = 0;
   while ((memberships[covered + 1]?.at.index ?? Infinity) <= compactThrough) covered++;
   memberships.splice(0, covered);
-  assert(memberships.length > 0, 'R10: a membership is always in force');
+  assert(memberships.length > 0, 'R10: there must be an effective membership');
 }
 
 /**

@@ -217,7 +217,7 @@ function newReadState(options: RaftOptions): ReadState {
   // A late reply to a request from before a restart must not match a new request, because its index
   // may be stale.
   const n = options.boot * readsPerBoot;
-  assert(Number.isSafeInteger(n + readsPerBoot), 'read requests are numbered by boot');
+  assert(Number.isSafeInteger(n + readsPerBoot), 'read request numbers must be safe integers');
   return { joining: [], rounds: [], round: 0, waiting: [], asked: [], n };
 }
 
@@ -242,7 +242,7 @@ const newOutbox = (lastIndex: LogIndex): Outbox => ({
  * committed (R10).
  */
 export const effective = (raft: RaftState): MembershipRecord =>
-  must(raft.memberships.at(-1), 'a membership is always in force');
+  must(raft.memberships.at(-1), 'there must be an effective membership');
 
 /** Returns the last membership known to be committed. */
 export function committedMembership(raft: RaftState): MembershipRecord {
@@ -260,7 +260,7 @@ export function lastThrough(raft: RaftState, index: LogIndex): MembershipRecord 
     const record = memberships[i];
     if (record !== undefined && record.at.index <= index) return record;
   }
-  return must(memberships[0], 'the log begins with a membership');
+  return must(memberships[0], 'the log must start with a membership');
 }
 
 /**

@@ -140,22 +140,28 @@ function onLinkProgress(raft: RaftState, { peer, direction }: InputOf<'linkProgr
 
 function onPropose(raft: RaftState, input: InputOf<'propose'>): void {
   const { ref, commands, time, onlyInTerm } = input;
-  assert(commands.length > 0, 'a proposal holds a command');
-  if (raft.role.kind !== 'leader') return refuseRef(raft, ref, 'notLeader', 'this node follows');
+  assert(commands.length > 0, 'a proposal must contain a command');
+  if (raft.role.kind !== 'leader')
+    return refuseRef(raft, ref, 'notLeader', 'this node is not the leader');
   if (onlyInTerm !== null && onlyInTerm !== raft.term) {
     // A forwarded proposal is valid for one term only, because that term's leader may already have
     // appended it.
-    return refuseRef(raft, ref, 'notLeader', `meant for term ${onlyInTerm}`);
+    return refuseRef(raft, ref, 'notLeader', `the proposal was meant for term ${onlyInTerm}`);
   }
   if (raft.transfer !== null) {
-    return refuseRef(raft, ref, 'transferring', 'leadership is being handed over');
+    return refuseRef(raft, ref, 'transferring', 'a leadership transfer is in progress');
   }
   let bytes = 0;
   for (const command of commands) bytes += commandBytes(command);
   const { uncommittedBytesMax } = raft.options;
   // Always accept a batch when nothing is uncommitted, or a large batch could never be written.
   if (raft.uncommittedBytes > 0 && raft.uncommittedBytes + bytes > uncommittedBytesMax) {
-    return refuseRef(raft, ref, 'overloaded', `${raft.uncommittedBytes} bytes wait for a quorum`);
+    return refuseRef(
+      raft,
+      ref,
+      'overloaded',
+      `${raft.uncommittedBytes} bytes are waiting to be committed`,
+    );
   }
   const first = (raft.log.lastIndex + 1) as LogIndex;
   for (const command of commands) appendCommand(raft, command, time);

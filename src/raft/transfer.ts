@@ -13,7 +13,7 @@ export function onTransfer(
   { ref, to }: Extract<Input, { kind: 'transfer' }>,
 ): void {
   if (raft.role.kind !== 'leader') {
-    refuseRef(raft, ref, 'notLeader', 'only a leader hands leadership over');
+    refuseRef(raft, ref, 'notLeader', 'only the leader can transfer leadership');
     return;
   }
   const { transfer } = raft;
@@ -22,7 +22,7 @@ export function onTransfer(
     return;
   }
   if (transfer !== null) {
-    refuseRef(raft, ref, 'transferring', `leadership is being handed to ${transfer.to}`);
+    refuseRef(raft, ref, 'transferring', `a leadership transfer to ${transfer.to} is in progress`);
     return;
   }
   if (to !== null && !effective(raft).membership.voters.includes(to)) {
@@ -31,7 +31,7 @@ export function onTransfer(
   }
   const successor = to ?? bestVoter(raft, raft.role);
   if (successor === null || !canSucceed(raft, raft.role, successor)) {
-    refuseRef(raft, ref, 'notCaughtUp', 'no voter is ready to lead');
+    refuseRef(raft, ref, 'notCaughtUp', 'no voter is ready to take over leadership');
     return;
   }
   raft.transfer = { to: successor, ticks: 0, asked: false };

@@ -245,10 +245,7 @@ export type Input =
    * the terms that peers know of, plus a margin if some peers could not be queried.
    */
   | { readonly kind: 'skipTerms'; readonly count: number }
-  /**
-   * A peer reports a membership at `at` in which both it and this node are voters. `null` means
-   * that no peer reports one.
-   */
+  /** The position of the latest membership in which a peer says it votes, or `null` if none. */
   | { readonly kind: 'toldOfMembership'; readonly at: Position | null }
   /** Reports that this node's tree has diverged or recovered. A diverged node does not campaign. */
   | { readonly kind: 'diverged'; readonly on: boolean };

@@ -55,7 +55,7 @@ export class History {
   #currentFrom = 0;
 
   constructor(options: HistoryOptions) {
-    assert(options.revisionsMax > 0, 'history keeps at least one revision');
+    assert(options.revisionsMax > 0, 'revisionsMax must be positive');
     this.#options = options;
     this.#forgetSweeps();
   }
@@ -105,7 +105,7 @@ export class History {
   }
 
   get current(): TreeState {
-    assert(this.#current !== null, 'history was started');
+    assert(this.#current !== null, 'start() must be called before using the history');
     return this.#current;
   }
 
@@ -175,7 +175,7 @@ export class History {
     for (let at = revision; ; at++) {
       const event = this.eventAt(at);
       if (event === 'future') return;
-      assert(event !== 'compacted', 'history is read before it is swept again');
+      assert(event !== 'compacted', 'eventsFrom() must be consumed before the next sweep');
       yield event;
     }
   }
@@ -215,7 +215,7 @@ export class History {
   }
 
   get #past(): PastViews {
-    return must(this.#views, 'history was started');
+    return must(this.#views, 'start() must be called before using the history');
   }
 
   #forgetView(): void {
@@ -228,7 +228,7 @@ export class History {
   }
 
   #forgetEvent(): void {
-    assert(this.#events.first < this.oldest, 'what can be read has its event');
+    assert(this.#events.first < this.oldest, 'the event of a readable revision must be retained');
     this.#eventBytes -= eventBytes + this.#events.sizeAt(this.#events.first);
     this.#events.shift();
   }

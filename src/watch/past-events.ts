@@ -58,7 +58,7 @@ export class PastEvents {
 
   /** Returns the combined size of the event's path and bodies, in bytes. */
   sizeAt(revision: number): number {
-    return must(this.#sizes.at(revision), 'only what is remembered has a size');
+    return must(this.#sizes.at(revision), 'the event must still be retained');
   }
 
   /** Evicts the oldest event. */

@@ -38,7 +38,7 @@ test('a histogram counts each value once, in the first bucket that fits', () => 
   const histogram = new Histogram([1, 2]);
   for (const value of [0, 1, 1.5, 3]) histogram.note(value);
   expect(histogram).toMatchObject({ counts: [2, 1, 1], sum: 5.5, count: 4 });
-  expect(() => new Histogram([2, 1])).toThrow('bounds rise');
+  expect(() => new Histogram([2, 1])).toThrow('bounds must be ascending');
 });
 
 test('parses the three log levels, in lower case only', () => {

@@ -31,7 +31,7 @@ const of = (members, changes = {}) => {
 test.each([
   ['three voters', [member(1), member(2), member(3)], {}, [true, 1, '']],
   ['five', [1, 2, 3, 4, 5].map((n) => member(n)), {}, [true, 2, '']],
-  ['one node alone', [member(1)], {}, [true, 0, '']],
+  ['a single node', [member(1)], {}, [true, 0, '']],
   ['two voters', [member(1), member(2)], {}, [true, 0, 'few-voters']],
   [
     'one voter and two spares',
@@ -39,28 +39,33 @@ test.each([
     {},
     [true, 0, 'few-voters'],
   ],
-  ['a silent voter', [member(1), member(2), member(3, silent)], {}, [true, 0, 'voter-silent']],
   [
-    'a voter that lags for ever',
+    'an unresponsive voter',
+    [member(1), member(2), member(3, silent)],
+    {},
+    [true, 0, 'voter-silent'],
+  ],
+  [
+    'a voter that stays behind',
     [member(1), member(2), member(3, behind)],
     {},
     [true, 0, 'voter-behind'],
   ],
   [
-    'a leader that is heard, and no majority that takes anything',
+    'a reachable leader that cannot commit',
     [member(1), member(2, silent), member(3, behind)],
     { uncommittedMs: 12_000 },
     [false, 0, 'no-commit'],
   ],
   [
-    'nobody who leads',
+    'no leader',
     [member(1), member(2, { silentMs: null })],
     { leaderAddress: null },
     [false, 0, 'no-leader'],
   ],
   ['an empty slot', [member(1), member(2)], { emptySlots: ['2'] }, [true, 0, 'slot-empty']],
   [
-    'a leader without room on its disk',
+    'a leader with a full disk',
     [member(1), member(2), member(3)],
     { alarms: [{ name: 'disk-full', cause: '', next: '' }] },
     [false, 0, ''],
@@ -72,13 +77,13 @@ test.each([
     [false, 1, ''],
   ],
   [
-    'a cluster with a successor, to which a voter has gone',
+    'a superseded cluster whose voter has joined the successor',
     [member(1), member(2), member(3, silent)],
     { alarms: [{ name: 'superseded', cause: '', next: '' }] },
     [false, 0, ''],
   ],
   [
-    'a node of a release that says less',
+    'an older release that reports fewer fields',
     [1, 2, 3].map((n) => member(n, { behindMs: null, flow: null })),
     { uncommittedMs: null },
     [true, 1, ''],
@@ -102,11 +107,11 @@ test('the advice contains copyable commands in backquotes', () => {
     '`doozer promote 10.0.0.2:8046`; `doozer promote 10.0.0.3:8046`',
   );
   expect(next([member(1), member(2), member(3, silent)])).toBe(
-    "at 10.0.0.3:8046: `systemctl restart doozerd`; if that does not help, its log says why: `journalctl -u doozerd -n 20`; if a machine is gone for good, on a new machine with the same secrets and TLS options: `doozerd -c '~prod' -l HOST:8046 -a 10.0.0.1:8046`",
+    "at 10.0.0.3:8046: `systemctl restart doozerd`; if that does not help, check its log: `journalctl -u doozerd -n 20`; if a machine is permanently lost, on a new machine with the same secrets and TLS options: `doozerd -c '~prod' -l HOST:8046 -a 10.0.0.1:8046`",
   );
   // After losing all data directories, the nodes may be waiting for their backup, so do not advise
   // a forced recovery.
-  expect(next([], { leaderAddress: null })).toMatch(/^the log of each says what it waits for/);
+  expect(next([], { leaderAddress: null })).toMatch(/^check each node's log/);
   const starting = [member(1), member(2, { part: 'spare' })];
   expect(next(starting, { emptySlots: ['1'] })).toMatch(/^wait: a spare takes/);
   expect(next(starting, { emptySlots: ['1', '2'] })).toMatch(/^on a new machine/);

@@ -115,20 +115,20 @@ describe('finalising a joint membership', () => {
 
   test('throws for a membership that is not joint', () => {
     expect(() => finalOf(final)).toThrow(AssertionError);
-    expect(() => finalOf(finalOf(joint))).toThrow('only a joint membership has a final one');
+    expect(() => finalOf(finalOf(joint))).toThrow('only a joint membership can be finalised');
   });
 });
 
 describe('sameMembership()', () => {
   const changed: [string, Membership][] = [
-    ['a voter more', { ...final, voters: [a, b, c, e] }],
+    ['an extra voter', { ...final, voters: [a, b, c, e] }],
     ['voters in another order', { ...final, voters: [b, a, c] }],
-    ['a joint one', { ...final, outgoing: [a, b, c] }],
-    ['no learner', { ...final, learners: [] }],
-    ['learners to be', { ...final, learnersNext: [e] }],
-    ['nobody parked', { ...final, parked: [] }],
+    ['a joint membership', { ...final, outgoing: [a, b, c] }],
+    ['a missing learner', { ...final, learners: [] }],
+    ['a future learner', { ...final, learnersNext: [e] }],
+    ['an unparked learner', { ...final, parked: [] }],
     ['another address', { ...final, addresses: new Map([...final.addresses, [d, 'other:1']]) }],
-    ['an address less', { ...final, addresses: addressesOf(a, b, c) }],
+    ['a missing address', { ...final, addresses: addressesOf(a, b, c) }],
   ];
 
   test('is true for a copy', () => {

@@ -36,8 +36,8 @@ test('clears single items and can be empty', () => {
   expect([ring.at(1035), ring.at(1036), ring.end]).toEqual([null, '1036', 3000]);
   for (let i = 5; i < 3000; i++) expect(ring.shift()).toBe(i % 2 === 1 ? null : `${i}`);
   expect([ring.first, ring.end]).toEqual([3000, 3000]);
-  expect(() => ring.shift()).toThrow('only what is kept');
-  expect(() => ring.clear(3000)).toThrow('only what is kept');
+  expect(() => ring.shift()).toThrow('an empty ring');
+  expect(() => ring.clear(3000)).toThrow('outside the ring');
   ring.push('again');
   expect(ring.at(3000)).toBe('again');
 });

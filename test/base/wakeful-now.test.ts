@@ -22,8 +22,8 @@ function machine() {
 }
 
 test.each([
-  ['the time that the machine slept counts', 'asleepMs', [hourMs, 3007, 24 * hourMs]],
-  ['a clock on the wall that is set changes next to nothing', 'setMs', [hourMs, -5 * hourMs, 100]],
+  ['includes the time that the machine was suspended', 'asleepMs', [hourMs, 3007, 24 * hourMs]],
+  ['is almost unaffected by wall clock adjustments', 'setMs', [hourMs, -5 * hourMs, 100]],
 ])('%s', (_, what, all) => {
   const passes = machine();
   for (const ms of all) {

@@ -110,7 +110,7 @@ describe('a status', () => {
     const waiting = { role: 'follower', leader: null, life: 'joining', members: [] } as const;
     const found = clusterStatusOf(surveyOf(health(0, waiting), health(1, waiting)));
     expect(found).toMatchObject({ verdict: 'unhealthy', problems: [{ name: 'no-leader' }] });
-    expect(found.problems[0]?.next).toMatch(/^the log of each says what it waits for/);
+    expect(found.problems[0]?.next).toMatch(/^check each node's log/);
   });
 });
 

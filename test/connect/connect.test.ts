@@ -32,7 +32,9 @@ describe('connect()', () => {
     expect(await codeOf(connect(`doozer:?ca=${address}&sk=x`))).toBe('ERR_ACCESS_DENIED');
     cluster.secret = 'a+b';
     await expect(connect(`doozer:?ca=${address}&sk=a+b`)).rejects.toThrow('"%2B" a plus');
-    await expect(connect({ addresses: [address], secret: 'a+b\n' })).rejects.toThrow('a line end');
+    await expect(connect({ addresses: [address], secret: 'a+b\n' })).rejects.toThrow(
+      'a line break',
+    );
   });
 
   it('goes on over real sockets when a node dies', async () => {

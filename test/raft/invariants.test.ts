@@ -34,9 +34,9 @@ function leader(): RaftState {
 }
 
 function progressOf(state: RaftState) {
-  if (state.role.kind !== 'leader') throw new Error('a leader');
+  if (state.role.kind !== 'leader') throw new Error('the node is not the leader');
   const progress = state.role.progress.get(id(2));
-  if (progress === undefined) throw new Error('a progress');
+  if (progress === undefined) throw new Error('the leader has no progress for node 2');
   return progress;
 }
 
@@ -54,23 +54,23 @@ describe('checkRaft()', () => {
   });
 
   const broken: readonly (readonly [string, () => RaftState, (state: RaftState) => void])[] = [
-    ['R1: applied <= handed out', follower, (s) => Object.assign(s, { appliedIndex: 3 })],
-    ['R1: handed out <= commit', follower, (s) => Object.assign(s, { handedIndex: 3 })],
+    ['R1: applied <= handedIndex', follower, (s) => Object.assign(s, { appliedIndex: 3 })],
+    ['R1: handedIndex <= commit', follower, (s) => Object.assign(s, { handedIndex: 3 })],
     ['R1: commit <= last', follower, (s) => Object.assign(s, { commitIndex: 4 })],
     [
       'R1: snapshot <= applied',
       follower,
       (s) => Object.assign(s, { snapshot: snapshotOf(membershipOf([1]), 3, 1) }),
     ],
-    ['R1: the log begins within the snapshot', follower, (s) => s.log.compact(logIndex(2))],
+    ['R1: the snapshot must cover the log base', follower, (s) => s.log.compact(logIndex(2))],
     ['R2: no term in the log exceeds', follower, (s) => Object.assign(s, { term: 1 })],
     [
-      'R8: only what the log holds is durable',
+      'R8: the durable index must be within the log',
       follower,
       (s) => Object.assign(s, { durableIndex: 4 }),
     ],
     [
-      'R8: only what was saved is durable',
+      'R8: only saved entries can be durable',
       follower,
       (s) => Object.assign(s.outbox, { unsavedFrom: 2 }),
     ],
@@ -78,7 +78,7 @@ describe('checkRaft()', () => {
     ['R9: matched < next', leader, (s) => Object.assign(progressOf(s), { matched: 4 })],
     ['R9: next <= last + 1', leader, (s) => Object.assign(progressOf(s), { next: 5 })],
     [
-      'R9: in flight lies after matched',
+      'R9: in-flight appends must be in order and after matched',
       leader,
       (s) => {
         const inFlight = [{ last: logIndex(2), bytes: 1 }];
@@ -87,7 +87,7 @@ describe('checkRaft()', () => {
       },
     ],
     [
-      'R9: in flight lies before next',
+      'R9: in-flight appends must end before next',
       leader,
       (s) => {
         const inFlight = [{ last: logIndex(3), bytes: 1 }];
@@ -96,16 +96,16 @@ describe('checkRaft()', () => {
       },
     ],
     [
-      'R9: what is in flight is what was counted',
+      'R9: inFlightBytes must equal the size of the in-flight appends',
       leader,
       (s) =>
         Object.assign(progressOf(s), {
           flow: { mode: 'replicate', inFlight: [], inFlightBytes: 1 },
         }),
     ],
-    ['R10: the membership in force stands in the log', follower, (s) => void memberships(s, 9)],
+    ['R10: the effective membership must be in the log', follower, (s) => void memberships(s, 9)],
     [
-      'R10: one uncommitted membership',
+      'R10: at most one membership may be uncommitted',
       leader,
       (s) => {
         s.log.append({ ...command(4, 2) });
@@ -114,7 +114,7 @@ describe('checkRaft()', () => {
         s.memberships.push({ at: at(5, 2), membership: membershipOf([1]) });
       },
     ],
-    ['R12: who leads is not suspect', leader, (s) => Object.assign(s, { suspect: at(9, 9) })],
+    ['R12: a leader must not be suspect', leader, (s) => Object.assign(s, { suspect: at(9, 9) })],
   ];
   test.each(broken)('%s', (claim, begin, breakIt) => {
     const state = begin();
@@ -125,14 +125,14 @@ describe('checkRaft()', () => {
   test('R10: checkLog() detects a tracked membership that is not in the log', () => {
     const state = follower();
     memberships(state, 2);
-    expect(() => checkLog(state)).toThrow('R10: no membership is known that the log does not hold');
+    expect(() => checkLog(state)).toThrow('R10: every tracked membership must be in the log');
   });
 
   test('R10: checkLog() detects an untracked membership entry', () => {
     const state = follower();
     const membership = membershipOf([1, 2]);
     state.log.append({ ...command(4, 2), kind: 'membership', membership });
-    expect(() => checkLog(state)).toThrow('R10: every membership of the log is known');
+    expect(() => checkLog(state)).toThrow('R10: every membership entry in the log must be tracked');
   });
 });
 
@@ -143,10 +143,10 @@ describe('checkStep()', () => {
   });
 
   test.each([
-    ['R3: the current term never falls', follower, { term: term(3) }],
-    ['R3: a vote is set at most once', follower, { votedFor: id(3) }],
-    ['R1: the commit index never falls', follower, { commitIndex: logIndex(3) }],
-    ['R1: the applied index never falls', follower, { appliedIndex: logIndex(3) }],
+    ['R3: the current term must not decrease', follower, { term: term(3) }],
+    ['R3: the vote must not change within a term', follower, { votedFor: id(3) }],
+    ['R1: the commit index must not decrease', follower, { commitIndex: logIndex(3) }],
+    ['R1: the applied index must not decrease', follower, { appliedIndex: logIndex(3) }],
     ['R7: a leader never shortens its log', leader, { last: at(4, 2) }],
     ['R7: a leader never overwrites its log', leader, { last: at(3, 1) }],
   ] as const)('%s', (claim, begin, before) => {
@@ -211,8 +211,8 @@ describe('handlers reject inputs that would break an invariant', () => {
   });
 
   test.each([
-    ['a later term before it', at(2, 4)],
-    ['an earlier term after it', at(9, 2)],
+    ['a later term before the snapshot', at(2, 4)],
+    ['an earlier term after the snapshot', at(9, 2)],
   ])('R7: reports an append that conflicts with the snapshot: %s', (_, previous) => {
     const core = new Core({
       term: 3,

@@ -33,7 +33,7 @@ describe('Log', () => {
 
   test('rejects an append that leaves a gap or lowers the term', () => {
     const log = logOf(1, 2);
-    expect(() => log.append(command(4, 2))).toThrow('appends leave no gap');
+    expect(() => log.append(command(4, 2))).toThrow('an append must not leave a gap');
     expect(() => log.append(command(3, 1))).toThrow('R2');
     expect(() => log.append(command(2, 2))).toThrow(AssertionError);
   });
@@ -44,7 +44,7 @@ describe('Log', () => {
     expect(log.last).toEqual(at(2, 2));
     log.append(command(3, 5));
     expect(log.termAt(logIndex(3))).toBe(5);
-    expect(() => log.truncateFrom(noIndex)).toThrow('never truncated');
+    expect(() => log.truncateFrom(noIndex)).toThrow('must not be truncated');
   });
 
   test.each([1, 2, 3, 5, 6])(

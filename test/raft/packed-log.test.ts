@@ -68,5 +68,5 @@ test('a packed command does not retain the frame that it arrived in', () => {
   expect(log.at(logIndex(1)).bytes.buffer).toBe(frame.buffer);
   log.pack(logIndex(packedCount + 1));
   expect(log.at(logIndex(1)).bytes.buffer.byteLength).toBe(packedCount * 10);
-  expect(() => log.truncateFrom(logIndex(packedCount))).toThrow('what is packed is committed');
+  expect(() => log.truncateFrom(logIndex(packedCount))).toThrow('packed entries are committed');
 });

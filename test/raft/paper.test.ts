@@ -471,7 +471,7 @@ describe('thesis 3.10 leadership transfer', () => {
   });
 
   test.each([
-    { name: 'this log and term', last: at(2, 1), ofTerm: 3, role: 'candidate' },
+    { name: 'the same log and term', last: at(2, 1), ofTerm: 3, role: 'candidate' },
     { name: 'another log', last: at(3, 1), ofTerm: 3, role: 'follower' },
     { name: 'another term', last: at(2, 1), ofTerm: 4, role: 'follower' },
   ])('timeoutNow for $name leaves the node as $role', ({ last, ofTerm, role }) => {
@@ -696,7 +696,7 @@ describe('a suspect node, which may have lost entries', () => {
       return core.view.role;
     };
     expect(votes(null, suspect)).toBe('candidate');
-    expect(votes(at(2, 2), suspect), 'this node holds that membership').toBe('candidate');
+    expect(votes(at(2, 2), suspect), 'this node already has that membership').toBe('candidate');
     expect(votes(at(3, 2), suspect)).toBe('preCandidate');
   });
 
@@ -749,12 +749,15 @@ describe('a suspect node, which may have lost entries', () => {
     core.turn();
     core.change({ kind: 'promote', id: id(2) });
     expect(isJoint(core.view.membership)).toBe(true);
-    expect(core.turn().persist, 'without the joint entry it would be alone').toMatchObject({
+    expect(
+      core.turn().persist,
+      'the node would be the sole voter if the joint entry were lost',
+    ).toMatchObject({
       alone: true,
       entries: [{ kind: 'membership' }],
     });
     core.propose('y');
-    expect(core.turn().persist?.alone, 'the second voter can clear it').toBe(false);
+    expect(core.turn().persist?.alone, 'the second voter can clear a suspect mark').toBe(false);
   });
 
   test('acknowledges only the verified prefix, and recovers once the lost entries are durable again', () => {
@@ -968,21 +971,37 @@ describe('thesis 4.3 membership', () => {
   });
 
   test.each([
-    ['the same again', 'done', { kind: 'add', id: id(4), address: 'host4:1' }],
-    ['a new address', 'appended', { kind: 'add', id: id(4), address: 'y:1' }],
-    ['a voter promoted', 'done', { kind: 'promote', id: id(2) }],
-    ['a stranger promoted', 'notAMember', { kind: 'promote', id: id(9) }],
-    ['a learner never heard', 'notCaughtUp', { kind: 'promote', id: id(4) }],
-    ['the leader out', 'leaderLeaves', { kind: 'remove', id: id(1) }],
-    ['the leader down', 'leaderLeaves', { kind: 'demote', id: id(1), park: true }],
-    ['two voters of which one is silent', 'notCaughtUp', { kind: 'remove', id: id(2) }],
-    ['two voters that answer', 'appended', { kind: 'remove', id: id(3) }],
-    ['a learner out', 'appended', { kind: 'remove', id: id(4) }],
-    ['a stranger out', 'done', { kind: 'remove', id: id(9) }],
-    ['a learner for a voter', 'done', { kind: 'replace', out: id(4), in: id(3), keep: true }],
-    ['the leader replaced', 'leaderLeaves', { kind: 'replace', out: id(1), in: id(4), keep: true }],
-    ['a learner parked', 'appended', { kind: 'demote', id: id(4), park: true }],
-    ["a stranger's address", 'notAMember', { kind: 'setAddress', id: id(9), address: 'y:1' }],
+    ['adding an existing member', 'done', { kind: 'add', id: id(4), address: 'host4:1' }],
+    [
+      'adding an existing member at a new address',
+      'appended',
+      { kind: 'add', id: id(4), address: 'y:1' },
+    ],
+    ['promoting a voter', 'done', { kind: 'promote', id: id(2) }],
+    ['promoting a non-member', 'notAMember', { kind: 'promote', id: id(9) }],
+    ['promoting a learner that has never replied', 'notCaughtUp', { kind: 'promote', id: id(4) }],
+    ['removing the leader', 'leaderLeaves', { kind: 'remove', id: id(1) }],
+    ['demoting the leader', 'leaderLeaves', { kind: 'demote', id: id(1), park: true }],
+    ['shrinking to two voters, one unresponsive', 'notCaughtUp', { kind: 'remove', id: id(2) }],
+    ['shrinking to two responsive voters', 'appended', { kind: 'remove', id: id(3) }],
+    ['removing a learner', 'appended', { kind: 'remove', id: id(4) }],
+    ['removing a non-member', 'done', { kind: 'remove', id: id(9) }],
+    [
+      'replacing a learner with a voter',
+      'done',
+      { kind: 'replace', out: id(4), in: id(3), keep: true },
+    ],
+    [
+      'replacing the leader',
+      'leaderLeaves',
+      { kind: 'replace', out: id(1), in: id(4), keep: true },
+    ],
+    ['parking a learner', 'appended', { kind: 'demote', id: id(4), park: true }],
+    [
+      'setting the address of a non-member',
+      'notAMember',
+      { kind: 'setAddress', id: id(9), address: 'y:1' },
+    ],
   ] as const)('%s: %s', (_, kind, change) => {
     const core = new Core({ learners: [4] });
     core.establish(2);
@@ -1022,7 +1041,9 @@ describe('thesis 4.3 membership', () => {
     });
     core.turn();
     core.receive(4, appendReply(1, 2));
-    expect(isJoint(core.view.membership), 'the new majority alone does not decide').toBe(true);
+    expect(isJoint(core.view.membership), 'a majority of the new voters alone cannot commit').toBe(
+      true,
+    );
     core.receive(2, appendReply(1, 2));
     expect(core.view.membership).toMatchObject({ outgoing: null, learners: ['2'], parked: ['2'] });
     expect(core.view.changePending).toBe(true);
@@ -1044,7 +1065,7 @@ describe('thesis 4.3 membership', () => {
     expect(core.view.term).toBe(2);
     core.receive(2, appendReply(2, 2));
     core.receive(3, appendReply(2, 2));
-    expect(core.view, 'and leaves once that is committed').toMatchObject({
+    expect(core.view, 'it steps down once the removal commits').toMatchObject({
       role: 'follower',
       commitIndex: 2,
     });
@@ -1098,8 +1119,8 @@ describe('removed nodes', () => {
   }
 
   test.each([
-    { name: 'a stranger that was last listed before', memberIndex: 0, told: true },
-    { name: 'one that knows a later entry that lists it', memberIndex: 2, told: false },
+    { name: 'a non-member whose last membership is older', memberIndex: 0, told: true },
+    { name: 'a non-member that is in a later membership', memberIndex: 2, told: false },
   ])('replies removed to $name: $told', ({ memberIndex, told }) => {
     for (const kind of ['preVoteRequest', 'voteRequest'] as const) {
       const core = settled();

@@ -25,7 +25,7 @@ function streaming(matched: number): Progress {
 }
 
 function inFlight(p: Progress, ...lasts: number[]): void {
-  if (p.flow.mode !== 'replicate') throw new Error('not streaming');
+  if (p.flow.mode !== 'replicate') throw new Error('the follower is not in replicate mode');
   for (const last of lasts) {
     p.flow.inFlight.push({ last: logIndex(last), bytes: 10 });
     p.flow.inFlightBytes += 10;

@@ -15,7 +15,7 @@ describe('quorumIndex()', () => {
     { name: 'one voter', m: membershipOf([1]), held: { 1: 4 }, index: 4 },
     { name: 'two voters need both', m: membershipOf([1, 2]), held: { 1: 9, 2: 3 }, index: 3 },
     { name: 'two of three', m: membershipOf([1, 2, 3]), held: { 1: 9, 2: 3, 3: 1 }, index: 3 },
-    { name: 'a silent voter', m: membershipOf([1, 2, 3]), held: { 1: 9 }, index: 0 },
+    { name: 'unresponsive voters', m: membershipOf([1, 2, 3]), held: { 1: 9 }, index: 0 },
     { name: 'three of four', m: membershipOf([1, 2, 3, 4]), held: { 1: 9, 2: 8, 3: 2 }, index: 2 },
     {
       name: 'three of five',
@@ -30,13 +30,13 @@ describe('quorumIndex()', () => {
       index: 5,
     },
     {
-      name: 'the new one alone',
+      name: 'only the new majority',
       m: joint([1, 4, 5], [1, 2, 3]),
       held: { 1: 9, 4: 9, 5: 9 },
       index: 0,
     },
     {
-      name: 'the old one alone',
+      name: 'only the old majority',
       m: joint([1, 4, 5], [1, 2, 3]),
       held: { 1: 9, 2: 9, 3: 9 },
       index: 0,

@@ -39,7 +39,7 @@ class Checker {
 
   output(node: TestNode, output: Output): void {
     for (const notice of output.notices) {
-      expect(notice.kind, 'R7: what is committed stays').not.toBe('overruled');
+      expect(notice.kind, 'R7: committed entries must not be overwritten').not.toBe('overruled');
       if (notice.kind === 'toldRemoved') coverage.removed++;
       if (notice.kind === 'givenUp') coverage[notice.neverHeld ? 'neverHeld' : 'heldByNobody']++;
       if (notice.kind !== 'role' || notice.role !== 'leader') continue;
@@ -52,10 +52,10 @@ class Checker {
     for (const entry of output.committed) this.#commit(entry);
     for (const read of output.reads) {
       const least = this.#reads.get(read.ref);
-      expect(least, 'a read is answered once').toBeDefined();
+      expect(least, 'a read must complete only once').toBeDefined();
       this.#reads.delete(read.ref);
       if (read.index === null) continue;
-      expect(read.index, 'a read sees all that was decided before it').toBeGreaterThanOrEqual(
+      expect(read.index, 'a read must see every entry committed before it').toBeGreaterThanOrEqual(
         least ?? 0,
       );
       coverage.reads++;
@@ -69,7 +69,7 @@ class Checker {
       coverage.commits++;
       if (entry.kind === 'membership') coverage.memberships++;
     } else {
-      expectSame(entry, known, `R7: what is committed at ${entry.index} stays`);
+      expectSame(entry, known, `R7: the committed entry at ${entry.index} must not change`);
     }
     if (entry.index > this.newest) this.newest = entry.index;
   }
@@ -91,9 +91,15 @@ class Checker {
         const { index, term } = entry;
         const known = terms.get(`${index}@${term}`);
         if (known !== undefined) {
-          expectSame(entry, known.entry, `R5: one entry at ${index} of term ${term}`);
+          expectSame(
+            entry,
+            known.entry,
+            `R5: entries at index ${index}, term ${term} must be equal`,
+          );
           if (known.before !== null && before !== null) {
-            expect(before, `R5: logs that meet at ${index} agree before`).toBe(known.before);
+            expect(before, `R5: logs that match at ${index} must match before it`).toBe(
+              known.before,
+            );
           }
         }
         if (known === undefined || known.before === null)
@@ -183,7 +189,7 @@ class Life {
   #someNode(): TestNode {
     const nodes = [...this.cluster.nodes.values()];
     const node = nodes[this.#roll(nodes.length)];
-    if (node === undefined) throw new Error('a cluster has nodes');
+    if (node === undefined) throw new Error('the cluster has no nodes');
     return node;
   }
 
@@ -418,7 +424,7 @@ describe('randomised runs', () => {
       }
     }
     for (const [what, count] of Object.entries(coverage)) {
-      expect(count, `the generator meets ${what}`).toBeGreaterThan(0);
+      expect(count, `the generator must cover ${what}`).toBeGreaterThan(0);
     }
   });
 });

@@ -141,11 +141,23 @@ describe('after a snapshot', () => {
     snapshot: number,
     result: object,
   ][] = [
-    ['who may have missed an event is told', 5, 5, 9, { heard: ['w compacted'], size: 0 }],
-    ['who waits for the future goes on', 20, 5, 9, { heard: [], size: 1 }],
-    ['who waits for just this revision gets it', 9, 5, 9, { heard: ['w@9'], size: 1 }],
-    ['who missed only what the snapshot tells gets that', 1, 5, 6, { heard: ['w@6'], size: 1 }],
-    ['at the same revision nobody gets anything twice', 1, 5, 5, { heard: [], size: 1 }],
+    [
+      'a watcher that may have missed an event ends as compacted',
+      5,
+      5,
+      9,
+      { heard: ['w compacted'], size: 0 },
+    ],
+    ['a watcher of a future revision continues', 20, 5, 9, { heard: [], size: 1 }],
+    ['a watcher of the snapshot revision receives its event', 9, 5, 9, { heard: ['w@9'], size: 1 }],
+    [
+      'a watcher that missed only the last event of the snapshot receives it',
+      1,
+      5,
+      6,
+      { heard: ['w@6'], size: 1 },
+    ],
+    ['no event is repeated if the revision is unchanged', 1, 5, 5, { heard: [], size: 1 }],
   ];
   for (const [name, from, published, snapshot, result] of table) {
     test(name, () => {

@@ -23,7 +23,8 @@ describeScenarios(new URL('../scenarios/watch/', import.meta.url), () => {
     hub.publish(events);
     return [...events.map(describeEvent), ...heard.splice(0)].join('\n');
   };
-  const word = ({ words }: Directive, i: number): string => must(words[i], 'a word is missing');
+  const word = ({ words }: Directive, i: number): string =>
+    must(words[i], 'an argument is missing');
   const ask = (d: Directive) => ({
     name: word(d, 0),
     glob: must(compileGlob(word(d, 1)), 'not a glob'),
@@ -64,7 +65,7 @@ describeScenarios(new URL('../scenarios/watch/', import.meta.url), () => {
     },
     // cancel NAME
     cancel: (d) => {
-      must(cancels.get(word(d, 0)), 'nobody of that name waits')();
+      must(cancels.get(word(d, 0)), 'there is no watch with that name')();
       return `${hub.size} left`;
     },
     // read PATH at=N

@@ -152,10 +152,12 @@ export class TestDisk {
       this.entries = this.entries.filter((entry) => entry.index < truncateFrom);
     }
     for (const entry of persist.entries) {
-      expect(entry.index, 'the disk gets no gap and no overlap').toBe(this.last.index + 1);
+      expect(entry.index, 'saved entries must not leave a gap or overlap').toBe(
+        this.last.index + 1,
+      );
       this.entries.push(entry);
     }
-    expect(this.last, 'the disk ends where it was said to').toEqual(persist.through);
+    expect(this.last, 'the saved log must end at persist.through').toEqual(persist.through);
     if (this.#reaches(this.rotten)) this.rotten = null;
   }
 
@@ -340,7 +342,7 @@ export class TestCluster {
   /** Completes the held save. */
   persist(node: TestNode): void {
     const { raft, saving } = node;
-    if (raft === null || saving === null) throw new Error(`${node.name} saves nothing`);
+    if (raft === null || saving === null) throw new Error(`${node.name} has no pending save`);
     node.saving = null;
     this.#finish(node, raft, saving);
     this.turn(node);
@@ -355,7 +357,7 @@ export class TestCluster {
     this.#send(node, output.sendAfterPersist);
     for (const entry of output.committed) {
       const { index } = entry;
-      expect(index, 'each entry is handed out once, in order').toBe(node.state.index + 1);
+      expect(index, 'each entry must be returned once, in order').toBe(node.state.index + 1);
       node.state =
         entry.kind === 'membership'
           ? { index, membership: entry.membership, membershipAt: { index, term: entry.term } }
@@ -406,7 +408,7 @@ export class TestCluster {
   /** Delivers packets until none is in flight. */
   stabilize(): void {
     for (let i = 0; this.packets.length > 0; i++) {
-      if (i > 1000) throw new Error('the cluster never comes to rest');
+      if (i > 1000) throw new Error('the cluster did not stabilise');
       this.deliverRound();
     }
   }
@@ -511,6 +513,6 @@ export function elect(cluster: TestCluster, name: number): TestNode {
   }
   cluster.campaign(node);
   cluster.stabilize();
-  expect(node.raft?.view().role, `${name} leads`).toBe('leader');
+  expect(node.raft?.view().role, `${name} must be the leader`).toBe('leader');
   return node;
 }

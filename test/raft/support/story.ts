@@ -313,17 +313,18 @@ function describeDisk({ name, disk }: TestNode): string {
 function describeNotice(notice: Notice): string {
   switch (notice.kind) {
     case 'role': {
-      const follows = notice.role === 'follower' ? ` of ${notice.leader ?? 'nobody'}` : '';
+      const leader = notice.leader === null ? ' without a leader' : ` of ${notice.leader}`;
+      const follows = notice.role === 'follower' ? leader : '';
       return `is ${notice.role}${follows} in term ${notice.term}`;
     }
     case 'membership':
       return `has ${describeMembership(notice.membership)} at ${describePosition(notice.at)}`;
     case 'toldRemoved':
-      return `is told by ${notice.by} that it was removed at ${describePosition(notice.membershipAt)}`;
+      return `learns from ${notice.by} that it was removed at ${describePosition(notice.membershipAt)}`;
     case 'givenUp': {
-      const why = notice.neverHeld ? 'a quorum never held it' : 'no voter holds it';
+      const why = notice.neverHeld ? 'it never reached a quorum' : 'no voter has it';
       const after = describePosition(notice.after);
-      return `gives up ${describePosition(notice.through)} after ${after}: ${why}`;
+      return `abandons ${describePosition(notice.through)} after ${after}: ${why}`;
     }
     case 'overruled':
       return `is overruled by ${notice.by}`;
