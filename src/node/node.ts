@@ -158,10 +158,9 @@ export class Node {
       counters.proposalsFailed += 1;
       return waiter.failed(refusal);
     }
-    const guarded =
-      command.kind === 'takeKeys' && backup.hasBackup
-        ? keyGuard.admit(command, waiter, () => this.propose(command, waiter, inSession, author))
-        : waiter;
+    const isGuarded = command.kind === 'takeKeys' && backup.hasBackup;
+    const retry = () => this.propose(command, waiter, inSession, author);
+    const guarded = isGuarded ? keyGuard.admit(command, waiter, retry) : waiter;
     if (guarded === null) return;
     writes.propose(command, guarded, this.#parts.clock.now(), inSession, author);
     this.#loop.wake();
@@ -333,8 +332,7 @@ export class Node {
   }
 
   status(): NodeStatus {
-    const life = this.#notifications.isReady ? 'ready' : 'joining';
-    return statusOf(this.#end ?? life, this.#parts);
+    return statusOf(this.#end ?? (this.#notifications.isReady ? 'ready' : 'joining'), this.#parts);
   }
 
   /** Nobody is served here any more: whoever waits asks another node. */
