@@ -1,4 +1,4 @@
-// The head of a segment: who it belongs to, where it stands in the log, and the ring.
+// Encodes the head of a segment: its owner, its position in the log, and the ring.
 import { crc32 } from 'node:zlib';
 import {
   assert,
@@ -26,15 +26,15 @@ import {
 
 export type SegmentHeader = {
   readonly nodeId: NodeId;
-  /** `null` in segments begun before the node knew its cluster. */
+  /** `null` in segments created before the node knew its cluster. */
   readonly lineage: Lineage | null;
-  /** Consecutive from 1. */
+  /** Segments are numbered consecutively from 1. */
   readonly number: number;
-  /** The end of the log when this segment began; its first entry is at the next index. */
+  /** The last log position before this segment. */
   readonly previous: Position;
-  /** The newest snapshot the log was restarted from; index 0 if it never was. */
+  /** The latest snapshot that the log was restarted from. Has index 0 if there was no restart. */
   readonly base: Position;
-  /** Number and last record's checksum of the sync before; 0 and 0 at the log's beginning. */
+  /** The number and final checksum of the preceding sync. Both are 0 at the start of the log. */
   readonly previousSync: number;
   readonly previousChecksum: number;
 };
@@ -45,7 +45,10 @@ export type SegmentHeader = {
  */
 const format = { magic: 'dzr-wlog', version: 1 };
 
-/** The header block, with the header twice. The checksum of its envelope seeds all others in the segment. */
+/**
+ * Encodes the header block, which has two copies of the header. The envelope's checksum seeds all
+ * other checksums in the segment.
+ */
 export function encodeHeader(header: SegmentHeader): Uint8Array {
   const fields = [
     text(header.nodeId),
@@ -63,7 +66,10 @@ export function encodeHeader(header: SegmentHeader): Uint8Array {
   return block;
 }
 
-/** The header, from the copy that is good, and the seed; or in words what is wrong with both. */
+/**
+ * Returns the header and checksum seed from an intact copy, or a description of the corruption if
+ * there is none.
+ */
 export function decodeHeader(
   block: Uint8Array,
 ): { readonly header: SegmentHeader; readonly seed: number } | string {
@@ -84,21 +90,22 @@ export function decodeHeader(
 }
 
 /**
- * A segment names the next one, durably, before that one holds anything promised. So a last segment that
- * names another shows that it is missing: a lost name would else look like a log that ends here.
+ * A segment durably names its successor before the successor receives any entries. A missing last
+ * segment is then detectable. Without the marker, the log would simply appear to end earlier.
  */
 const nextFormat = { magic: 'dzr-next', version: 1 };
 
 export type Next = {
   readonly number: number;
   /**
-   * The lowest end of the log while this segment was written to: what readers have to know of the truncations in it.
-   * `null`: the log began anew meanwhile, or an earlier build wrote this, which left it out.
+   * The lowest index at which the log ended while this segment was active, which tells readers how
+   * far back its truncations reach. `null` if the log was restarted in this segment, or if an
+   * earlier release omitted the field.
    */
   readonly lowest: LogIndex | null;
 };
 
-/** `null`: there is none. */
+/** Encodes the next-segment marker. `null` clears it. */
 export function encodeNext(next: Next | null): Uint8Array {
   const bytes = new Uint8Array(nextBytes);
   if (next === null) return bytes;
@@ -107,7 +114,7 @@ export function encodeNext(next: Next | null): Uint8Array {
   return bytes;
 }
 
-/** The segment that was begun after this one; `null`: none, as far as can be read. */
+/** Decodes the next-segment marker. Returns `null` if it is absent or unreadable. */
 export function decodeNext(block: Uint8Array): Next | null {
   const found = unwrap(nextFormat, block.subarray(nextAt, nextAt + nextBytes));
   if (typeof found === 'string') return null;
@@ -127,13 +134,14 @@ const readPosition = (reader: Reader): Position => ({
 });
 
 /**
- * One slot of the ring: the end of the log after one sync, in the same sync but in a sector far from
- * the records. If the records cannot be read and the slot can, they were written once.
+ * One slot of the ring. It records the last log position after a sync, and is written in that sync
+ * but to a sector far from the records. A readable slot with unreadable records shows that the
+ * records were written.
  */
 export type RingEntry = {
   readonly sync: number;
   readonly last: Position;
-  /** Where the sync's bytes end. */
+  /** The offset at which the sync's records end. */
   readonly end: number;
   readonly checksum: number;
 };
@@ -150,7 +158,7 @@ export function encodeRingEntry(into: Uint8Array, entry: RingEntry, seed: number
   view.setUint32(36, crc32(into.subarray(0, 36), seed), true);
 }
 
-/** Every slot that can be read. One that cannot is no evidence of anything. */
+/** Returns all intact slots. Corrupt slots are ignored. */
 export async function readRing(file: ReadableFile, seed: number): Promise<readonly RingEntry[]> {
   const bytes = await file.read(headerBytes, ringSlots * ringSlotBytes);
   const entries: RingEntry[] = [];

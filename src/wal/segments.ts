@@ -1,4 +1,5 @@
-// Segments as files: made zero-filled ahead of use, given a header and a number when their turn comes.
+// Creates and lists segment files. A segment is zero-filled in advance and gets its header and
+// number when it becomes active.
 import type { Disk } from '../ports/index.ts';
 import { corrupt, type Damage, decodeVerified, isLaterRelease } from './corrupt.ts';
 import { checksumOf } from './envelope.ts';
@@ -15,21 +16,21 @@ import {
 } from './segment.ts';
 import { readOr, unreadable } from './unreadable.ts';
 
-/** A segment on disk whose header was read or written. */
+/** A segment on disk with a valid header. */
 export type Segment = {
   readonly path: string;
   readonly header: SegmentHeader;
-  /** Every checksum in it begins from this. */
+  /** The seed of every checksum in the segment. */
   readonly seed: number;
-  /** The segment that was begun after it, as it said itself when it was read. */
+  /** The next-segment marker at the time the header was read. */
   readonly next: Next | null;
-  /** Size of its file. */
+  /** The file size. */
   bytes: number;
 };
 
 /**
- * Gives a prepared segment its header and its number. The header is durable before the name is, so a
- * numbered segment without one is corrupt, never torn.
+ * Gives a prepared segment its header and number. The header is durable before the rename, so a
+ * numbered segment without a valid header is corrupt rather than torn.
  */
 export async function beginSegment(
   disk: Disk,
@@ -45,17 +46,17 @@ export async function beginSegment(
   return { path, header, seed: checksumOf(block), next: null, bytes: prepared.size };
 }
 
-/** A place in the row of segments where none can be read. */
+/** A missing or unreadable segment. */
 export type Gap = {
   readonly path: string;
-  /** There is a file, but not with a header of ours. */
+  /** True if the file exists but has no valid header. */
   readonly isThere: boolean;
   readonly damage: Damage;
 };
 
 export const isGap = (place: Segment | Gap): place is Gap => 'damage' in place;
 
-/** All segments in order of number, with what is missing or cannot be read between them. */
+/** Lists all segments in order, with a gap entry for missing or unreadable ones. */
 export async function listSegments(disk: Disk): Promise<(Segment | Gap)[]> {
   const numbers = await segmentNumbers(disk);
   const places: (Segment | Gap)[] = [];
@@ -81,14 +82,14 @@ export async function listSegments(disk: Disk): Promise<(Segment | Gap)[]> {
   return places;
 }
 
-/** Ascending. */
+/** Returns the segment numbers in ascending order. */
 export const segmentNumbers = async (disk: Disk): Promise<number[]> =>
   (await disk.list(names.log))
     .map(segmentNumber)
     .filter((number) => number !== null)
     .sort((a, b) => a - b);
 
-/** One gap stands for however many files are missing in a row. */
+/** One gap represents any number of consecutive missing files. */
 function missing(number: number, expected: string): Gap {
   const path = segmentPath(number);
   return { path, isThere: false, damage: { file: path, offset: 0, expected, found: 'no file' } };
@@ -110,12 +111,12 @@ async function readSegment(disk: Disk, number: number): Promise<Segment | Gap> {
     expected: `the header of segment ${number}`,
     found: typeof decoded === 'string' ? decoded : `that of ${decoded.header.number}`,
   };
-  // Sound bytes of a later release: nothing of it may be taken for damage.
+  // An intact file from a later release must not be treated as corrupt.
   if (isLaterRelease(damage)) throw corrupt(damage);
   return { path, isThere: true, damage };
 }
 
-/** Writes into the segment at `path`, durably, which one follows; `null`: none does. */
+/** Durably writes the next-segment marker of the segment at `path`. `null` clears it. */
 export async function writeNext(disk: Disk, path: string, next: Next | null): Promise<void> {
   await withFile(await openExisting(disk, path, 'write'), async (file) => {
     await file.write(nextAt, [encodeNext(next)]);

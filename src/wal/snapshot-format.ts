@@ -1,13 +1,14 @@
 /*
  * A snapshot file, version 1:
  *
- *   header            node id, piece size, meta
- *   pieces            each `pieceBytes` of body (the last one less) and a u32: its checksum, seeded with
- *                     the header's checksum xor the piece's number
- *   trailer           body length, 1 if the log held the snapshot's position when it was finished, and
- *                     the header's checksum
+ *   header    node id, chunk size, meta
+ *   chunks    each has `chunkBytes` of the body (the last may have fewer) and a u32 checksum,
+ *             seeded with the header's checksum xor the chunk number
+ *   trailer   body length, a flag that is set if the log contained the snapshot's position
+ *             when it was finished, and the header's checksum
  *
- * Header and trailer stand in envelopes. The trailer is written last, so a file that has a good one is whole.
+ * The header and trailer are wrapped in envelopes. The trailer is written last, so a file with a
+ * valid trailer is complete.
  */
 
 import { crc32 } from 'node:zlib';
@@ -23,11 +24,11 @@ import { flag, text, u32, viewOf, whole } from './fields.ts';
 const headerFormat = { magic: 'dzr-snap', version: 1 };
 const trailerFormat = { magic: 'dzr-sEND', version: 1 };
 
-/** Damage is found, and located, in steps of this. */
+/** Each chunk has its own checksum, so corruption is located with this granularity. */
 export const pieceBytes = 256 * 1024;
 const pieceSumBytes = 4;
 const trailerBytes = envelopeBytes + 13;
-/** Header and meta of a snapshot are far smaller; a reader looks no further. */
+/** The limit for reading the header. Real headers are far smaller. */
 const headerBytesMax = 1024 * 1024;
 
 export type SnapshotLayout = {
@@ -38,7 +39,10 @@ export type SnapshotLayout = {
   readonly headerBytes: number;
   readonly seed: number;
   readonly bodyBytes: number;
-  /** The log held its position when it was finished, so it needs no restart record to count. */
+  /**
+   * True if the log contained the snapshot's position when it was finished. It is then valid
+   * without a restart record.
+   */
   readonly confirmed: boolean;
 };
 
@@ -54,11 +58,15 @@ export const encodeSnapshotTrailer = (
   seed: number,
 ): Uint8Array => wrap(trailerFormat, joined([whole(bodyBytes), flag(confirmed), u32(seed)]));
 
-/** Bytes the pieces take for a body of `bodyBytes`. */
+/** Returns the stored size of a body, including the chunk checksums. */
 const storedBytes = (bodyBytes: number, piece: number): number =>
   bodyBytes + Math.ceil(bodyBytes / piece) * pieceSumBytes;
 
-/** Header and trailer, checked against each other and the size. @throws ERR_DISK_CORRUPT */
+/**
+ * Reads the header and trailer, and verifies them against each other and the file size.
+ *
+ * @throws ERR_DISK_CORRUPT
+ */
 export async function readLayout(file: ReadableFile, path: string): Promise<SnapshotLayout> {
   const damaged = (offset: number, expected: string, found: string) =>
     corrupt({ file: path, offset, expected, found });
@@ -85,7 +93,7 @@ export async function readLayout(file: ReadableFile, path: string): Promise<Snap
   return { nodeId, meta, pieceBytes: piece, headerBytes, seed, bodyBytes, confirmed };
 }
 
-/** @throws ERR_DISK_CORRUPT when it is not as it was written. */
+/** @throws ERR_DISK_CORRUPT if the chunk is truncated or its checksum is wrong. */
 export async function readPiece(
   file: ReadableFile,
   path: string,

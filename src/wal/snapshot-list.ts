@@ -1,4 +1,5 @@
-// Which snapshots a folder holds, each read through once: what a restart builds on has to be whole.
+// Lists the snapshots in a data directory. Each is verified in full, because recovery must only
+// build on an intact snapshot.
 import type { NodeId } from '../base/index.ts';
 import type { Disk, ReadableFile } from '../ports/index.ts';
 import type { SnapshotMeta } from '../raft/index.ts';
@@ -8,21 +9,26 @@ import { isSnapshotName, names } from './layout.ts';
 import { readLayout, readPiece, type SnapshotLayout } from './snapshot-format.ts';
 import { readOr, unreadable } from './unreadable.ts';
 
-/** A whole, durable snapshot. */
+/** An intact, durable snapshot. */
 export type HeldSnapshot = {
   readonly path: string;
   readonly meta: SnapshotMeta;
-  /** The log is known to hold its position, or to have been restarted from it. */
+  /**
+   * True if the log is known to contain the snapshot's position or to have been restarted from it.
+   */
   confirmed: boolean;
 };
 
 export type SnapshotList = {
-  /** Ascending by index. */
+  /** In ascending order of index. */
   readonly held: readonly HeldSnapshot[];
   readonly damaged: readonly { readonly path: string; readonly error: CorruptError }[];
 };
 
-/** Reads every snapshot to its end; changes nothing. Those of another node than `owner` are of no use either. */
+/**
+ * Verifies every snapshot without modifying anything. Snapshots of a node other than `owner` are
+ * reported as damaged.
+ */
 export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<SnapshotList> {
   const held: HeldSnapshot[] = [];
   const damaged: { path: string; error: CorruptError }[] = [];
@@ -45,7 +51,7 @@ export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<S
       }
       held.push({ path, meta, confirmed });
     } catch (error) {
-      // One of a later release is no damage: it must not be moved away, nor gone around.
+      // A snapshot from a later release is not corrupt, so it must not be moved aside or skipped.
       if (!(error instanceof CorruptError) || error.isLaterRelease) throw error;
       damaged.push({ path, error });
     }
@@ -53,7 +59,11 @@ export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<S
   return { held, damaged };
 }
 
-/** Head, end and every piece. @throws CorruptError for the first that is not as it was written. */
+/**
+ * Verifies the header, the trailer and every chunk.
+ *
+ * @throws CorruptError at the first corruption.
+ */
 export async function readThrough(file: ReadableFile, path: string): Promise<SnapshotLayout> {
   const layout = await readLayout(file, path);
   for (let i = 0; i * layout.pieceBytes < layout.bodyBytes; i++) {

@@ -2,7 +2,10 @@ import { assert } from '../base/index.ts';
 import type { DiskFile, SnapshotSource } from '../ports/index.ts';
 import { readPiece, type SnapshotLayout } from './snapshot-format.ts';
 
-/** Reads a snapshot's body, checking each piece. Keeps the last one: readers go step by step. */
+/**
+ * Returns a source that verifies each chunk as it is read. It caches the last chunk, because
+ * callers read sequentially.
+ */
 export function snapshotSource(
   file: DiskFile,
   path: string,

@@ -25,25 +25,25 @@ import {
 import type { HeldSnapshot, SnapshotList } from './snapshot-list.ts';
 import { snapshotSource } from './snapshot-source.ts';
 
-/** A snapshot synced in steps leaves the disk free for the log in between. */
+/** Syncing a snapshot in steps lets the log use the disk in between. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
 export type SnapshotParts = {
   readonly disk: Disk;
   readonly logger: Logger;
   readonly nodeId: NodeId;
-  /** Of the durable log. */
+  /** The extent of the durable log. */
   readonly extent: LogExtent;
 };
 
-/** The snapshots of one folder. */
+/** The snapshots of one data directory. */
 export class Snapshots implements SnapshotStore {
   readonly #parts: SnapshotParts;
-  /** Ascending by index. */
+  /** In ascending order of index. */
   #held: HeldSnapshot[];
   #writing = false;
   #damaged: HeldSnapshot | null = null;
-  /** The one that was finished last. */
+  /** The path of the most recently finished snapshot. */
   #latest = '';
 
   constructor(parts: SnapshotParts, { held }: SnapshotList) {
@@ -55,7 +55,7 @@ export class Snapshots implements SnapshotStore {
     return this.#held;
   }
 
-  /** What is damaged moves away, for people: it is never read, sent, or taken for the newest. */
+  /** Moves corrupt snapshots to the `damaged` directory, so that they are never read or sent. */
   async clear({ damaged }: SnapshotList): Promise<void> {
     const { disk, logger } = this.#parts;
     for (const { path, error } of damaged) {
@@ -89,7 +89,10 @@ export class Snapshots implements SnapshotStore {
     return { write: (bytes) => file.write(bytes), finish, abort };
   }
 
-  /** Among what was found damaged, in the form of a snapshot; nothing here ever reads it. */
+  /**
+   * Saves a diverged state in snapshot format in the `damaged` directory. The node never reads it
+   * back.
+   */
   async setAside(meta: SnapshotMeta): Promise<SnapshotSink | null> {
     const { disk } = this.#parts;
     await disk.makeFolder(names.damaged);
@@ -110,7 +113,7 @@ export class Snapshots implements SnapshotStore {
     return new SnapshotFile(disk, path, file, encodeSnapshotHeader(nodeId, meta));
   }
 
-  /** It is not read or sent any more, and the next one takes its place. */
+  /** Stops serving a corrupt snapshot until the next one replaces it. */
   markDamaged(path: string): void {
     for (const held of this.#held) if (held.path === path) this.#damaged = held;
   }
@@ -128,14 +131,15 @@ export class Snapshots implements SnapshotStore {
         });
         return snapshotSource(file, held.path, layout);
       }
-      // Replaced between the look and the opening; if not, it was taken away from under us.
+      // Retry if a newer snapshot replaced the file in the meantime. Otherwise something else
+      // deleted it.
       if (this.#held.at(-1) === held) {
         throw new ClusterError('ERR_DISK_FAILED', `Cannot open "${held.path}": it is gone`);
       }
     }
   }
 
-  /** The log was restarted from this snapshot, or holds its position: older ones are not needed. */
+  /** Marks a snapshot as belonging to the log, and removes older ones. */
   async confirm(position: Position): Promise<void> {
     for (const held of this.#held) {
       if (held.meta.index === position.index && held.meta.term === position.term)
@@ -144,7 +148,7 @@ export class Snapshots implements SnapshotStore {
     await this.#prune();
   }
 
-  /** One that was finished before its entry was durable here counts once it is. */
+  /** Confirms snapshots that were finished before their last entry became durable locally. */
   async confirmHeld(): Promise<void> {
     for (const held of this.#held) {
       if (held.confirmed || !this.#parts.extent.holds(held.meta)) continue;
@@ -153,7 +157,7 @@ export class Snapshots implements SnapshotStore {
     await this.#prune();
   }
 
-  /** Drops snapshots that recovery found and the log knows nothing of. */
+  /** Removes snapshots that do not belong to the log. */
   async drop(unwanted: readonly HeldSnapshot[]): Promise<void> {
     if (unwanted.length === 0) return;
     const { disk } = this.#parts;
@@ -176,9 +180,9 @@ export class Snapshots implements SnapshotStore {
   }
 
   /**
-   * Keeps the newest one that the log confirms, and of those it does not the one that came last: a
-   * snapshot from the leader counts only once the log was restarted from it, and until then a crash
-   * leads back to the old one.
+   * Retains the latest confirmed snapshot and the most recently finished unconfirmed one. A
+   * snapshot from the leader is only valid once the log has been restarted from it. Until then,
+   * recovery needs the previous one.
    */
   async #prune(): Promise<void> {
     const keep = this.#held.findLast((held) => held.confirmed);
@@ -192,7 +196,7 @@ export class Snapshots implements SnapshotStore {
 const isAfter = (held: HeldSnapshot, keep: HeldSnapshot | undefined): boolean =>
   keep === undefined || held.meta.index > keep.meta.index;
 
-/** A snapshot being written: header, pieces with their checksums, trailer. */
+/** Writes a snapshot file: the header, chunks with their checksums, and the trailer. */
 class SnapshotFile {
   readonly #disk: Disk;
   readonly #path: string;

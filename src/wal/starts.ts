@@ -10,8 +10,8 @@ const format = { magic: 'dzr-strt', version: 1 };
 const idLength = 16;
 
 /**
- * What the folder says of starts. A file that is missing, damaged or another node's says nothing: releases before it
- * leave it where it is when they set a folder aside.
+ * Reads the boot history. A missing or corrupt file yields an empty history. So does another node's
+ * file, because releases that predate this file leave it in place when they move the data aside.
  */
 export async function readStarts(disk: Disk, nodeId: NodeId): Promise<KnownStarts> {
   const nothing = { own: [], peers: new Map() };
@@ -21,7 +21,7 @@ export async function readStarts(disk: Disk, nodeId: NodeId): Promise<KnownStart
   return decodeVerified(names.starts, () => decodeKnownStarts(body.subarray(idLength)));
 }
 
-/** Durable when the promise resolves. */
+/** Durably writes the boot history. */
 export async function writeStarts(
   disk: Disk,
   nodeId: NodeId,

@@ -1,4 +1,5 @@
-// Which entries stand where in the log's files, and which of them still count: what readers need to begin in the middle.
+// A sparse index from log indexes to ranges of the segment files, so that readers can start in the
+// middle of the log. It accounts for entries that were later truncated.
 import { type LogIndex, logIndex } from '../base/index.ts';
 import type { Position } from '../raft/index.ts';
 import { recordsFrom } from './layout.ts';
@@ -6,35 +7,38 @@ import { restartKind, truncateKind } from './record.ts';
 import type { Mark, ReadRecord } from './scanner.ts';
 import type { Segment } from './segments.ts';
 
-/** A stretch is at least so long, but for the last one of a segment. */
+/** The minimum size of a span, except for the last span of a segment. */
 const stretchBytesLeast = 64 * 1024;
-/** Beyond this many, neighbours become one, and stretches twice as long from then on. */
+/** Beyond this count, neighbouring spans are merged and the minimum span size doubles. */
 const stretchesMax = 16_384;
 
-/** Some syncs of a segment, one after the other; a segment of an earlier start is a single one until it is read. */
+/**
+ * Consecutive syncs in one segment. A segment from an earlier start is a single span until it is
+ * first read.
+ */
 type Stretch = {
   readonly segment: Segment;
   readonly from: Mark;
-  /** The end of the log there. */
+  /** The last log position before the span. */
   readonly start: Position;
-  /** With this stretch the log came to hold entries through here, and nothing after it overrules them. */
+  /** The last index reached by the end of this span that no later truncation has discarded. */
   through: LogIndex;
   readonly isRead: boolean;
 };
 
-/** What to read for the entries after some index. */
+/** The range to read for the entries after a given index. */
 export type Passage = Readonly<Stretch> & {
-  /** The last sync in it. */
+  /** The last sync in the range. */
   readonly to: Pick<Mark, 'sync' | 'chain'>;
-  /** No byte from here on is part of it. */
+  /** An upper bound for the range's byte offsets. */
   readonly end: number;
 };
 
 export class Stretches {
-  /** In the order they were written; `through` never falls from one to the next. */
+  /** In write order. `through` never decreases along the list. */
   #list: Stretch[] = [];
   #stretchBytes: number;
-  /** Readers cannot go on from before this index. */
+  /** Readers cannot start before this index. */
   #floor: LogIndex = logIndex(0);
   #segment: Segment | null = null;
   #end: Mark = { offset: recordsFrom, sync: 0, chain: 0 };
@@ -44,18 +48,21 @@ export class Stretches {
     this.#stretchBytes = stretchBytes;
   }
 
-  /** The lowest end of the log since its last segment began; `null`: readers cannot use all of that segment. */
+  /**
+   * The lowest index at which the log has ended in the active segment, or `null` if readers cannot
+   * use the whole segment.
+   */
   get lowest(): LogIndex | null {
     return this.#lowest;
   }
 
-  /** Does a reader get anything of this segment, or of one before? */
+  /** Returns true if the index covers this segment or an earlier one. */
   reaches(segment: Segment): boolean {
     const first = this.#list[0];
     return first !== undefined && first.segment.header.number <= segment.header.number;
   }
 
-  /** The log, which ends at `last`, goes on in `segment`. */
+  /** Records that the log, which ends at `last`, continues in `segment`. */
   begin(segment: Segment, mark: Mark, last: Position): void {
     this.#segment = segment;
     this.#lowest = last.index;
@@ -63,7 +70,10 @@ export class Stretches {
     this.#add(mark, last, true);
   }
 
-  /** A segment that nobody has read since it was closed; the log ended at `last` then. */
+  /**
+   * Adds a closed segment that has not been read yet. `last` is the last log position when it was
+   * closed.
+   */
   addClosed(segment: Segment, last: Position): void {
     const { previous, previousSync, previousChecksum } = segment.header;
     const lowest = segment.next?.lowest ?? null;
@@ -76,7 +86,7 @@ export class Stretches {
     if (added !== undefined) added.through = last.index;
   }
 
-  /** Records of a sync that ends at `mark`, and the log with it at `last`. */
+  /** Indexes the records of a sync that ends at `mark` and leaves the log at `last`. */
   take(records: readonly ReadRecord[], mark: Mark, last: Position): void {
     for (const { kind, index } of records) {
       if (kind === truncateKind) this.truncate(logIndex(index - 1));
@@ -93,7 +103,7 @@ export class Stretches {
     if (isLong) this.#add(mark, last, true);
   }
 
-  /** The log forgot what comes after `last`. */
+  /** Records that the entries after `last` were discarded. */
   truncate(last: LogIndex): void {
     if (this.#lowest !== null && last < this.#lowest) this.#lowest = last;
     if (last < this.#floor) this.#floor = last;
@@ -104,20 +114,26 @@ export class Stretches {
     }
   }
 
-  /** The log begins anew, or cannot be read up to here: readers begin with the end of the next sync. */
+  /**
+   * Clears the index after a log restart or an unreadable range. Readers can start again at the end
+   * of the next sync.
+   */
   forget(): void {
     this.#list = [];
     this.#lowest = null;
   }
 
-  /** Segments through `segment` are gone, or of no use. */
+  /** Removes the spans of all segments up to and including the given one. */
   drop({ header }: Segment): void {
     const left = this.#list.findIndex((one) => one.segment.header.number > header.number);
     const dropped = this.#list.splice(0, left < 0 ? this.#list.length : left);
     this.#floor = dropped.at(-1)?.through ?? this.#floor;
   }
 
-  /** `null`: the log begins later. About `bytesMax` bytes, with those that lead to `after`. */
+  /**
+   * Returns a range of about `bytesMax` bytes, plus the bytes that lead up to `after`. Returns
+   * `null` if the readable log starts later.
+   */
   passageAfter(after: LogIndex, bytesMax: number): Passage | null {
     const at = this.#list.findLastIndex(({ through }) => through <= after) + 1;
     const first = this.#list[at];
@@ -138,7 +154,7 @@ export class Stretches {
     return this.#list.every((one) => one.isRead || one.segment !== segment);
   }
 
-  /** What `segment` was found to consist of takes its place. */
+  /** Replaces the single span of an unread segment with the spans found by reading it. */
   replace(segment: Segment, found: Stretches): void {
     const at = this.#list.findIndex((one) => one.segment === segment);
     const whole = this.#list[at];
@@ -152,7 +168,7 @@ export class Stretches {
     const segment = this.#segment;
     if (segment === null) return;
     if (this.#list.length === 0) this.#floor = index;
-    // A copy: the position may be a whole entry, which would keep the frame that it came in.
+    // Copy the position. It may be a whole entry, which would keep its network frame alive.
     this.#list.push({ segment, from, start: { index, term }, through: index, isRead });
     if (this.#list.length > stretchesMax) this.#thin();
   }

@@ -1,8 +1,9 @@
-// Places that the disk cannot read. So it tells of a bad sector, and a file system that knows its sums of all that rots.
+// Handles EIO on reads. Disks report bad sectors this way, and checksumming file systems report all
+// corruption this way.
 import { ClusterError, joined } from '../base/index.ts';
 import type { ReadableFile } from '../ports/index.ts';
 
-/** What is found there. */
+/** The description of an unreadable range in messages. Also used as a sentinel value. */
 export const unreadable = 'a place that the disk cannot read (EIO)';
 
 export const isUnreadable = (error: unknown): boolean =>
@@ -11,7 +12,10 @@ export const isUnreadable = (error: unknown): boolean =>
   'code' in error.cause &&
   error.cause.code === 'EIO';
 
-/** What `read` gives; it is asked twice, since some failures pass. */
+/**
+ * Returns the result of `read`, or `unreadable` after EIO. Retries once, because some read errors
+ * are transient.
+ */
 export async function readOr<T>(read: () => Promise<T>): Promise<T | typeof unreadable> {
   for (let tries = 1; ; tries++) {
     try {
@@ -23,16 +27,22 @@ export async function readOr<T>(read: () => Promise<T>): Promise<T | typeof unre
   }
 }
 
-/** Systems read no less at a time. */
+/** The smallest unit that the operating system reads. */
 const pageBytes = 4096;
-/** A disk may take seconds for each that it cannot read: after so many the rest of the file counts as unreadable too. */
+/**
+ * Each failed read may take seconds, so after this many bad pages the rest of the file is treated
+ * as unreadable.
+ */
 const badPagesMax = 16;
 
-/** Shows bytes that are no record, nor zeros, where `file` cannot be read. */
+/**
+ * Wraps a file and returns 0xff bytes for unreadable pages, which are neither a valid record nor
+ * unwritten space.
+ */
 export class PatchedFile implements ReadableFile {
   readonly #file: ReadableFile;
   #badPages = 0;
-  /** The first place that was found unreadable. */
+  /** The offset of the first failed read. */
   badAt: number | null = null;
 
   constructor(file: ReadableFile) {

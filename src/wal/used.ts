@@ -6,9 +6,9 @@ import { readRing } from './segment.ts';
 import { isGap, listSegments } from './segments.ts';
 
 /**
- * Did a node live here, whose identity is lost? The identity is written last of a new folder, so without it
- * there is at most what a first start makes: a state that never booted, whose name may be missing, and an empty
- * segment. Only that may be cleared away.
+ * Returns true if a node has run in this directory although its identity is missing. The identity
+ * is written last, so an interrupted first start leaves at most an empty segment and a state file
+ * that has never booted (or no state file). Only those may be cleared.
  */
 export async function wasUsed(disk: Disk): Promise<boolean> {
   if ((await disk.list(names.snapshots)).length > 0) return true;

@@ -49,13 +49,16 @@ import { readStarts, writeStarts } from './starts.ts';
 import { wasUsed } from './used.ts';
 
 export type WalOptions = {
-  /** Size of a full-grown segment; at least 16 KiB. */
+  /** The maximum segment size, at least 16 KiB. */
   readonly segmentBytes: number;
-  /** Size of the first one; later ones double until they are full-grown. */
+  /** The size of the first segment. Later ones double until they reach `segmentBytes`. */
   readonly firstSegmentBytes: number;
-  /** Room kept in the folder for a disk that is full; 0: none. */
+  /** Space reserved for use when the disk is full. 0 disables the reserve. */
   readonly reserveBytes: number;
-  /** Segments that no start needs any more stay for readers, up to this and a tenth of the room there is. */
+  /**
+   * The limit on segments retained only for log readers. They also never use more than a tenth of
+   * the available space.
+   */
   readonly readableBytes: number;
 };
 
@@ -69,18 +72,22 @@ export const walDefaults: WalOptions = {
 export type WalParts = {
   readonly disk: Disk;
   readonly logger: Logger;
-  /** Paces what is read in the background; without it nothing is. */
+  /** Paces the background scrubber, which is disabled without a clock. */
   readonly clock?: Clock;
   readonly options?: Partial<WalOptions>;
-  /** For a restore, which needs an empty folder, or one in which another was interrupted. */
+  /** Opens the directory for a restore. It must be empty or contain only an interrupted restore. */
   readonly isRestore?: boolean;
 };
 
-/** Takes the folder. @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED */
+/**
+ * Locks the data directory and opens it. Call `recover` before using the log.
+ *
+ * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED
+ */
 export async function openWal(parts: WalParts): Promise<Wal> {
   const lock = await parts.disk.lock(names.lock).catch(async (error: unknown) => {
     if (!isDiskFull(error)) throw error;
-    // A start needs a little room too: the reserve is there for it, and comes back when there is more.
+    // Startup needs some space too. Free the reserve, which is refilled once there is space again.
     await parts.disk.remove(names.reserve);
     return parts.disk.lock(names.lock);
   });
@@ -96,8 +103,9 @@ export async function openWal(parts: WalParts): Promise<Wal> {
 }
 
 /**
- * The data folder of one node: identity, rejoin note, and after `recover` log and snapshots. One caller
- * at a time; only `log.save`, `log.compact`, `log.read` and `snapshots` may be used beside each other.
+ * The data directory of one node. It provides the identity, the rejoin note and, after `recover`,
+ * the log and snapshots. Calls must not overlap, except for `log.save`, `log.compact`, `log.read`
+ * and `snapshots`.
  */
 export class Wal {
   readonly #disk: Disk;
@@ -127,12 +135,12 @@ export class Wal {
     if (this.#identity === null) await refuseForeign(this.#disk);
   }
 
-  /** `null`: nobody's folder yet. */
+  /** `null` if no node owns the directory yet. */
   get identity(): Identity | null {
     return this.#identity;
   }
 
-  /** A node ran here, and its identity is lost. */
+  /** Returns true if a node has run here but its identity is missing. */
   async wasUsedByUnknown(): Promise<boolean> {
     return this.#identity === null && (await wasUsed(this.#disk));
   }
@@ -141,7 +149,7 @@ export class Wal {
     return this.#disk.exists(names.replica);
   }
 
-  /** Whose folder it will be. Durable when the promise resolves. */
+  /** Durably marks or unmarks the directory as belonging to a replica. */
   async setReplica(isReplica: boolean): Promise<void> {
     if (isReplica) return writeAside(this.#disk, names.replica, noBytes);
     await this.#disk.remove(names.replica);
@@ -149,19 +157,20 @@ export class Wal {
   }
 
   /**
-   * Makes this folder the node's, durably, before anything of that node may leave. The identity is
-   * written last: a crash on the way leaves a folder that is nobody's, and the next call starts over.
+   * Durably assigns the directory to a node. Must complete before that node sends anything. The
+   * identity is written last, so after a crash the directory has no owner and the next call starts
+   * over.
    */
   async createIdentity(identity: Identity): Promise<void> {
     assert(this.#identity === null, 'a folder has one identity');
     await this.#clearUnused();
     const disk = this.#disk;
-    // Whatever a restore leaves can be told from a node's.
+    // Mark a restore first, so that its leftovers cannot be mistaken for a node's data.
     if (identity.isUnfinished) await writeIdentity(disk, identity);
     await disk.makeFolder(names.log);
     await disk.makeFolder(names.snapshots);
     await createHardState(disk, identity.nodeId);
-    // Names that are durable before the one that makes them count.
+    // These names must be durable before the identity is.
     await disk.syncFolder('');
     const preparer = new Preparer(disk, this.#logger);
     const prepared = await preparer.take(this.#options.firstSegmentBytes);
@@ -180,7 +189,9 @@ export class Wal {
     this.#identity = identity;
   }
 
-  /** Durable when the promise resolves. The node id stays; a lineage that is known is not forgotten. */
+  /**
+   * Durably updates the identity. The node id cannot change, and a known lineage cannot be cleared.
+   */
   async updateIdentity(change: Partial<Omit<Identity, 'nodeId'>>): Promise<void> {
     const identity = { ...this.#known(), ...change };
     assert(
@@ -191,14 +202,17 @@ export class Wal {
     this.#identity = identity;
   }
 
-  /** Reads everything back, repairs what a crash left, and raises the boot number durably. */
+  /**
+   * Reads the log and snapshots, repairs the effects of a crash, and durably increments the boot
+   * number.
+   */
   async recover(): Promise<Recovered> {
     assert(this.#open === null, 'a log that is open is not recovered');
     const identity = this.#known();
     const disk = this.#disk;
     const free = (await disk.free?.()) ?? null;
     if (free !== null && free < limits.diskLowBytes) await disk.remove(names.reserve);
-    // What is read here may be known to the system alone, also names (`again.ts`).
+    // File contents and directory entries may exist only in the page cache (see `rewrite-tail.ts`).
     await writeIdentity(disk, identity);
     for (const folder of [names.log, names.snapshots]) await disk.syncFolder(folder);
     await finishWriteAgain(disk);
@@ -213,7 +227,8 @@ export class Wal {
     const { extent } = image.replay;
     const parts = { disk, logger: this.#logger, nodeId, extent };
     const snapshots = new Snapshots(parts, found.snapshots);
-    // A snapshot's term may be ahead of ours by a crash between the two: no vote was given in it.
+    // After a crash between the two writes, the snapshot's term may be ahead of the hard state. No
+    // vote was cast in that term.
     const raised = snapshot.term > hardState.state.term;
     const term = raised ? snapshot.term : hardState.state.term;
     const votedFor = raised ? null : hardState.state.votedFor;
@@ -234,7 +249,10 @@ export class Wal {
     return { hardState: { term, votedFor }, boot, snapshot, entries, suspect };
   }
 
-  /** Notes the start that `recover` began, durably. Sixteen characters of `nonce` tell it from one of a copy. */
+  /**
+   * Durably records this start in the boot history, after `recover`. The 16-character `nonce`
+   * distinguishes it from a start on a copy of the directory.
+   */
   async begin(boot: BootNumber, nonce: string): Promise<StartsStore> {
     const { nodeId } = this.#known();
     const { own, peers } = await readStarts(this.#disk, nodeId);
@@ -245,8 +263,9 @@ export class Wal {
   }
 
   /**
-   * This folder is an older copy, and its node goes on with it: nothing is known of what it promised since, up to the
-   * end of `term`. The next start is after all that are `known`, votes in later terms only, and its log is in doubt.
+   * Prepares to continue on an older copy of the directory. The node's votes and acknowledgements
+   * up to the end of `term` are unknown. The next start therefore gets a boot number above all
+   * `known` ones, votes only in later terms, and treats its log as suspect.
    */
   async resumeAfter(term: Term, known: KnownStarts): Promise<void> {
     await this.#close();
@@ -263,7 +282,8 @@ export class Wal {
     } finally {
       await hardState.close();
     }
-    // With them it is no older copy to others any more: the doubt comes first.
+    // Write the history last. It stops peers from detecting the older copy, so the log must already
+    // be marked as suspect.
     await writeStarts(this.#disk, nodeId, known);
   }
 
@@ -287,21 +307,24 @@ export class Wal {
     return clearRejoinNote(this.#disk);
   }
 
-  /** Where other members were, as far as the folder still tells. Hints: nothing rests on them. */
+  /**
+   * Returns the addresses of other members that can still be read from the directory. They are only
+   * hints.
+   */
   async knownAddresses(): Promise<string[]> {
     const { nodeId } = this.#known();
     const { membership } = await newestMembership(this.#disk, this.#known());
     return [...membership.addresses].filter(([id]) => id !== nodeId).map(([, address]) => address);
   }
 
-  /** Moves all data into a numbered folder of its own; afterwards the folder is nobody's. */
+  /** Moves all data into a new numbered subdirectory. Afterwards the directory has no owner. */
   async setAside(): Promise<void> {
     await this.#close();
     await setAside(this.#disk);
     this.#identity = null;
   }
 
-  /** Gives the folder back. May be called twice. */
+  /** Closes the log and releases the lock. Idempotent. */
   async stop(): Promise<void> {
     await this.#close();
     await this.#lock.release();
@@ -347,7 +370,7 @@ export class Wal {
     assert(replay.extent.last.index >= snapshot.index, 'D1: the log reaches its snapshot');
   }
 
-  /** A crash may have come before the segment before the last one named it. */
+  /** Rewrites the marker that names the last segment, which a crash may have left unwritten. */
   async #nameLast({ segments }: LogImage): Promise<void> {
     const [before, last] = segments.slice(-2);
     if (before === undefined || last === undefined) return;
@@ -356,7 +379,7 @@ export class Wal {
     await writeNext(this.#disk, before.path, { number, lowest });
   }
 
-  /** Clears what a first start left that did not live to its identity. */
+  /** Removes the leftovers of a first start that was interrupted before it wrote the identity. */
   async #clearUnused(): Promise<void> {
     const disk = this.#disk;
     if (await this.wasUsedByUnknown()) {

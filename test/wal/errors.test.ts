@@ -1,4 +1,4 @@
-// What an operator reads: file, byte, what was expected, what was found, what to do.
+// Corruption errors must give the file, the offset, the expected and found contents, and advice.
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { clusterId, must, utf8 } from '../../src/base/index.ts';
@@ -25,11 +25,11 @@ type Case = {
   readonly name: string;
   readonly damage: (disk: MemoryDisk) => Promise<void> | void;
   readonly says: RegExp;
-  /** The node can only come back under another id. */
+  /** True if the node can only rejoin under a new id. */
   readonly lost: boolean;
 };
 
-/** One slot, header or record as a later release would write it: its version, and a checksum that fits. */
+/** Rewrites envelopes with a later format version and a matching checksum. */
 async function laterVersion(
   disk: MemoryDisk,
   path: string,
@@ -159,43 +159,46 @@ const cases: readonly Case[] = [
   },
 ];
 
-test.each(cases)('$name: the message says it all', async ({ damage, says, lost }) => {
-  const { disk, wal } = await begun();
-  const entries = [1, 2, 3, 4].map((i) => entry(i, 1, 'x'.repeat(3000)));
-  await wal.log.save(persist({ hardState: hard(1), entries }));
-  await writeSnapshot(wal.snapshots, metaAt(3, 1), utf8('s'.repeat(600_000)));
-  await wal.log.compact(metaAt(2, 1).index);
-  await wal.writeRejoinNote({ lineage, clusterName: 'test', addresses: ['a:1'], nodeId: other });
-  await wal.stop();
-  await damage(disk);
-  const start = async (): Promise<void> => {
-    const again = await openWal({ disk, logger: listener(), options: small });
-    try {
-      await again.readRejoinNote();
-      if (again.identity === null) {
-        await again.createIdentity({ nodeId: other, lineage: null, clusterName: 'test' });
+test.each(cases)(
+  '$name: reports the location, the cause and advice',
+  async ({ damage, says, lost }) => {
+    const { disk, wal } = await begun();
+    const entries = [1, 2, 3, 4].map((i) => entry(i, 1, 'x'.repeat(3000)));
+    await wal.log.save(persist({ hardState: hard(1), entries }));
+    await writeSnapshot(wal.snapshots, metaAt(3, 1), utf8('s'.repeat(600_000)));
+    await wal.log.compact(metaAt(2, 1).index);
+    await wal.writeRejoinNote({ lineage, clusterName: 'test', addresses: ['a:1'], nodeId: other });
+    await wal.stop();
+    await damage(disk);
+    const start = async (): Promise<void> => {
+      const again = await openWal({ disk, logger: listener(), options: small });
+      try {
+        await again.readRejoinNote();
+        if (again.identity === null) {
+          await again.createIdentity({ nodeId: other, lineage: null, clusterName: 'test' });
+        }
+        await again.recover();
+      } finally {
+        await again.stop();
       }
-      await again.recover();
-    } finally {
-      await again.stop();
-    }
-  };
-  const error = await start().then(
-    () => null,
-    (thrown: unknown) => thrown,
-  );
-  expect(error).toMatchObject({ code: 'ERR_DISK_CORRUPT' });
-  const { message } = error as Error;
-  expect(message).toMatch(/^Cannot read "[^"]+" at byte \d+: expected .+, found .+; .+/);
-  expect(message).toMatch(says);
-  expect(isLost(error)).toBe(lost);
-  if (lost) expect(message).toMatch(asNew);
-  if (message.includes('format version')) expect(message).toMatch(runLater);
-  // Nothing was touched: the next start says the same.
-  await expect(start()).rejects.toThrow(message);
-});
+    };
+    const error = await start().then(
+      () => null,
+      (thrown: unknown) => thrown,
+    );
+    expect(error).toMatchObject({ code: 'ERR_DISK_CORRUPT' });
+    const { message } = error as Error;
+    expect(message).toMatch(/^Cannot read "[^"]+" at byte \d+: expected .+, found .+; .+/);
+    expect(message).toMatch(says);
+    expect(isLost(error)).toBe(lost);
+    if (lost) expect(message).toMatch(asNew);
+    if (message.includes('format version')) expect(message).toMatch(runLater);
+    // Nothing was modified, so the next start reports the same error.
+    await expect(start()).rejects.toThrow(message);
+  },
+);
 
-test('a folder in use names who holds it', async () => {
+test('names the process that holds the lock on a directory in use', async () => {
   const { disk, wal } = await begun();
   await expect(open(disk)).rejects.toMatchObject({
     code: 'ERR_LOCKED',

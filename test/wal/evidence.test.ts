@@ -1,4 +1,4 @@
-// States that a majority contradicted, kept for people.
+// Diverged states and corrupt files that are retained for diagnosis.
 import { expect, test } from 'vitest';
 import { limits, must, utf8 } from '../../src/base/index.ts';
 import { memoryDisk } from '../support/memory-disk.ts';
@@ -28,7 +28,7 @@ async function keep(
   return true;
 }
 
-test('what is set aside is no snapshot, now or after a restart', async () => {
+test('never uses a diverged state as a snapshot, even after a restart', async () => {
   const { disk, wal } = await begun();
   await wal.log.save(
     persist({ hardState: hard(1), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
@@ -47,7 +47,7 @@ test('what is set aside is no snapshot, now or after a restart', async () => {
   await again.stop();
 });
 
-test('one is kept of each index, and so many in all', async () => {
+test('retains one diverged state per index, up to a limit', async () => {
   const { disk, wal } = await begun();
   expect(await keep(wal.snapshots, 5, 'one')).toBe(true);
   expect(await keep(wal.snapshots, 5, 'two')).toBe(false);
@@ -59,7 +59,7 @@ test('one is kept of each index, and so many in all', async () => {
   await wal.stop();
 });
 
-test('a damaged segment is copied as far as the disk can read it, and the node starts', async () => {
+test('copies the readable parts of a damaged segment and starts', async () => {
   const disk = memoryDisk();
   const roomy = { ...small, segmentBytes: 64 * 1024, firstSegmentBytes: 64 * 1024 };
   const wal = await fresh(disk, roomy);
@@ -70,7 +70,8 @@ test('a damaged segment is copied as far as the disk can read it, and the node s
   }
   await wal.stop();
   const segment = 'log/00000001.seg';
-  // The first page of records, which the snapshot covers; and the last record, as if its sync had been torn.
+  // Damage the first page of records, which the snapshot covers, and the last record, as a torn
+  // sync would.
   makeUnreadable(disk, segment, 12_288, 16_384);
   disk.rot(segment, disk.peek(segment).lastIndexOf('x'.charCodeAt(0)));
   const again = await open(disk, roomy);
@@ -80,7 +81,7 @@ test('a damaged segment is copied as far as the disk can read it, and the node s
   await again.stop();
 });
 
-test('what is given up leaves nothing behind', async () => {
+test('leaves no file behind after an abort', async () => {
   const { disk, wal } = await begun();
   const sink = must((await wal.snapshots.setAside?.(metaAt(3, 1))) ?? null, 'there is room');
   await sink.write(utf8('half'));

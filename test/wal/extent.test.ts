@@ -7,7 +7,7 @@ const holdsOf = (extent: LogExtent, upTo: number): (number | null)[] =>
   Array.from({ length: upTo + 2 }, (_, i) => extent.termAt(logIndex(i)));
 
 describe('LogExtent', () => {
-  test('knows the term at each position it holds, and no other', () => {
+  test('returns the term of each position in the log, and null outside it', () => {
     const extent = new LogExtent();
     for (const [index, of] of [
       [1, 1],
@@ -21,7 +21,7 @@ describe('LogExtent', () => {
     expect(extent.last).toEqual(at(3, 4));
   });
 
-  test('refuses a gap, a term that falls, and truncation below its floor', () => {
+  test('rejects a gap, a decreasing term and a truncation below its floor', () => {
     const extent = new LogExtent(at(5, 3));
     expect(() => extent.append(logIndex(7), term(3))).toThrow('no gap');
     expect(() => extent.append(logIndex(6), term(2))).toThrow('R2');

@@ -1,5 +1,5 @@
-// After a write or a sync that failed nothing is known of what reached the disk: nothing is tried again, and
-// a restart reads back what is there (fsyncgate).
+// After a failed write or sync the state on disk is unknown. The log must not retry, and a restart
+// must recover from whatever is there (fsyncgate).
 import { describe, expect, test } from 'vitest';
 import { ClusterError, logIndex, utf8 } from '../../src/base/index.ts';
 import type { Wal } from '../../src/wal/index.ts';
@@ -48,12 +48,12 @@ async function lived(disk: MemoryDisk): Promise<Wal> {
   return wal;
 }
 
-/** Operations of the foreground that change something, one of which fails. */
+/** Calls `run` and fails the foreground disk operation numbered `at`. */
 async function fails(disk: MemoryDisk, at: number, run: () => Promise<unknown>) {
   let count = 0;
   let after: string[] = [];
   let failed = false;
-  /** What is prepared in the background was on its way; its name may still be made durable. */
+  /** Background preparation that was already running may still sync its directory. */
   let naming = false;
   disk.watch = (operation) => {
     if (operation.includes('prepared.part')) {
@@ -76,7 +76,7 @@ async function fails(disk: MemoryDisk, at: number, run: () => Promise<unknown>) 
   return {
     error,
     failed,
-    /** Since the failure. */
+    /** Returns the operations since the failure or the previous call. */
     take: () => {
       const taken = after;
       after = [];
@@ -86,7 +86,7 @@ async function fails(disk: MemoryDisk, at: number, run: () => Promise<unknown>) 
 }
 
 describe.each(changes)('$name', ({ run }) => {
-  test('fails for good at whichever operation the disk refuses, and a restart finds what was promised', async () => {
+  test('fails permanently after an error in any disk operation, and a restart recovers acknowledged data', async () => {
     let operations = 0;
     for (let at = 0; ; at++) {
       const disk = memoryDisk();
@@ -95,7 +95,7 @@ describe.each(changes)('$name', ({ run }) => {
       if (!failed) break;
       operations++;
       expect(error, `operation ${at}`).toMatchObject({ code: 'ERR_DISK_FAILED' });
-      // What the failure left under way, if anything, writes no more.
+      // Work that was in progress at the failure must not write anything more.
       expect(take(), `operation ${at}`).toEqual([]);
       for (const again of changes) {
         await expect(again.run(wal), again.name).rejects.toBe(error);
@@ -115,7 +115,7 @@ describe.each(changes)('$name', ({ run }) => {
   });
 });
 
-test('a snapshot whose write or sync fails is not tried again, and the one before stays', async () => {
+test('does not retry a snapshot after a failed write or sync, and retains the previous one', async () => {
   let operations = 0;
   for (let at = 0; ; at++) {
     const disk = memoryDisk();
@@ -137,7 +137,7 @@ test('a snapshot whose write or sync fails is not tried again, and the one befor
   expect(operations).toBeGreaterThan(5);
 });
 
-test('a start whose state or repairs fail promises nothing', async () => {
+test('fails to start after a disk error during recovery, and stays suspect on the next start', async () => {
   let operations = 0;
   for (let at = 0; ; at++) {
     const disk = memoryDisk();

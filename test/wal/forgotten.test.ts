@@ -1,4 +1,4 @@
-// D4: what a folder lost without a record that rotted, and that a start must see all the same.
+// D4: recovery must also detect data loss that involves no corrupt record.
 import { expect, test } from 'vitest';
 import { must, utf8 } from '../../src/base/index.ts';
 import type { Disk } from '../../src/ports/index.ts';
@@ -12,7 +12,7 @@ async function put(disk: Disk, path: string, how: 'create' | 'write', bytes: Uin
   await file.close();
 }
 
-test('entries of a log that contradicts its snapshot are not forgotten in silence', async () => {
+test('marks the node as suspect if its log contradicts its snapshot', async () => {
   const other = memoryDisk();
   const before = await fresh(other);
   const old = [entry(1, 1, 'a'), entry(2, 1, 'b'), entry(3, 1, 'c')];

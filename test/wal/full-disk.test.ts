@@ -1,4 +1,4 @@
-// A disk without room: what is noticed before the log meets it, and what is left when it does.
+// A full disk: early detection, and behaviour once the log runs out of space.
 import { describe, expect, test } from 'vitest';
 import { ClusterError, limits, logIndex, utf8 } from '../../src/base/index.ts';
 import type { Disk } from '../../src/ports/index.ts';
@@ -23,7 +23,7 @@ const noRoom = (path: string) =>
     cause: Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }),
   });
 
-/** A disk that can fill up: what exists can be written, nothing can be made. */
+/** A disk that can be filled. Existing files stay writable, but new ones cannot be allocated. */
 class Cupboard {
   readonly memory: MemoryDisk = memoryDisk();
   freeBytes = 1024 * 1024 * 1024;
@@ -47,7 +47,7 @@ async function openOn(disk: Disk, logger = listener()): Promise<Wal> {
   const wal = await openWal({ disk, logger, options });
   if (wal.identity === null) await wal.createIdentity(identity);
   await wal.recover();
-  // The second segment is made.
+  // Wait until the second segment is prepared.
   for (let i = 0; i < 8; i++) await turnOfTheLoop();
   return wal;
 }
@@ -71,7 +71,7 @@ async function look(wal: Wal, times = 1): Promise<boolean> {
 }
 
 describe('a full disk', () => {
-  test('gives its reserve for a start that finds no room for a lock', async () => {
+  test('frees the reserve if there is no space for the lock at startup', async () => {
     const cupboard = new Cupboard();
     const before = await openOn(cupboard.disk);
     await look(before, 6);
@@ -91,7 +91,7 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
-  test('gives up nothing for a start that meets another holder', async () => {
+  test('removes nothing if another process holds the lock', async () => {
     const cupboard = new Cupboard();
     const wal = await openOn(cupboard.disk);
     await look(wal, 6);
@@ -102,7 +102,7 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
-  test('goes on in the reserve, and ends when that is gone too, having lost nothing', async () => {
+  test('continues in the reserve, then fails without losing data', async () => {
     const cupboard = new Cupboard();
     const logger = listener();
     let wal = await openOn(cupboard.disk, logger);
@@ -125,7 +125,7 @@ describe('a full disk', () => {
     expect(logger.told.map(({ message }) => message)).toContain(
       'disk is full: the log goes on in its reserve; make room',
     );
-    // What failed stays failed: nothing is tried again.
+    // The failure is permanent and nothing is retried.
     const before = cupboard.memory.paths();
     await expect(append(wal, index, index)).rejects.toBe(failure);
     await expect(wal.log.upkeep?.look()).rejects.toBe(failure);
@@ -144,7 +144,7 @@ describe('a full disk', () => {
     await again.stop();
   });
 
-  test('old segments go before the log needs its reserve, or a smaller segment', async () => {
+  test('removes old segments before using the reserve or a smaller segment', async () => {
     const cupboard = new Cupboard();
     const { memory } = cupboard;
     const options = { ...small, reserveBytes: 32 * 1024, readableBytes: 1024 * 1024 };
@@ -158,7 +158,7 @@ describe('a full disk', () => {
     const segments = () => memory.paths().filter((path) => path.endsWith('.seg')).length;
     expect(segments()).toBeGreaterThan(5);
     const removed: string[] = [];
-    // There is room for what is written once the first old one has gone.
+    // Writes succeed once the first old segment has been removed.
     memory.watch = (operation) => {
       if (operation.startsWith('remove log/0')) removed.push(operation);
       const isDraft = /^write \S+[.]part /.test(operation);
@@ -171,7 +171,7 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
-  test('clears itself, with hysteresis, and refills the reserve', async () => {
+  test('recovers with hysteresis and refills the reserve', async () => {
     const cupboard = new Cupboard();
     const wal = await openOn(cupboard.disk);
     await look(wal, 6);
@@ -190,11 +190,11 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
-  test('a segment that could not be prepared is prepared once there is room', async () => {
+  test('retries preparing a segment once there is space', async () => {
     const cupboard = new Cupboard();
     const wal = await openOn(cupboard.disk);
     cupboard.fill();
-    // Into the prepared segment; the one after it has no room.
+    // Move into the prepared segment. There is no space for the one after it.
     await append(wal, 1, 6);
     for (let i = 0; i < 4; i++) await turnOfTheLoop();
     cupboard.freeBytes = limits.diskClearBytes;
@@ -207,7 +207,7 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
-  test('an error of a draft other than no room is told, and nothing is tried again', async () => {
+  test('reports other errors from segment preparation without retrying', async () => {
     const cupboard = new Cupboard();
     const wal = await openOn(cupboard.disk);
     let tried = 0;
@@ -225,7 +225,7 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
-  test('a snapshot for which no file could be made is written once there is room', async () => {
+  test('writes a snapshot once there is space, after failing to create its file', async () => {
     const cupboard = new Cupboard();
     const wal = await openOn(cupboard.disk);
     await append(wal, 1, 3);
@@ -240,7 +240,7 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
-  test('a start that keeps copies for people goes without them', async () => {
+  test('starts without copying damaged files if there is no space for them', async () => {
     const cupboard = new Cupboard();
     const wal = await openOn(cupboard.disk);
     await append(wal, 1, 3);

@@ -1,4 +1,5 @@
-// Version 1 of every format, byte for byte. A change here is a new version: readers of old folders exist.
+// Pins every on-disk format byte for byte. Existing directories must stay readable, so any change
+// needs a new version.
 import { describe, expect, test } from 'vitest';
 import { clusterId, logIndex, noBytes, utf8 } from '../../src/base/index.ts';
 import { type Wal, walDefaults } from '../../src/wal/index.ts';
@@ -21,7 +22,7 @@ import {
 const lineage = { clusterId: clusterId('CLUSTERAAAAAAAAA'), epoch: 1, epochId: '' };
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
-/** Everything up to the last byte that is not zero, in lines of 32. */
+/** Formats the bytes up to the last non-zero one as hex, 32 bytes per line. */
 function lines(bytes: Uint8Array): string {
   const end = bytes.findLastIndex((byte) => byte !== 0) + 1;
   return hex(bytes.subarray(0, Math.ceil(end / 8) * 8)).replace(/(.{64})(?=.)/g, '$1\n');
@@ -54,7 +55,7 @@ describe('version 1 on disk', () => {
     `);
   });
 
-  test('the identity where the release before cannot read log and snapshots', async () => {
+  test('the identity from behaviour version 3 on, which the previous release rejects', async () => {
     const { disk, wal } = await written();
     await wal.updateIdentity({ behaviourVersion: 3 });
     expect(lines(disk.peek('node'))).toMatchInlineSnapshot(`
@@ -78,9 +79,10 @@ describe('version 1 on disk', () => {
     expect((await open(disk)).identity).toEqual({ ...identity, lineage, behaviourVersion: 4 });
   });
 
-  test('what stands for the identity while a restore makes the folder', async () => {
+  test('the identity during a restore', async () => {
     const { disk, wal } = await written();
-    // Once somebody has asked for its buffer, Node's crc32 no longer takes an empty array as it is.
+    // Once the `buffer` of an empty array has been accessed, Node's crc32 handles the array
+    // differently.
     expect(noBytes.buffer.byteLength).toBe(0);
     await wal.updateIdentity({ isUnfinished: true });
     expect(lines(disk.peek('node'))).toMatchInlineSnapshot(
@@ -90,7 +92,7 @@ describe('version 1 on disk', () => {
     await expect(open(disk)).rejects.toThrow('a restore into it was interrupted');
   });
 
-  test('term, vote and boot, twice', async () => {
+  test('two copies of the term, vote and boot number', async () => {
     const { disk } = await written();
     const bytes = disk.peek('state');
     expect(bytes).toHaveLength(8192);
@@ -101,7 +103,7 @@ describe('version 1 on disk', () => {
     expect(hex(bytes.subarray(4096))).toBe(hex(bytes.subarray(0, 4096)));
   });
 
-  test('a segment: header twice, ring, records', async () => {
+  test('a segment with two headers, the ring and records', async () => {
     const { disk } = await written();
     const bytes = disk.peek('log/00000001.seg');
     expect(bytes).toHaveLength(small.firstSegmentBytes);
@@ -145,7 +147,7 @@ describe('version 1 on disk', () => {
     `);
   });
 
-  test('the name of the next segment, with the lowest end of the log', () => {
+  test('the next-segment marker, with the lowest end of the log', () => {
     const index = logIndex(258);
     expect(lines(encodeNext({ number: 7, lowest: index }))).toMatchInlineSnapshot(`
       "647a722d6e65787401000000100000008eaded30000000000700000000000000
@@ -174,7 +176,7 @@ describe('version 1 on disk', () => {
     `);
   });
 
-  test('the note of a removed node', async () => {
+  test('the rejoin note', async () => {
     const { disk, wal } = await written();
     const addresses = ['127.0.0.1:8046', '127.0.0.1:8047'];
     await wal.writeRejoinNote({ lineage, clusterName: 'test', addresses, nodeId: other });
@@ -186,7 +188,7 @@ describe('version 1 on disk', () => {
     `);
   });
 
-  test('names', async () => {
+  test('file names', async () => {
     const { disk } = await written();
     expect(disk.paths().filter((path) => !path.includes('prepared'))).toEqual([
       'log/00000001.seg',

@@ -1,4 +1,4 @@
-// What every store of snapshots does, on a disk or without one.
+// Behaviour shared by the disk and in-memory snapshot stores.
 import { beforeEach, describe, expect, test } from 'vitest';
 import { logIndex, must, sameBytes, utf8 } from '../../src/base/index.ts';
 import { memoryLog } from '../../src/wal/index.ts';
@@ -34,7 +34,7 @@ describe.each([
     await source.close();
   });
 
-  test('gives a body back whole, in pieces of any size', async () => {
+  test('returns the complete body for any read size', async () => {
     const body = Uint8Array.from({ length: 600_001 }, (__, i) => i * 7);
     await writeSnapshot(snapshots, metaAt(2, 1), body, 99_999);
     const source = await newest();
@@ -46,7 +46,7 @@ describe.each([
     await source.close();
   });
 
-  test('takes an empty body', async () => {
+  test('accepts an empty body', async () => {
     await writeSnapshot(snapshots, metaAt(2, 1), new Uint8Array(0));
     const source = await newest();
     expect(source.bytes).toBe(0);
@@ -65,7 +65,7 @@ describe.each([
     await newer.close();
   });
 
-  test('goes on after a snapshot from the leader, and stops, twice if asked', async () => {
+  test('continues after a snapshot from the leader, and can be stopped twice', async () => {
     await writeSnapshot(snapshots, metaAt(100, 3), utf8('leader'));
     const entries = [entry(101, 3, 'a'), entry(102, 3, 'b')];
     await log.save(persist({ snapshot: metaAt(100, 3), hardState: hard(3), entries }));

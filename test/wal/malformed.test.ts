@@ -41,7 +41,7 @@ async function start(disk) {
   }
 }
 
-describe('a start names the file and sets nothing aside', () => {
+describe('startup names the file and moves nothing aside', () => {
   test.each([
     ['a node id', 'node', 'envelope', 0, 26],
     ['a cluster id', 'rejoin', 'envelope', 0, 27],

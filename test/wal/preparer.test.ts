@@ -5,7 +5,7 @@ import { silentLogger } from '../server/support/silent.ts';
 import { memoryDisk } from '../support/memory-disk.ts';
 import { turnOfTheLoop } from './support.ts';
 
-test('while room is looked for it is not looked for again', async () => {
+test('does not start another retry while one is in progress', async () => {
   const disk = memoryDisk();
   await disk.makeFolder('log');
   let made = 0;

@@ -1,4 +1,4 @@
-// What readers get of the log's files, compared with a plain list of what was committed.
+// Compares reads from the segment files with a plain list of the committed entries.
 import { beforeEach, describe, expect, test } from 'vitest';
 import { type LogIndex, logIndex, must, type Prng, prng, utf8 } from '../../src/base/index.ts';
 import type { Disk, LogPiece } from '../../src/ports/index.ts';
@@ -22,14 +22,14 @@ import {
 
 const origin = at(0, 0);
 
-/** One node's log, and what of it is committed. */
+/** A log together with a model of its contents and commit index. */
 class Shelf {
   readonly memory: MemoryDisk = memoryDisk();
   readonly disk: Disk;
   readonly readableBytes: number;
   freeBytes: number | null = null;
   wal!: Wal;
-  /** All that the log should hold, from index 1 on; before a leader's snapshot holes. */
+  /** The expected entries from index 1. The array has holes before a snapshot from the leader. */
   entries: Entry[] = [];
   committed = 0;
   term = 0;
@@ -61,7 +61,7 @@ class Shelf {
     return index === 0 ? origin : at(index, must(this.entries[index - 1], 'held').term);
   }
 
-  /** Entries after `from` take the place of those that were there. */
+  /** Replaces the entries after `from`. */
   async write(texts: readonly string[], from = this.last): Promise<void> {
     const truncateFrom = from < this.last ? logIndex(from + 1) : null;
     this.term = Math.max(this.term, 1);
@@ -83,7 +83,7 @@ class Shelf {
     return must(log.read?.(after, logIndex(through), bytesMax), 'there is a disk');
   }
 
-  /** Goes on from piece to piece to the end. */
+  /** Reads batch by batch to the end. */
   async readAll(from: Position, bytesMax = 5000): Promise<string[] | string> {
     const found: string[] = [];
     for (let after = from; ; ) {
@@ -114,7 +114,7 @@ describe('reading the log', () => {
     shelf.committed = 60;
   });
 
-  test('gives what was committed, in pieces, from any place on, before and after a restart', async () => {
+  test('returns committed entries in batches from any position, before and after a restart', async () => {
     await shelf.compact(50);
     expect(shelf.segments().length).toBeGreaterThan(8);
     for (const look of ['before', 'after a restart', 'once more']) {
@@ -125,7 +125,7 @@ describe('reading the log', () => {
     }
   });
 
-  test('gives about as many bytes as were asked for, and one entry at least', async () => {
+  test('returns about the requested number of bytes, and at least one entry', async () => {
     const count = async (bytesMax: number) => {
       const piece = await shelf.read(at(1, 1), bytesMax);
       return piece.kind === 'entries' ? piece.entries.length : piece.kind;
@@ -136,7 +136,7 @@ describe('reading the log', () => {
     expect(await shelf.read(at(9, 7), 1, 5)).toEqual({ kind: 'entries', entries: [] });
   });
 
-  test('tells a position of another history, also where only files know', async () => {
+  test('detects a diverged position, even in compacted segments', async () => {
     expect(await shelf.read(at(20, 2))).toEqual({ kind: 'diverged' });
     await shelf.compact(55);
     expect(await shelf.read(at(20, 2))).toEqual({ kind: 'diverged' });
@@ -145,7 +145,7 @@ describe('reading the log', () => {
     expect(await shelf.read(at(60, 2))).toEqual({ kind: 'diverged' });
   });
 
-  test('leaves out what a later truncation overruled', async () => {
+  test('omits entries that were later truncated', async () => {
     shelf.term = 2;
     await shelf.write(texts(101, 130), 30);
     shelf.committed = shelf.last;
@@ -157,7 +157,7 @@ describe('reading the log', () => {
     expect(await shelf.read(at(31, 1))).toEqual({ kind: 'diverged' });
   });
 
-  test('begins with the snapshot that a leader sent', async () => {
+  test('starts at the snapshot received from a leader', async () => {
     await writeSnapshot(shelf.wal.snapshots, metaAt(500, 3), utf8('leader'));
     const entries = [entry(501, 3, 'after it')];
     await shelf.wal.log.save(persist({ snapshot: metaAt(500, 3), hardState: hard(3), entries }));
@@ -167,7 +167,7 @@ describe('reading the log', () => {
     expect(shelf.segments()).toHaveLength(1);
   });
 
-  test('keeps no more than it may: the oldest go first, and their readers are told', async () => {
+  test('removes the oldest segments beyond the limit and reports them as compacted', async () => {
     const tight = new Shelf(4 * small.segmentBytes);
     await tight.open();
     await tight.write(texts(1, 60));
@@ -179,7 +179,7 @@ describe('reading the log', () => {
     expect(first).toEqual(texts(51, 60));
   });
 
-  test('gives its room up before anything else is short of it', async () => {
+  test('frees old segments when disk space is short', async () => {
     await shelf.compact(60);
     const before = shelf.segments().length;
     shelf.freeBytes = 10 * small.segmentBytes;
@@ -192,7 +192,7 @@ describe('reading the log', () => {
     expect(shelf.segments()).toHaveLength(1);
   });
 
-  test('a rotten segment ends what can be read, and never the log', async () => {
+  test('reports a corrupt segment as compacted without failing the log', async () => {
     await shelf.compact(60);
     await shelf.restart();
     const rotten = must(shelf.segments()[3], 'there are more');
@@ -204,7 +204,7 @@ describe('reading the log', () => {
     expect(shelf.segments()).not.toContain(rotten);
   });
 
-  test('segments that an earlier build closed say too little: readers begin after them', async () => {
+  test('starts after segments whose marker lacks the lowest index', async () => {
     await shelf.compact(60);
     const [first = '', ...others] = shelf.segments();
     const last = must(others.at(-1), 'there are more');
@@ -213,7 +213,7 @@ describe('reading the log', () => {
       await shelf.disk.open(must(others[3], 'it is there'), 'write'),
       'it is there',
     );
-    // As f57724b wrote it: the number alone.
+    // The marker as 0.1.0 wrote it, with only the segment number.
     const block = await file.read(0, 4096);
     const { number } = must(decodeNext(block), 'it names the next');
     await file.write(3584, [encodeNext({ number, lowest: null })]);
@@ -227,7 +227,7 @@ describe('reading the log', () => {
     expect(shelf.segments()).toContain(last);
   });
 
-  test('a folder with old segments is sound, and is shown with them', async () => {
+  test('checks a directory with old segments as sound and lists them', async () => {
     await shelf.compact(60);
     await shelf.wal.stop();
     const { verdict, segments } = await checkFolder(shelf.disk);
@@ -236,7 +236,7 @@ describe('reading the log', () => {
     expect(segments[0]).toMatchObject({ from: origin, to: segments[1]?.from });
   });
 
-  test('a segment that goes while it is wanted is compacted', async () => {
+  test('reports a segment that is removed during a read as compacted', async () => {
     await shelf.compact(60);
     const reads = Array.from({ length: 30 }, (_, i) => shelf.read(at(i + 1, 1)));
     await shelf.wal.log.upkeep?.spendReserve();
@@ -246,7 +246,7 @@ describe('reading the log', () => {
     expect(await shelf.read(at(1, 1))).toEqual({ kind: 'compacted' });
   });
 
-  test('a log that stops waits for its readers, and takes no more', async () => {
+  test('waits for pending reads on stop and serves no new ones', async () => {
     const { log } = shelf.wal;
     const read = () => log.read?.(at(1, 1), logIndex(60), 1000);
     let ended = false;
@@ -258,7 +258,7 @@ describe('reading the log', () => {
     expect(await read()).toEqual({ kind: 'compacted' });
   });
 
-  test('who goes on from where he was reads little before it', async () => {
+  test('reads few extra bytes for a sequential reader', async () => {
     const long = new Shelf();
     const options = { segmentBytes: 2 ** 21, firstSegmentBytes: 2 ** 21, readableBytes: 2 ** 30 };
     let read = 0;
@@ -288,12 +288,15 @@ describe('reading the log', () => {
     await openLong();
     read = 0;
     expect(await long.readAll(origin, 100_000)).toHaveLength(4000);
-    // Each closed segment twice: to learn what is in it, and to give it out.
+    // Each closed segment is read twice: once to index it and once to serve it.
     expect(read).toBeLessThan(4 * 4000 * 1000);
   });
 });
 
-/** Appends, truncations, leaders' snapshots, compactions, restarts and power cuts, with readers all the while. */
+/**
+ * Runs random appends, truncations, snapshots from a leader, compactions, restarts and power
+ * failures, reading after each.
+ */
 async function live(chance: Prng): Promise<void> {
   const shelf = new Shelf(chance.below(3) === 0 ? 5 * small.segmentBytes : undefined);
   await shelf.open();
@@ -323,7 +326,7 @@ async function live(chance: Prng): Promise<void> {
   expect(served, 'readers got something').toBeGreaterThan(0);
 }
 
-/** A leader's snapshot beyond the end of this log. */
+/** Installs a leader's snapshot beyond the end of the log. */
 async function install(shelf: Shelf): Promise<void> {
   const index = shelf.last + 5;
   shelf.term++;
@@ -356,6 +359,6 @@ async function readOnce(shelf: Shelf, chance: Prng): Promise<number> {
 }
 
 test.each(Array.from({ length: 30 }, (_, i) => i + 1))(
-  'readers of a log that lives through anything get what was committed: seed %i',
+  'returns committed entries under random operations: seed %i',
   (seed) => live(prng(seed)),
 );

@@ -1,4 +1,5 @@
-// Stories on a disk in memory: what is done, which operations reach the disk, what a restart finds.
+// Runs scenario files against an in-memory disk. They show the disk operations of each step and
+// what a restart recovers.
 import { logIndex, must, prng, utf8 } from '../../src/base/index.ts';
 import type { Recovered } from '../../src/ports/index.ts';
 import type { Entry, Persist, Position } from '../../src/raft/index.ts';
@@ -32,13 +33,16 @@ class Story {
   #operations: string[] = [];
   #cutAfter = Number.POSITIVE_INFINITY;
   #dirtySeen = 0;
-  /** The end of the log, for the caller's side of a save. */
+  /** The last log position, needed to build the next save. */
   #last: Position = at(0, 0);
 
   readonly handlers: Handlers = {
-    /** `start`: opens the folder, made a node's if it is nobody's, and recovers. */
+    /** `start`: opens the directory, creates an identity if there is none, and recovers. */
     start: (d) => this.#start(d),
-    /** `save entries=1:a,2:b term=1 [vote=me] [truncate=2] [snapshot=5:2]`; term and vote: hard state. */
+    /**
+     * `save entries=1:a,2:b term=1 [vote=me] [truncate=2] [snapshot=5:2]`: `term` and `vote` set
+     * the hard state.
+     */
     save: (d) => this.#recorded(d, () => this.#wal1.log.save(this.#batch(d))),
     /** `snapshot 5:2 [bytes=10]`: index and term. */
     snapshot: (d) =>
@@ -47,37 +51,40 @@ class Story {
       ),
     /** `compact 5` */
     compact: (d) => this.#recorded(d, () => this.#wal1.log.compact(logIndex(Number(d.words[0])))),
-    /** `newest`: reads the newest snapshot whole. */
+    /** `newest`: reads the whole latest snapshot. */
     newest: () => this.#newest(),
-    /** `crash [keep=none|all|chance|ring] [seed=1]`: what becomes of what was not synced; ring: all but its first sector. */
+    /**
+     * `crash [keep=none|all|chance|ring] [seed=1]`: `keep` selects the unsynced data that survives.
+     * `ring` keeps all but its first sector.
+     */
     crash: (d) => this.#crash(d),
-    /** `cut after=3`: the next directive meets a power cut at its fourth operation. */
+    /** `cut after=3`: the power fails at the fourth operation of the next directive. */
     cut: (d) => {
       this.#cutAfter = Number(d.args.get('after'));
       return '';
     },
-    /** `flip log/00000001.seg at=12288`: one bit. Also `from-end=1` of what is not zero. */
+    /**
+     * `flip log/00000001.seg at=12288`: flips one bit. `from-end=1` counts back from the last
+     * non-zero byte.
+     */
     flip: (d) => this.#flip(d),
-    /** `stop` */
     stop: async () => {
       await this.#wal?.stop();
       this.#wal = null;
       return '';
     },
-    /** `remove log/00000002.seg`: a name that got lost, durably. */
+    /** `remove log/00000002.seg`: durably removes a file. */
     remove: async (d) => {
       this.#disk.watch = () => {};
       await this.#disk.remove(d.words[0] ?? '');
       for (const folder of ['', 'log', 'snapshots']) await this.#disk.syncFolder(folder);
       return '';
     },
-    /** `shorten snapshots/X at=0`: the file ends there. */
+    /** `shorten snapshots/X at=0`: truncates the file. */
     shorten: (d) => this.#shorten(d),
-    /** `check`: what it says, with what it wrote, which is nothing. */
+    /** `check`: prints the report and any disk writes, of which there should be none. */
     check: (d) => this.#check(d),
-    /** `files` */
     files: () => this.#disk.paths().join('\n'),
-    /** `set-aside` */
     'set-aside': (d) => this.#recorded(d, () => this.#wal1.setAside()),
   };
 
@@ -136,12 +143,12 @@ class Story {
     return utf8('s'.repeat(Number(d.args.get('bytes') ?? 10)));
   }
 
-  /** Runs, and shows what reached the disk. */
+  /** Calls `run` and returns the disk operations that it caused. */
   async #recorded(d: Directive, run: () => Promise<void>): Promise<string> {
     const quiet = d.args.get('quiet') === 'yes';
     this.#operations = [];
     this.#disk.watch = (operation) => {
-      // What is prepared in the background comes when it comes.
+      // Skip background preparation, whose timing is not deterministic.
       if (operation.includes('prepared.part')) return;
       if (this.#cutAfter-- <= 0) throw new Error('power cut');
       this.#operations.push(operation);
@@ -221,7 +228,7 @@ class Story {
   }
 }
 
-/** `3:x*100` is an entry at 3 with a hundred x. */
+/** Parses an entry: `3:x*100` has index 3 and a body of 100 x's. */
 function oneEntry(text: string, of: number): Entry {
   const [index = '', body = ''] = text.split(':');
   const [piece = '', times = '1'] = body.split('*');

@@ -1,4 +1,4 @@
-// What rots while a node runs is found while it runs.
+// The scrubber detects corruption while the node is running.
 import { expect, test } from 'vitest';
 import { type LogIndex, limits, logIndex, must, utf8 } from '../../src/base/index.ts';
 import type { LogFields, Logger } from '../../src/ports/index.ts';
@@ -47,7 +47,7 @@ class Place {
     must(this.wal.log.upkeep, 'there is a disk').watch((through) => this.rotten.push(through));
   }
 
-  /** A rest and a pass. */
+  /** Advances time through the idle interval and one scrub pass. */
   async pass(): Promise<void> {
     await this.#advance(limits.scrubRestMs);
     for (let i = 0; i < 200; i++) await this.#advance(limits.scrubPauseMs);
@@ -61,7 +61,7 @@ class Place {
 
 const snapshot = 'snapshots/0000000000000002-0000000000000001.snap';
 
-test('a sound folder is read again and again, and nothing is said', async () => {
+test('reports nothing for an intact directory over several passes', async () => {
   const place = new Place();
   await place.open();
   await place.pass();
@@ -71,7 +71,7 @@ test('a sound folder is read again and again, and nothing is said', async () => 
   await place.wal.stop();
 });
 
-test('rot in an old segment is found, located and told once', async () => {
+test('locates corruption in a closed segment and reports it once', async () => {
   const place = new Place();
   await place.open();
   place.disk.rot('log/00000002.seg', 12_288 + 500);
@@ -84,7 +84,7 @@ test('rot in an old segment is found, located and told once', async () => {
   await place.wal.stop();
 });
 
-test('rot in a segment that only readers want costs no snapshot: it goes, with those before it', async () => {
+test('removes a corrupt segment retained only for readers without requesting a snapshot', async () => {
   const place = new Place({ ...small, readableBytes: 1024 * 1024 });
   await place.open();
   await place.wal.log.compact(logIndex(2));
@@ -100,7 +100,7 @@ test('rot in a segment that only readers want costs no snapshot: it goes, with t
   await place.wal.stop();
 });
 
-test('a place that the disk cannot read is damage like any other, and does not end the log', async () => {
+test('treats a read error as corruption without failing the log', async () => {
   const place = new Place();
   await place.open();
   makeUnreadable(place.disk, 'log/00000002.seg');
@@ -112,7 +112,7 @@ test('a place that the disk cannot read is damage like any other, and does not e
   await place.wal.stop();
 });
 
-test('rot in both headers of an old segment is found', async () => {
+test('reports a closed segment only when both header copies are corrupt', async () => {
   const place = new Place();
   await place.open();
   place.disk.rot('log/00000001.seg', 40);
@@ -124,7 +124,7 @@ test('rot in both headers of an old segment is found', async () => {
   await place.wal.stop();
 });
 
-test('a rotten snapshot is not handed out any more, and the next one takes its place', async () => {
+test('stops serving a corrupt snapshot until a new one replaces it', async () => {
   const place = new Place();
   await place.open();
   const { wal, disk } = place;
@@ -134,7 +134,7 @@ test('a rotten snapshot is not handed out any more, and the next one takes its p
   expect(place.errors[0]).toMatchObject({ file: snapshot, through: 2 });
   expect(place.rotten).toEqual([2]);
   expect(await wal.snapshots.newest()).toBeNull();
-  // The same index again: nothing was applied since.
+  // The new snapshot has the same index, because nothing was applied in between.
   await writeSnapshot(wal.snapshots, metaAt(2, 1), utf8('good'));
   const source = must(await wal.snapshots.newest(), 'there is one again');
   expect(source.bytes).toBe(4);
@@ -144,7 +144,7 @@ test('a rotten snapshot is not handed out any more, and the next one takes its p
   await wal.stop();
 });
 
-test('reading stops with the log', async () => {
+test('stops scrubbing when the log stops', async () => {
   const place = new Place();
   await place.open();
   await place.clock.advance(limits.scrubRestMs);

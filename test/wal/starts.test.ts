@@ -5,7 +5,9 @@ import { begun, open } from './support.ts';
 
 const later = { boot: bootNumber(7), nonce: 'L'.repeat(16), beats: 3 };
 
-/** Resumes on an older copy of a folder, is killed before that change of the disk, and starts again. */
+/**
+ * Resumes on an older copy of a directory, crashes before the given disk operation, and restarts.
+ */
 async function killedBefore(change) {
   const { disk, wal } = await begun();
   let left = change;
@@ -27,7 +29,7 @@ async function killedBefore(change) {
   };
 }
 
-test('an older copy knows of later starts only once its log is in doubt, wherever it is killed', async () => {
+test('records later starts in an older copy only after marking its log as suspect, at every crash point', async () => {
   for (let change = 0; ; change++) {
     const { isOver, isInDoubt, knows } = await killedBefore(change);
     if (knows) expect(isInDoubt).toBe(true);

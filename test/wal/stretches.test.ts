@@ -15,7 +15,7 @@ const segment: Segment = {
 };
 const markAt = (sync: number) => ({ offset: sync * 64 * kib, sync, chain: 0 });
 
-test('a log of any length has a bounded number of stretches, and each still leads to its entries', () => {
+test('bounds the number of spans in a long log and still locates every entry', () => {
   const stretches = new Stretches();
   stretches.begin(segment, markAt(0), { index: logIndex(0), term: noTerm });
   const syncs = 50_000;
@@ -24,12 +24,13 @@ test('a log of any length has a bounded number of stretches, and each still lead
     const passage = must(stretches.passageAfter(logIndex(index), 1), 'it is there');
     expect(passage.start.index).toBeLessThanOrEqual(index);
     expect(passage.through).toBeGreaterThan(index);
-    // Four times as long as at first: 50,000 of 64 KiB do not fit into 16,384.
+    // Spans have grown to four times their size, because 50,000 spans of 64 KiB exceed the limit of
+    // 16,384.
     expect(passage.end - passage.from.offset).toBeLessThanOrEqual(2 * 4 * 64 * kib);
   }
 });
 
-test('a stretch keeps nothing of the entry before it but its position', () => {
+test('retains only the position of the entry before a span', () => {
   const stretches = new Stretches();
   stretches.begin(segment, markAt(0), at(0, 0));
   const entry = { ...at(1, 1), kind: 'command', bytes: new Uint8Array(64 * kib) };

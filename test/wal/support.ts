@@ -25,7 +25,7 @@ export const identity: Identity = {
 };
 export const membership: Membership = soleMembership(me, '127.0.0.1:8046');
 
-/** As small as segments may be, so that stories meet their ends. */
+/** The minimum segment size, so that tests cross segment boundaries. */
 export const small = {
   segmentBytes: 16 * 1024,
   firstSegmentBytes: 16 * 1024,
@@ -61,7 +61,10 @@ export const hard = (of: number, votedFor: NodeId | null = null): HardState => (
   votedFor,
 });
 
-/** A save of what is given. `before`: the end of the log, for a save that does not move it. */
+/**
+ * Builds a save from the given fields. `before` is the last log position, for a save that does not
+ * change it.
+ */
 export function persist(given: Partial<Persist> & { readonly before?: Position }): Persist {
   const { before, ...parts } = given;
   const entries = given.entries ?? [];
@@ -78,7 +81,7 @@ export function persist(given: Partial<Persist> & { readonly before?: Position }
 
 export type Told = { readonly level: string; readonly message: string };
 
-/** Remembers what was said, without the fields. */
+/** Returns a logger that records levels and messages, but not fields. */
 export function listener(): Logger & { readonly told: Told[] } {
   const told: Told[] = [];
   const at = (level: string) => (_: unknown, message: string) => {
@@ -96,7 +99,7 @@ export async function open(
   return openWal({ disk, logger, options });
 }
 
-/** A new node's folder, opened and recovered. */
+/** Creates a node's data directory and recovers it. */
 export async function fresh(disk: Disk, options: Partial<typeof small> = small): Promise<Wal> {
   const wal = await open(disk, options);
   await wal.createIdentity(identity);
@@ -104,7 +107,7 @@ export async function fresh(disk: Disk, options: Partial<typeof small> = small):
   return wal;
 }
 
-/** The same on a new disk. */
+/** Like `createWal`, on a new in-memory disk. */
 export async function begun(): Promise<{ disk: MemoryDisk; wal: Wal }> {
   const disk = memoryDisk();
   return { disk, wal: await fresh(disk) };
@@ -128,7 +131,7 @@ export async function readAll(source: SnapshotSource, step = 70_000): Promise<Ui
   return bytes;
 }
 
-/** From now on the disk cannot read this file before byte `to`, from `from` on. */
+/** Makes reads of the byte range [from, to) of a file fail with EIO. */
 export function makeUnreadable(
   disk: MemoryDisk,
   unreadable: string,

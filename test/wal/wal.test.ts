@@ -26,7 +26,7 @@ import {
 const lineage = { clusterId: clusterId('CLUSTERAAAAAAAAA'), epoch: 1, epochId: '' };
 
 describe('openWal()', () => {
-  test('refuses a folder that is in use, and takes it once it was given back', async () => {
+  test('rejects a locked directory, and opens it once the lock is released', async () => {
     const disk = memoryDisk();
     const wal = await open(disk);
     await expect(open(disk)).rejects.toMatchObject({ code: 'ERR_LOCKED' });
@@ -35,7 +35,7 @@ describe('openWal()', () => {
     await (await open(disk)).stop();
   });
 
-  test('gives the lock back when the folder cannot be read', async () => {
+  test('releases the lock if the directory is unreadable', async () => {
     const disk = memoryDisk();
     await (await fresh(disk)).stop();
     disk.rot('node', 30);
@@ -43,7 +43,7 @@ describe('openWal()', () => {
     await expect(open(disk)).rejects.toThrow('Cannot read "node" at byte 0');
   });
 
-  test('refuses segments too small to hold anything', async () => {
+  test('rejects a segment size below the minimum', async () => {
     const options = { segmentBytes: 8192 };
     const opening = openWal({ disk: memoryDisk(), logger: listener(), options });
     await expect(opening).rejects.toThrow('at least 16384 bytes');
@@ -51,7 +51,7 @@ describe('openWal()', () => {
 });
 
 describe('the identity', () => {
-  test('is there again after a power cut, and keeps what it learnt', async () => {
+  test('survives a power failure, including updates', async () => {
     const disk = memoryDisk();
     const wal = await open(disk);
     expect(wal.identity).toBeNull();
@@ -64,7 +64,7 @@ describe('the identity', () => {
     expect((await open(disk)).identity).toEqual({ ...identity, lineage });
   });
 
-  test('is never taken for lost when a log is there: the folder is not cleared', async () => {
+  test('is not recreated over an existing log', async () => {
     const { disk, wal } = await begun();
     await wal.log.save(persist({ hardState: hard(1), entries: [entry(1, 1, 'a')] }));
     await wal.stop();
@@ -77,7 +77,7 @@ describe('the identity', () => {
     expect(disk.paths()).toContain('log/00000001.seg');
   });
 
-  test("another node's segments and state are refused", async () => {
+  test("rejects another node's segments and state", async () => {
     const [mine, theirs] = [memoryDisk(), memoryDisk()];
     await (await fresh(mine)).stop();
     const wal = await open(theirs);
@@ -95,7 +95,7 @@ describe('the identity', () => {
     await expect((await open(mine)).recover()).rejects.toThrow(`the state of node ${other}`);
   });
 
-  test("another node's snapshot is put away, and the node goes on with its own log", async () => {
+  test("moves another node's snapshot aside and recovers from the log", async () => {
     const theirs = memoryDisk();
     const wal = await open(theirs);
     await wal.createIdentity({ ...identity, nodeId: other });
@@ -124,7 +124,7 @@ describe('a removed node', () => {
     nodeId: other,
   };
 
-  test('finds its note again, and clears it for good', async () => {
+  test('reads its rejoin note after a crash and clears it durably', async () => {
     const { disk, wal } = await begun();
     expect(await wal.readRejoinNote()).toBeNull();
     await wal.writeRejoinNote(note);
@@ -136,7 +136,7 @@ describe('a removed node', () => {
     expect(await (await open(disk)).readRejoinNote()).toBeNull();
   });
 
-  test('sets its data aside whole, wherever the power goes on the way', async () => {
+  test('moves all its data aside despite a power failure at any step', async () => {
     for (let operations = 0; operations < 15; operations++) {
       const { disk, wal } = await begun();
       await wal.log.save(persist({ hardState: hard(1), entries: [entry(1, 1, 'a')] }));
@@ -162,7 +162,7 @@ describe('a removed node', () => {
     }
   });
 
-  test('sets its data aside also where a start was cut off after the last removal', async () => {
+  test('moves its data aside even if a start was interrupted after the previous removal', async () => {
     const { disk, wal } = await begun();
     await wal.setAside();
     await disk.makeFolder('aside/2/log');
@@ -171,7 +171,7 @@ describe('a removed node', () => {
     expect(disk.paths()).toContain('aside/3/log/00000001.seg');
   });
 
-  test('goes on in the same process, and a second removal gets a folder of its own', async () => {
+  test('continues in the same process and uses a new directory for each removal', async () => {
     const { disk, wal } = await begun();
     for (const n of [1, 2]) {
       await wal.setAside();
@@ -184,7 +184,7 @@ describe('a removed node', () => {
 });
 
 describe('the log', () => {
-  test('keeps a record larger than a segment', async () => {
+  test('stores a record larger than a segment', async () => {
     const { disk, wal } = await begun();
     const large = 'x'.repeat(3 * small.segmentBytes);
     const entries = [entry(1, 1, 'a'), entry(2, 1, large), entry(3, 1, 'b')];
@@ -195,7 +195,7 @@ describe('the log', () => {
     expect(found.entries.map(textIn)).toEqual(['a', large, 'b', large, 'c']);
   });
 
-  test('keeps a save larger than a sync, and one with bodies of every size', async () => {
+  test('stores a save that exceeds one sync, with bodies of varied sizes', async () => {
     const disk = memoryDisk();
     const sizes = { segmentBytes: 32 * 1024 * 1024, firstSegmentBytes: 1024 * 1024 };
     const wal = await fresh(disk, sizes);
@@ -207,7 +207,7 @@ describe('the log', () => {
     expect(found.entries.map(textIn)).toEqual(bodies);
   });
 
-  test('stops using a disk that refused once: what reached it is not known', async () => {
+  test('rejects all further writes after a disk error', async () => {
     const { disk, wal } = await begun();
     const save = (index: number) =>
       wal.log.save(persist({ hardState: hard(1), entries: [entry(index, 1, 'a')] }));
@@ -221,25 +221,25 @@ describe('the log', () => {
     await expect(wal.log.compact(logIndex(1))).rejects.toThrow('EIO');
   });
 
-  test('refuses an entry beyond the term it knows to be durable', async () => {
+  test('rejects an entry beyond the durable term', async () => {
     const wal = await fresh(memoryDisk());
     const saving = wal.log.save(persist({ entries: [entry(1, 1, 'a')] }));
     await expect(saving).rejects.toThrow('R2');
   });
 
-  test('refuses a gap', async () => {
+  test('rejects a gap', async () => {
     const wal = await fresh(memoryDisk());
     await wal.log.save(persist({ hardState: hard(1), entries: [entry(1, 1, 'a')] }));
     await expect(wal.log.save(persist({ entries: [entry(3, 1, 'b')] }))).rejects.toThrow('no gap');
   });
 
-  test('refuses to fall back behind a term', async () => {
+  test('rejects a decreasing term', async () => {
     const wal = await fresh(memoryDisk());
     await wal.log.save(persist({ hardState: hard(5) }));
     await expect(wal.log.save(persist({ hardState: hard(4) }))).rejects.toThrow('R3');
   });
 
-  test('a log ahead of its term says that a vote is lost', async () => {
+  test('reports a lost vote if the log is ahead of the stored term', async () => {
     const { disk, wal } = await begun();
     const before = disk.peek('state');
     await wal.log.save(persist({ hardState: hard(9), entries: [entry(1, 9, 'a')] }));
@@ -249,7 +249,7 @@ describe('the log', () => {
     await expect((await open(disk)).recover()).rejects.toThrow('must not come back under its id');
   });
 
-  test('a missing segment, and a log that begins after the snapshot, are told apart from a crash', async () => {
+  test('marks the node as suspect if a middle segment is missing', async () => {
     const { disk, wal } = await begun();
     const entries = [1, 2, 3, 4].map((i) => entry(i, 1, 'x'.repeat(3000)));
     await wal.log.save(persist({ hardState: hard(1), entries }));
@@ -265,7 +265,7 @@ describe('the log', () => {
     });
   });
 
-  test('a log that begins after what the newest snapshot holds is lost, and says what is missing', async () => {
+  test('reports data loss if the log starts after the latest snapshot', async () => {
     const { disk, wal } = await begun();
     const entries = [1, 2, 3, 4].map((i) => entry(i, 1, 'x'.repeat(3000)));
     await wal.log.save(persist({ hardState: hard(1), entries }));
@@ -276,7 +276,7 @@ describe('the log', () => {
     await expect(again.recover()).rejects.toThrow('a part of what this node held is lost');
   });
 
-  test('a format of a later release is refused, not misread', async () => {
+  test('rejects the format of a later release', async () => {
     const disk = memoryDisk();
     await (await fresh(disk)).stop();
     const file = must(await disk.open('node', 'write'), 'it is there');
@@ -288,12 +288,12 @@ describe('the log', () => {
     await expect(open(disk)).rejects.toThrow('format version 99, which this release does not know');
   });
 
-  test('bytes of a record inside a value are not evidence of anything', async () => {
+  test('does not mistake record bytes inside a value for a record', async () => {
     const { disk, wal } = await begun();
     await wal.log.save(persist({ hardState: hard(1), entries: [entry(1, 1, 'a')] }));
     await wal.log.save(persist({ entries: [entry(2, 1, 'b')] }));
     const stored = disk.peek('log/00000001.seg').slice(12_288, 12_288 + 360);
-    // Somebody keeps a copy of a WAL as a value, and the power goes while it is saved.
+    // A client stores a copy of a WAL as a value, and the power fails during the save.
     const other = memoryDisk();
     const theirs = await open(other);
     await theirs.createIdentity({ ...identity, lineage });
@@ -315,7 +315,7 @@ describe('the log', () => {
 });
 
 describe('snapshots', () => {
-  test('survive a power cut whole, and drafts do not', async () => {
+  test('survive a power failure, while unfinished ones are removed', async () => {
     const { disk, wal } = await begun();
     await wal.log.save(
       persist({ hardState: hard(1), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
@@ -334,7 +334,7 @@ describe('snapshots', () => {
     expect(disk.paths().some((path) => path.endsWith('.part'))).toBe(false);
   });
 
-  test('a later one that was cut short does not hide the one before', async () => {
+  test('fall back to the previous one if the latest is truncated', async () => {
     const { disk, wal } = await begun();
     await wal.log.save(
       persist({ hardState: hard(1), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
@@ -349,7 +349,7 @@ describe('snapshots', () => {
     expect(found.snapshot.index).toBe(1);
   });
 
-  test('of this log keep counting when the log was restarted and compacted', async () => {
+  test('stay valid after the log is restarted and compacted', async () => {
     const { disk, wal } = await begun();
     await writeSnapshot(wal.snapshots, metaAt(10, 2), utf8('leader'));
     const entries = [11, 12, 13, 14].map((i) => entry(i, 2, 'x'.repeat(3000)));
