@@ -11,6 +11,7 @@ import {
   captureConnectOptions,
   captureTlsFiles,
   checkedTlsTexts,
+  checkSecondArgument,
 } from './options.ts';
 
 /** How long `connect` looks for a node, unless told. */
@@ -35,7 +36,9 @@ type Resolved = {
  * await client.set('/motd', 'hello');
  * await client.close();
  */
-export async function connect(where: string | ConnectOptions): Promise<Client> {
+export function connect(where: string | ConnectOptions): Promise<Client>;
+export async function connect(where: string | ConnectOptions, extra?: unknown): Promise<Client> {
+  checkSecondArgument(extra);
   const given = typeof where === 'string' ? { uri: where } : where;
   if (typeof given !== 'object' || given === null) {
     throw new TypeError(`connect() takes a URI or options, not ${String(given)}`);

@@ -58,6 +58,17 @@ export function captureConnectOptions(given: ConnectOptions): ConnectOptions {
   return { ...options, ...(options.lineage && { lineage: { ...options.lineage } }) };
 }
 
+/** Rejects `connect(uri, options)`, which would drop the options. `uris.map(connect)` passes a harmless index. */
+export function checkSecondArgument(extra: unknown): void {
+  if (typeof extra !== 'object' || extra === null) return;
+  const options = Object.entries(captureConnectOptions(extra));
+  const [name] = options.find(([, value]) => value !== false && value !== null) ?? [];
+  if (name === undefined) return;
+  throw new TypeError(
+    `connect() takes one argument, so "${name}" would be ignored; use connect({ uri, ${name} })`,
+  );
+}
+
 /** Returns the files of the `tls` option, with those of the URI where it names none. @throws TypeError. */
 export function captureTlsFiles(option: TlsFiles, ofUri: TlsFiles): TlsFiles {
   return captureOptions({ ...ofUri, ...option }, fileRules);

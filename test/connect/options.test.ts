@@ -21,6 +21,23 @@ describe('the options of connect()', () => {
     expect(node.hellos).toBe(0);
   });
 
+  it.each([
+    [{ tls: true }, 'use connect({ uri, tls })'],
+    [{ secret: 'x' }, 'use connect({ uri, secret })'],
+    [{ ssl: true }, 'did you mean "tls"?'],
+  ])('are rejected as a second argument: %j', async (options, message) => {
+    const { address, node } = await serve(new FakeCluster());
+    await expect(connect(address, options)).rejects.toThrow(message);
+    expect(node.hellos).toBe(0);
+  });
+
+  it.each([0, {}, { tls: false, port: 80 }])('ignore the second argument %j', async (extra) => {
+    const { address, node } = await serve(new FakeCluster());
+    const client = await connect(address, extra);
+    await client.close();
+    expect(node.hellos).toBe(1);
+  });
+
   it('may have harmless properties', async () => {
     const { address, node } = await serve(new FakeCluster());
     const uri = `doozer:?ca=${address}`;
