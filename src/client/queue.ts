@@ -2,28 +2,18 @@ import { ClusterError } from '../base/index.ts';
 import { mayPass } from './answer-errors.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { Event } from './bodies.ts';
-import type { Cleanups } from './cleanups.ts';
 import type { JoinLimiter } from './join-limiter.ts';
 import type { Lease } from './lease.ts';
 import { offAbort, onAbort } from './on-abort.ts';
-import { childOf, entryBefore, headOf, type QueueReader, type SeenEntry } from './queue-search.ts';
-import { createEntry, forgetEntry } from './shared-lease.ts';
-import { type Compare, type Decision, del, type Transaction, when } from './transaction.ts';
+import { childOf, entryBefore, headOf, type SeenEntry } from './queue-search.ts';
+import { createEntry, type EntryClient, forgetEntry } from './shared-lease.ts';
+import { type Compare, del, when } from './transaction.ts';
 import type { CallOptions, Created, Reading, WatchOptions } from './types.ts';
 
 /** What a queue needs of a client. */
-export type QueueClient = QueueReader & {
+export type QueueClient = EntryClient & {
   readonly joins: JoinLimiter;
-  readonly cleanups: Cleanups;
-  /** The highest revision that the client has seen. */
-  floor(): number;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
-  create(
-    prefix: string,
-    body: Uint8Array | string,
-    options?: CallOptions & { readonly lease?: Lease },
-  ): Promise<Created>;
-  transact(transaction: Transaction, options?: CallOptions): Promise<Decision>;
   read(path: string, options?: CallOptions): Promise<Reading>;
   watch(glob: string, options?: WatchOptions): AsyncIterable<Event>;
 };

@@ -1,11 +1,24 @@
 // Queue entries on a lease that the caller supplied. Revoking the lease is no option there, so an entry whose creation
 // has an unknown outcome must be found and deleted, or it would block the queue for as long as the lease lives.
 import { ClusterError } from '../base/index.ts';
+import type { Cleanups } from './cleanups.ts';
 import type { Lease } from './lease.ts';
-import type { QueueClient } from './queue.ts';
-import { childOf, isEntry } from './queue-search.ts';
-import { del, when } from './transaction.ts';
-import type { Created } from './types.ts';
+import { childOf, isEntry, type QueueReader } from './queue-search.ts';
+import { type Decision, del, type Transaction, when } from './transaction.ts';
+import type { CallOptions, Created } from './types.ts';
+
+/** The client methods that create and delete entries. */
+export type EntryClient = QueueReader & {
+  readonly cleanups: Cleanups;
+  /** The highest revision that the client has seen. */
+  floor(): number;
+  create(
+    prefix: string,
+    body: Uint8Array | string,
+    options?: CallOptions & { readonly lease?: Lease },
+  ): Promise<Created>;
+  transact(transaction: Transaction, options?: CallOptions): Promise<Decision>;
+};
 
 type Entries = {
   /** The paths that belong to a holder or a waiter. */
@@ -18,7 +31,7 @@ const entriesByLease = new WeakMap<Lease, Entries>();
 
 /** Creates an entry in the queue `folder`. It counts as in use until `forgetEntry`. */
 export async function createEntry(
-  client: QueueClient,
+  client: EntryClient,
   folder: string,
   body: Uint8Array | string,
   lease: Lease,
@@ -54,7 +67,7 @@ export function forgetEntry(lease: Lease, path: string): void {
 
 /** Deletes the entries on `lease` that were created after revision `floor` and that no caller knows. */
 async function deleteOrphans(
-  client: QueueClient,
+  client: EntryClient,
   folder: string,
   { lease, entries, floor }: { lease: Lease; entries: Entries; floor: number },
 ): Promise<void> {

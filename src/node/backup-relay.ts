@@ -3,15 +3,8 @@ import type { BackupProgress, NodeMessage } from '../protocol/index.ts';
 import type { TreeState } from '../tree/index.ts';
 import type { Common } from './common.ts';
 import type { KeyGuard } from './key-guard.ts';
+import type { LocalCopier } from './options.ts';
 import type { Peers } from './peers.ts';
-
-/** The copier that runs beside this node. */
-export type LocalCopier = {
-  /** Passes on what the copier of another member reported. */
-  readonly peerReported: (progress: BackupProgress) => void;
-  /** Requests an upload now instead of at the next interval. */
-  readonly expedite: () => void;
-};
 
 export type BackupRelayParts = Common & {
   readonly applier: { readonly state: TreeState };

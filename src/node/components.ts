@@ -14,7 +14,7 @@ import type { Clock, Logger, LogStore, PeerLinks, SnapshotStore } from '../ports
 import { Raft } from '../raft/index.ts';
 import { StateAge } from './age.ts';
 import { Applier } from './applier.ts';
-import { BackupRelay, type LocalCopier } from './backup-relay.ts';
+import { BackupRelay } from './backup-relay.ts';
 import type { Common, Owner } from './common.ts';
 import { Counters } from './counts.ts';
 import { Digests } from './digests.ts';
@@ -28,7 +28,13 @@ import { Leases } from './leases.ts';
 import { Liveness } from './liveness.ts';
 import { MembershipChanges } from './membership-changes.ts';
 import { OpenStates } from './open-states.ts';
-import { type NodeOptions, type NodeParts, type Timing, usualTiming } from './options.ts';
+import {
+  type LocalCopier,
+  type NodeOptions,
+  type NodeParts,
+  type Timing,
+  usualTiming,
+} from './options.ts';
 import { Outbox } from './outbox.ts';
 import { Peers } from './peers.ts';
 import { Quarantine } from './quarantine.ts';

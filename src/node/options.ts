@@ -9,9 +9,17 @@ import type {
   SnapshotStore,
   StartsStore,
 } from '../ports/index.ts';
+import type { BackupProgress } from '../protocol/index.ts';
 import type { Position } from '../raft/index.ts';
 import type { TreeState } from '../tree/index.ts';
-import type { LocalCopier } from './backup-relay.ts';
+
+/** The copier that runs beside this node. */
+export type LocalCopier = {
+  /** Passes on what the copier of another member reported. */
+  readonly peerReported: (progress: BackupProgress) => void;
+  /** Requests an upload now instead of at the next interval. */
+  readonly expedite: () => void;
+};
 
 /** How a node keeps time. All members of a cluster keep it alike. */
 export type Timing = {
