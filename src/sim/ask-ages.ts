@@ -1,13 +1,13 @@
 import type { Cluster } from './cluster.ts';
 
-/** Asks every node, as a client would, how old its state may be. */
+/** Queries every node for the staleness of its state, as a client would. */
 export function askAges(cluster: Cluster): void {
   const { checkers, machines, oldCopies, world } = cluster;
   for (const machine of machines) {
     const { life } = machine;
     if (life === null || !oldCopies.isHeard(life)) continue;
     machine.ask((node) => {
-      // One that stood still hears of it late.
+      // A paused node runs this callback later, so check again.
       if (!oldCopies.isHeard(life)) return;
       const { leader, membership } = node.status().raft;
       const { revision } = node.view();
@@ -27,8 +27,9 @@ export function askAges(cluster: Cluster): void {
 }
 
 /**
- * How far behind a node may be that has caught up with a leader, and hears of it: only known where nothing
- * comes between nodes, and nobody stands still with what has come to it unread.
+ * Returns the maximum lag of a node that has caught up and is in contact with the leader, or `null`
+ * if there is no bound. A bound exists only if the network has no faults and no node was paused
+ * with unread messages.
  */
 function lagMsOf({ happened, netTouched, plan }: Cluster): number | null {
   const { net, timing } = plan.shape;

@@ -1,16 +1,17 @@
-// Where nobody can go on, and who votes there.
+// Detects states in which the cluster cannot make progress without an operator.
 import { isVoter, type Membership, type NodeId } from '../base/index.ts';
 import type { NodeStatus } from '../node/index.ts';
 import type { RaftView } from '../raft/index.ts';
 import type { Machine } from './machine.ts';
 
 /**
- * Whether a joint membership that is not committed stands in the log of one of the core, and no node of the
- * core could win an election: whoever has it needs the vote of one whose log is newer, that one is no voter
- * by its own log and does not ask, and the log of the rest is older. Raft knows no way out but the return
- * of those that are away (docs/invariants.md, "What does not hold").
+ * Returns true if a core node has an uncommitted joint membership in its log and no core node can
+ * win an election. The nodes with that entry need the vote of a node with a newer log, that node is
+ * not a voter according to its own log and does not campaign, and the other logs are older. Raft
+ * can only recover when the absent nodes return (see the limits on the invariants page).
  *
- * @param haveForgotten  voters were put back on older copies: they may have lost a whole change, and ask those who left.
+ * @param haveForgotten true if voters were rolled back to older copies. They may have lost a whole
+ * membership change, and request votes from former members.
  */
 export function isBlockedByChange(core: readonly Machine[], haveForgotten = false): boolean {
   const views: { readonly id: NodeId; readonly raft: RaftView; readonly members: Membership }[] =
@@ -31,7 +32,7 @@ export function isBlockedByChange(core: readonly Machine[], haveForgotten = fals
       const granted = half.filter(grants);
       return granted.length === half.length || granted.filter(isSure).length * 2 > half.length;
     };
-    // By the last committed membership, too, it may ask.
+    // A node also campaigns if it is a voter in the last committed membership.
     const asks = [candidate.raft.membership, candidate.members].some((m) =>
       isVoter(m, candidate.id),
     );
@@ -44,11 +45,17 @@ const isNewer = (
   { last: b }: Pick<RaftView, 'last'>,
 ): boolean => a.term > b.term || (a.term === b.term && a.index > b.index);
 
-/** Its vote for such a log counts only where all others give theirs. */
+/**
+ * Returns true if the voter may have lost entries newer than the candidate's log. Its vote then
+ * counts only if the election is unanimous.
+ */
 const isInDoubt = ({ suspect }: RaftView, { last }: RaftView): boolean =>
   suspect !== null && isNewer({ last: suspect }, { last });
 
-/** The voters by the newest log of those that take part, in both halves of a joint membership. */
+/**
+ * Returns the voter sets in the most up-to-date log of any participating node: two sets for a joint
+ * membership.
+ */
 export function votersInNewestLog(machines: readonly Machine[]): (readonly NodeId[])[] {
   const [newest] = machines
     .flatMap(({ node, isUp }) => (isUp && node !== null ? [node.status()] : []))
@@ -60,8 +67,8 @@ export function votersInNewestLog(machines: readonly Machine[]): (readonly NodeI
 }
 
 /**
- * Whether all voters that anybody knows are on older copies of their folders, or not there: what they forgot nobody can
- * show, and an operator decides.
+ * Returns true if every known voter is absent or runs on an older copy of its data directory. No
+ * node can then tell what they lost, so an operator must decide.
  */
 export function areOnlyCopies(core: readonly Machine[]): boolean {
   const known = statusesOf(core);
@@ -72,7 +79,10 @@ export function areOnlyCopies(core: readonly Machine[]): boolean {
   );
 }
 
-/** Whether the only voter runs on two machines: nobody can tell it from its copy. */
+/**
+ * Returns true if the only voter runs on two machines. No peer exists that could tell it from its
+ * copy.
+ */
 export function isAloneTwice(core: readonly Machine[]): boolean {
   const known = statusesOf(core);
   return known.some(
@@ -91,8 +101,8 @@ const votersOf = ({ raft: { membership } }: NodeStatus): readonly NodeId[] => [
 ];
 
 /**
- * Where it looks for the others nobody is any more, and they are linked with a copy of it instead: only an operator can
- * tell it where they are.
+ * Returns true if no peer is left at any address that the machine knows, because the peers are
+ * connected to a copy of it instead. An operator must give it their addresses.
  */
 export const isOutOfReach = (machine: Machine, core: readonly Machine[]): boolean => {
   const members = machine.node?.status().raft.membership.addresses.values() ?? [];
@@ -100,7 +110,10 @@ export const isOutOfReach = (machine: Machine, core: readonly Machine[]): boolea
   return !core.some((one) => one !== machine && known.includes(one.address));
 };
 
-/** A member that is gone published an exceeded quota, which applies until an operator removes that member. */
+/**
+ * Returns true if a lost member published a quota that is exceeded. The quota applies until an
+ * operator removes that member.
+ */
 export function isFullForGood(core: readonly Machine[]): boolean {
   return core.some(({ node }) => {
     const memory = node?.status().memory ?? null;

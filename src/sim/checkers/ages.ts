@@ -3,43 +3,50 @@ import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
 import { countThrough } from './naive/tree.ts';
 
-/** What a node that is asked says of its state, and what is known of it. Moments are of its own clock, but for `nowMs`. */
+/**
+ * The staleness that a node reported, with the facts needed to check it. Times are on the node's
+ * clock, except for `nowMs`.
+ */
 export type AgeSample = {
   readonly node: NodeId;
-  /** What it would tell a client. */
+  /** The age that the node would report to a client. */
   readonly ageMs: number | null;
   readonly revision: number;
-  /** Whom it takes for the leader. */
+  /** The leader according to this node. */
   readonly leader: NodeId | null;
   readonly membership: Membership;
   readonly localMs: number;
-  /** How far a slow machine may have looked ahead. */
+  /** How far the clock of a slow machine may be ahead. */
   readonly aheadMs: number;
   readonly nowMs: number;
-  /** Made-up ms beyond its age that its state may be old: `null` while there are faults between nodes. */
+  /**
+   * How much older than the reported age the state may be, in simulated ms. It is `null` while
+   * there are network faults between nodes.
+   */
   readonly lagMs: number | null;
 };
 
-/** Whole ms, and the clock that goes on between two looks. */
+/** Allows for rounding to whole ms and for the clock advancing between two readings. */
 const slackMs = 2;
 
 /**
- * `age`: what a node says of how old its state may be is never less than how long it has not heard of whom it
- * takes for the leader, or, of a leader, how long it has not heard of a majority: its own stalls count, since the
- * world went on, and what waited meanwhile is as old as when it came. And where nothing is wrong between nodes the state is no older than that, but for what is
- * on its way: something newer was first applied anywhere.
+ * Checks the rule `age`. The staleness that a node reports is at least the time since it last heard
+ * from its leader or, for a leader, from a majority. The node's own stalls count, because the
+ * cluster keeps running and a queued message dates from its arrival. Without network faults, the
+ * state is also no older than reported, apart from messages in flight. Its true age is the time
+ * since any node first applied a newer revision.
  */
 export class Ages {
   readonly #counts: Pick<Counts, 'ages'>;
   readonly #heard = new Map<NodeId, Map<NodeId, number>>();
-  /** When each revision was first beyond that of all nodes, in order. */
+  /** The time at which each new highest revision was first applied, in order. */
   readonly #newest: { readonly revision: number; readonly atMs: number }[] = [];
 
   constructor(counts: Pick<Counts, 'ages'>) {
     this.#counts = counts;
   }
 
-  /** A new life: it has heard nobody. */
+  /** Resets the contact times, because a new node instance has not heard from any peer. */
   started(node: NodeId): void {
     this.#heard.delete(node);
   }
@@ -83,7 +90,10 @@ export class Ages {
     return heardMs === undefined ? 0 : localMs - heardMs;
   }
 
-  /** Since it heard of so many that they are a majority with it; of both, while two decide. */
+  /**
+   * Returns the time since the node last heard from a majority, counting itself. A joint membership
+   * requires both majorities.
+   */
   #majorityMs(sample: AgeSample): number {
     const { voters, outgoing } = sample.membership;
     return Math.max(...[voters, outgoing ?? []].map((ids) => this.#majorityOf(sample, ids)));
@@ -94,7 +104,10 @@ export class Ages {
     return silences.sort((a, b) => a - b)[Math.floor(ids.length / 2)] ?? 0;
   }
 
-  /** When something beyond `revision` was first applied; `nowMs`: never yet. */
+  /**
+   * Returns the time at which a revision after `revision` was first applied, or `nowMs` if there is
+   * none yet.
+   */
   #supersededMs(revision: number, nowMs: number): number {
     return this.#newest[countThrough(this.#newest, revision)]?.atMs ?? nowMs;
   }

@@ -1,6 +1,9 @@
 import { sameBytes } from '../../base/index.ts';
 
-/** Whether all that `one` says is so in `other`, which may say more. */
+/**
+ * Returns true if every defined property of `partial` has the same value in `other`, which may have
+ * more properties.
+ */
 export function agrees(one: unknown, other: unknown): boolean {
   if (one === other || one === undefined) return true;
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) {
@@ -11,7 +14,7 @@ export function agrees(one: unknown, other: unknown): boolean {
   return Object.entries(one).every(([key, value]) => agrees(value, Reflect.get(other, key)));
 }
 
-/** Where two lists begin to differ; -1: nowhere. */
+/** Returns the first index at which two lists differ, or -1 if they match. */
 export function differAt(some: readonly unknown[], others: readonly unknown[]): number {
   const at = some.findIndex((one, i) => i >= others.length || !agrees(one, others[i]));
   return at === -1 && some.length < others.length ? some.length : at;

@@ -35,36 +35,44 @@ import { Writes } from './writes.ts';
 
 export type CheckersParts = {
   readonly history: History;
-  /** The membership controller leaves at least so many voters. */
+  /** The minimum number of voters that the autopilot keeps. */
   readonly minVoters: number;
-  /** Whether an operator asked for fewer voters, at any time of the run. */
+  /** Whether an operator requested fewer voters at any time during the run. */
   readonly operatorShrinks: () => boolean;
-  /** Whether this node was ever put back on an older copy of its folder. */
+  /** Whether this node was ever rolled back to an older copy of its data directory. */
   readonly wasCopied: (node: NodeId) => boolean;
-  /** Whether nothing ever came between this node and the others. */
+  /** Whether this node was reachable by its peers throughout the run. */
   readonly isAlwaysThere: (node: NodeId) => boolean;
   /**
-   * Whether the plan broke the disk of this node so that it may have lost, without knowing, what it had made
-   * durable. What it only *doubts* is told by its status.
+   * Whether a disk fault may have made this node lose durable data without noticing. Losses that
+   * the node suspects appear in its status instead.
    */
   readonly lostByFault: (node: NodeId) => boolean;
-  /** Whether REV may have been answered by a node alone: it took as long as a node waits for a quorum. */
+  /**
+   * Whether a node may have answered REV without a quorum, because the request lasted as long as
+   * the quorum timeout.
+   */
   readonly mayBeStale: (operation: Operation) => boolean;
-  /** Whether this client is never told of an older revision than before (a client of ours, over all of its
-   * links). */
+  /**
+   * Whether this client guarantees monotonic revisions across all its connections, as the native
+   * client does.
+   */
   readonly keepsFloor: (workload: string) => boolean;
-  /** Whether this client's writes are numbered in a session. */
+  /** Whether this client numbers its writes within a session. */
   readonly hasSession: (workload: string) => boolean;
-  /** How much faster than the world the fastest clock of a node may run, and how far it may be ahead, in ms. */
+  /**
+   * The rate of the fastest node clock relative to simulated time, and how far a clock may be
+   * ahead, in ms.
+   */
   readonly clocks: () => { readonly fastest: number; readonly aheadMs: number };
 };
 
-/** What the committed log came to. */
+/** The result of replaying the committed log. */
 export type Log = Pick<Commands, 'endOfRange' | 'revisionAt'> & { readonly tree: NaiveTree };
 
 /**
- * All rules that must hold in a run, each a small checker with a name. They hear what nodes do while it
- * happens, and look at what clients saw when it is over. A rule that does not hold throws a `Violation`.
+ * Combines the checkers for all rules that must hold in a run. They observe the nodes during the
+ * run and check the client history afterwards. A broken rule throws a `Violation`.
  */
 export class Checkers implements Omit<Witness, 'met'> {
   readonly counts: Counts = noCounts();
@@ -75,11 +83,11 @@ export class Checkers implements Omit<Witness, 'met'> {
   readonly #states = new States();
   readonly #events = new EventTable();
   readonly replicas = new Replicas(this.#states, this.#events);
-  /** How old nodes say that they are. */
+  /** Checks the staleness that nodes report. */
   readonly ages = new Ages(this.counts);
-  /** What clients of the native protocol are sent, as it stands on the wire. */
+  /** Checks the watch messages sent to native clients, at the wire level. */
   readonly streams = new Streams(this.counts);
-  /** What readers get of the log. */
+  /** Checks the entries that readers of the log feed receive. */
   readonly copies = new Copies(this.counts);
   readonly #leases: LeaseClock;
 
@@ -89,14 +97,15 @@ export class Checkers implements Omit<Witness, 'met'> {
     this.#leases = new LeaseClock(parts.history, this.counts, parts.clocks);
   }
 
-  /** The newest committed membership that any node applied; empty before the first. */
+  /** The latest committed membership that any node has applied. It is empty until the first one. */
   get membership(): Membership {
     return this.cluster.membership ?? emptyMembership;
   }
 
   /**
-   * Whether some voter still has all that is committed, and all members but `asker`, which was told, know that it votes: by an
-   * older membership the others may decide without it.
+   * Returns true if some voter still has every committed entry, and all members except `asker` know
+   * that it is a voter. (`asker` has already been informed.) Members with an older membership could
+   * decide without that voter.
    */
   isCommittedHeld(asker: NodeId): boolean {
     const { cluster, membership } = this;
@@ -109,18 +118,17 @@ export class Checkers implements Omit<Witness, 'met'> {
     );
   }
 
-  /** Whether every live watch was told of all that happened so far. */
+  /** Returns true if every open watch has received all events so far. */
   watchesDrained(): boolean {
     return areDrained(this.#parts.history.watches, this.#events);
   }
 
-  // -------------------------------------------------------------------------------------------
-  // What nodes do
+  // Node events
 
   readonly started = (life: LifeName, status: NodeStatus, view: TreeState): void => {
     const node = this.cluster.node(life.node);
     const again = node.boot !== null;
-    // One that only waited for others, and founds the cluster now, counts as one start.
+    // A node that only waited for peers and now bootstraps the cluster keeps its boot number.
     const isSame = life.boot === node.boot && node.everDurable === 0;
     if (node.alive || (node.boot !== null && life.boot <= node.boot && !isSame)) {
       throw new Violation(
@@ -179,7 +187,7 @@ export class Checkers implements Omit<Witness, 'met'> {
     }
   };
 
-  /** What still holds once something was lost for good. */
+  /** Checks the rules that still hold after permanent data loss. */
   sentAfterLoss({ node }: LifeName, { messages }: PeerFrame): void {
     const log = this.cluster.node(node);
     for (const message of messages) {
@@ -190,13 +198,19 @@ export class Checkers implements Omit<Witness, 'met'> {
     }
   }
 
-  /** A folder was put back on an older copy after something was lost, or that lost it. */
+  /**
+   * Forgets the leaders of terms that no present node remembers. Called when a rollback to an older
+   * copy causes or follows a permanent loss.
+   */
   forgetTerms(present: ReadonlySet<NodeId>): void {
     const terms = [...present].map((id) => this.cluster.node(id).durableTerm);
     this.#elections.forgetAfter(Math.max(...terms));
   }
 
-  /** There is an older copy of the folder of `id`, which may ask to be taken in; `null`: it is beside the folder. */
+  /**
+   * Records that an older copy of the data directory of `id` exists and may request to join. `log`
+   * is `null` if the copy exists alongside the original instead of replacing it.
+   */
   putBack(id: NodeId, log: LogCopy | null): void {
     if (log !== null) this.cluster.node(id).putBack(log);
     this.#memberships.putBack(id);
@@ -240,13 +254,14 @@ export class Checkers implements Omit<Witness, 'met'> {
     this.#memberships.setsAside(this.cluster.node(life.node));
   };
 
-  // -------------------------------------------------------------------------------------------
-  // What clients saw
+  // Client history
 
   /**
-   * Everything clients saw, against the one history of events. Called once, when the run is over.
+   * Checks everything that clients observed against the global event history. Called once, at the
+   * end of the run.
    *
-   * @param isDrained  the cluster was healed and had its time: whatever is still owed will never come.
+   * @param isDrained true if the cluster was healed and had time to settle, so outstanding events
+   * will never arrive.
    */
   finish(isDrained = true): Log {
     const { counts } = this;
@@ -301,6 +316,6 @@ export class Checkers implements Omit<Witness, 'met'> {
   }
 }
 
-/** Where nodes write, too, or whoever drives the run. */
+/** Returns true for paths that the nodes or the run driver also write to. */
 const isShared = (path: string): boolean =>
   path === '/alive' || path === controlFolder || path.startsWith(`${controlFolder}/`);

@@ -3,20 +3,26 @@ import { Violation } from '../witness.ts';
 import { NodeLog } from './node-log.ts';
 import { configOf, type Made, placeText, SeenEntries } from './seen-entries.ts';
 
-/** Nodes that can be told apart by a bit. Beyond, a node is taken to hold everything. */
+/**
+ * The number of nodes that get a bit in an entry's `holders`. Further nodes are assumed to hold
+ * every entry.
+ */
 const bitsMax = 30;
 
-/** What is known of all nodes together: their logs, and what is committed. */
+/** The checkers' model of the cluster: the log of each node, and the committed entries. */
 export class Cluster {
   readonly seenEntries = new SeenEntries();
   readonly nodes = new Map<NodeId, NodeLog>();
-  /** The committed log, from its root on. */
+  /** The committed log, starting with the root. */
   readonly committed: Made[] = [this.seenEntries.root];
-  /** By term: everything through here is known to have been committed in that term or before. */
+  /** Maps a term to the highest index known to have been committed in that term or earlier. */
   readonly #committedBy = new Map<number, number>();
-  /** Up to here some leader may have committed: a majority held an entry of its own term while it led. */
+  /**
+   * The highest index that a leader may have committed, because a majority held an entry of its
+   * term while it was leader.
+   */
   #countable = 0;
-  /** The committed membership entry that came last. */
+  /** The latest committed membership entry. */
   config: Made | null = null;
 
   node(id: NodeId): NodeLog {
@@ -44,17 +50,25 @@ export class Cluster {
     return most;
   }
 
-  /** Everything up to here is or may be committed; beyond, whoever calls it so has counted wrongly. */
+  /**
+   * Returns the highest index that is or may be committed. A higher commit index means that the
+   * leader miscounted.
+   */
   committable(): number {
     return Math.max(this.#countable, this.tip.index);
   }
 
-  /** A leader appended a membership, and counts by it what was durable before. */
+  /**
+   * Recomputes the committable index. A leader that appends a membership counts already durable
+   * entries under the new membership.
+   */
   recount(): void {
     for (const node of this.nodes.values()) this.held(node);
   }
 
-  /** `node` has made more durable: with it the leader of that term may have a majority. */
+  /**
+   * Called when more of a node's log is durable, which may give the leader of that term a majority.
+   */
   held({ durable }: NodeLog): void {
     const { index, term } = durable;
     if (index <= this.#countable) return;
@@ -68,7 +82,10 @@ export class Cluster {
     }
   }
 
-  /** With the joint membership committed the leader appends the final one, and counts by it before it saves it. */
+  /**
+   * Once the joint membership is committed, the leader appends the final one and counts with it
+   * before saving it.
+   */
   #isHeldByNext(made: Made, { tip }: NodeLog): boolean {
     const membership = configOf(tip)?.membership ?? null;
     if (membership === null || membership.outgoing === null) return false;
@@ -82,7 +99,10 @@ export class Cluster {
     return null;
   }
 
-  /** `node` has applied everything through `made`. @returns the entries nobody had applied before. */
+  /**
+   * Records that `node` has applied the log through `made`, and returns the entries that no node
+   * had applied before.
+   */
   commit(node: NodeLog, made: Made): Made[] {
     const { tip, committed } = this;
     const by = this.#committedBy;
@@ -114,14 +134,19 @@ export class Cluster {
     return fresh;
   }
 
-  /** Whether a majority (while joint, two) of `membership` had `made` durable at some time. */
+  /**
+   * Returns true if `made` was at some time durable on a majority of `membership` (on both
+   * majorities, if it is joint).
+   */
   isHeldBy(made: Made, { voters, outgoing }: Membership): boolean {
     return (
       this.#isMajority(made, voters) && (outgoing === null || this.#isMajority(made, outgoing))
     );
   }
 
-  /** Whether one of the memberships that were in force between `made` and `upto` held `made`. */
+  /**
+   * Returns true if `made` reached a quorum of any membership in force between `made` and `upto`.
+   */
   isHeld(made: Made, upto: Made): boolean {
     const oldest = configOf(made);
     for (let config = configOf(upto); config !== null; ) {
@@ -132,7 +157,10 @@ export class Cluster {
     return oldest === null;
   }
 
-  /** The voters of each membership that may be in force, in both halves of a joint one. */
+  /**
+   * Returns the voter sets of every membership that may be in force: two sets for a joint
+   * membership.
+   */
   votersInForce(): (readonly NodeId[])[] {
     const lists: (readonly NodeId[])[] = [];
     const add = ({ voters, outgoing }: Membership): void => {
@@ -150,12 +178,12 @@ export class Cluster {
     return lists;
   }
 
-  /** Whether each membership that may be in force keeps its majorities when these nodes are gone. */
+  /** Returns true if every membership that may be in force keeps its quorum without these nodes. */
   hasQuorumWithout(gone: ReadonlySet<NodeId>, lists = this.votersInForce()): boolean {
     return lists.length > 0 && lists.every((voters) => stays(voters, gone));
   }
 
-  /** Who holds `made`, for the text of a violation. */
+  /** Lists the nodes that hold `made`, for a violation message. */
   holdersText(made: Made): string {
     const ids = [...this.nodes.values()].filter((node) => node.held(made)).map(({ id }) => id);
     return ids.length === 0 ? 'nobody' : ids.join(', ');

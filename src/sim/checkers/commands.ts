@@ -21,7 +21,7 @@ import { type Made, placeText } from './seen-entries.ts';
 import { shown } from './text.ts';
 import type { Writes } from './writes.ts';
 
-/** Which rule a command that does something else breaks. */
+/** The rule to report when a command of each kind misbehaves. */
 const ruleOf = {
   set: 'guard',
   delete: 'guard',
@@ -40,11 +40,11 @@ const ruleOf = {
   unreadable: 'guard',
 } as const;
 
-/** One committed entry, and what it came to. Revisions `before + 1` to `after` are its own. */
+/** A committed entry and its result. It produced the revisions `before + 1` to `after`. */
 export type Step = {
   readonly index: number;
   readonly term: number;
-  /** `null`: a leader's first entry or a membership. */
+  /** `null` for a leader's first entry and for a membership entry. */
   readonly envelope: CommandEnvelope | null;
   readonly reply: Reply | null;
   readonly before: number;
@@ -57,22 +57,27 @@ export type CommandsParts = {
   readonly events: EventTable;
   readonly book: Book;
   readonly writes: Pick<Writes, 'ran'>;
-  /** What nodes hold in the end, by who they are. */
+  /** The final state of each node, by node id. */
   readonly views: ReadonlyMap<string, TreeState>;
 };
 
 /**
- * The committed log, carried out twice. `stateMachine`: on a tree that nothing ever happened to it comes to what the
- * nodes told of; snapshots, restarts and stops in between make no difference. And every command does and answers what
- * a second tree says that knows nothing of the first. `exactlyOnce`: a request of a session that was answered before is
- * answered from the table and does nothing; one that cannot be told from an old one never runs (S1, S2). `transaction`,
- * `sequence`, `counter`, `lease`, `guard`: it does what it has to, whole or not at all. `model`: what nodes hold in the
- * end is what the log makes of it, and `tree`: it is whole (T1 to T7).
+ * Replays the committed log on the real tree and on an independent reference model, and checks
+ * these rules:
+ *
+ * - `stateMachine`: a replay on a fresh tree produces the events that the nodes emitted, regardless
+ *   of snapshots, restarts and stops.
+ * - `exactlyOnce`: a repeated session request gets the cached reply and has no effect. A request
+ *   that cannot be told from an old one never runs (S1, S2).
+ * - `transaction`, `sequence`, `counter`, `lease`, `guard`: each command is atomic, and its effect
+ *   and reply match the model.
+ * - `model`: the final state of each node matches the model.
+ * - `tree`: the final state is consistent (T1 to T7).
  */
 export class Commands {
   readonly #parts: CommandsParts;
   readonly #rangeEnds = new Map<number, number>();
-  /** By index. */
+  /** The revision after each entry, by log index. */
   readonly #revisions = [0];
 
   constructor(parts: CommandsParts) {
@@ -105,7 +110,7 @@ export class Commands {
     );
   }
 
-  /** The last revision of the entry that this one belongs to. */
+  /** Returns the last revision of the entry that produced `revision`. */
   readonly endOfRange = (revision: number): number => this.#rangeEnds.get(revision) ?? revision;
 
   /** The revision after the entry at `index`. */
@@ -194,7 +199,7 @@ export class Commands {
   }
 }
 
-/** The command of an entry, if it is one. */
+/** Returns the entry's command, or `null` if the entry is not a command. */
 export const commandOf = ({ payload }: Made): CommandEnvelope | null =>
   payload?.kind === 'command' ? decodeEnvelope(payload.bytes) : null;
 
@@ -207,6 +212,6 @@ function changeOf({ index, term, membership }: Made, envelope: CommandEnvelope |
   };
 }
 
-/** What nodes write of themselves, and the founding. */
+/** Returns true for commands that the nodes issue themselves, including the bootstrap. */
 const isNodes = ({ command: { kind } }: CommandEnvelope): boolean =>
   kind === 'found' || kind === 'publish' || kind === 'raiseVersion' || kind === 'unreadable';

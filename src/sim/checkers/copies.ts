@@ -5,7 +5,10 @@ import { type Made, placeText, samePayload } from './seen-entries.ts';
 
 type Place = { readonly index: number; readonly term: number };
 
-/** `feed`: what nodes give of their logs is what is committed, in order and without a gap, whichever node it is. */
+/**
+ * Checks the rule `feed`: the log feed of every node serves only committed entries, in order and
+ * without gaps.
+ */
 export class Copies {
   readonly #counts: Counts;
   readonly #taken = new Map<string, Entry>();
@@ -14,7 +17,7 @@ export class Copies {
     this.#counts = counts;
   }
 
-  /** A node gave `entries` as what follows `after`. */
+  /** Records that a node served `entries` as the successors of `after`. */
   take(after: Place, entries: readonly Entry[]): void {
     let { index } = after;
     for (const entry of entries) {
@@ -27,7 +30,7 @@ export class Copies {
     }
   }
 
-  /** A node said that `place` is of another history. */
+  /** Called when a node rejects `position` as belonging to a different history. */
   refused(place: Place): void {
     throw new Violation('feed', `${placeText(place)} was given as committed, and is denied now`);
   }

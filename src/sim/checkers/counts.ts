@@ -1,4 +1,4 @@
-/** What happened in a run, for the report of what the seeds covered. */
+/** The events counted in a run, for the coverage report. */
 export const countNames = [
   'elections',
   'committed',

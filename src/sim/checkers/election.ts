@@ -9,15 +9,18 @@ import type { NodeLog } from './node-log.ts';
 import { configOf, placeText } from './seen-entries.ts';
 
 /**
- * `election`: a term has one leader (R4), it holds whatever was committed in earlier terms (R7), and it
- * leads no more once it votes no more.
- * `vote`: one vote a term, over all boots (R3). `promise`: a vote, a candidature, an acknowledgement
- * leaves only after what it promises is durable (R8).
+ * Checks these rules:
+ *
+ * - `election`: a term has at most one leader (R4), which holds every entry committed in earlier
+ *   terms (R7) and steps down when it is no longer a voter.
+ * - `vote`: a node votes once per term, across restarts (R3).
+ * - `promise`: a node sends a vote, vote request or acknowledgement only after the state behind it
+ *   is durable (R8).
  */
 export class Elections {
   readonly #cluster: Cluster;
   readonly #counts: Counts;
-  /** By term. */
+  /** The leader of each term. */
   readonly #leaders = new Map<number, NodeId>();
 
   constructor(cluster: Cluster, counts: Counts) {
@@ -55,7 +58,7 @@ export class Elections {
     );
   }
 
-  /** More was committed: whoever leads in a later term must have it. */
+  /** Checks that leaders of later terms hold the newly committed entries. */
   checkLeaders(): void {
     for (const node of this.#cluster.nodes.values()) {
       if (node.alive && node.leadsIn !== null) this.checkComplete(node);
@@ -66,7 +69,10 @@ export class Elections {
     for (const message of messages) this.#message(node, life, to, message);
   }
 
-  /** Nobody remembers a term after this one, and it may be led anew. */
+  /**
+   * Forgets the leaders of later terms. No node remembers those terms, so they may get a new
+   * leader.
+   */
   forgetAfter(term: number): void {
     for (const later of this.#leaders.keys()) if (later > term) this.#leaders.delete(later);
   }
@@ -105,7 +111,10 @@ export class Elections {
     }
   }
 
-  /** Entries of earlier terms are committed with one of the leader's own, never by counting (Raft 5.4.2). */
+  /**
+   * A leader commits entries of earlier terms only through an entry of its own term, never by
+   * counting replicas (Raft 5.4.2).
+   */
   #checkCommit(
     node: NodeLog,
     { kind, term, commit }: { kind: string; term: number; commit: number },
@@ -130,15 +139,19 @@ export class Elections {
     }
   }
 
-  /** Whoever has applied that it votes no more leads no more (thesis 4.2.2). */
+  /**
+   * A leader steps down once it has applied a membership in which it is not a voter (Raft thesis
+   * 4.2.2).
+   */
   #checkOffice(node: NodeLog, term: number): void {
     const { config } = this.#cluster;
     const membership = config?.membership ?? null;
     if (config === null || membership === null || membership.outgoing !== null) return;
     if (node.applied < config.index || membership.voters.includes(node.id)) return;
-    // A learner may lead until it has committed an entry of its own term, and so brought a voter up to date.
+    // A learner may lead until it has committed an entry of its own term, which brings a voter up
+    // to date.
     if ((this.#cluster.committed[node.applied]?.term ?? 0) < term) return;
-    // It may be one by a change that is under way: in force, and not committed yet.
+    // The node may be a voter in a membership that is in force but not yet committed.
     const own = configOf(node.tip)?.membership ?? null;
     if (own?.voters.includes(node.id) === true || own?.outgoing?.includes(node.id) === true) return;
     throw new Violation(

@@ -4,8 +4,9 @@ import { Violation } from '../witness.ts';
 import type { NodeLog } from './node-log.ts';
 
 /**
- * The one history of events. `revision`: one event a revision, one revision an event, on every node, over
- * restarts and snapshots; `stateMachine`: the same event everywhere.
+ * The global event history. Checks that revisions and events correspond one to one on every node,
+ * across restarts and snapshots (`revision`), and that all nodes emit the same event for a revision
+ * (`stateMachine`).
  */
 export class EventTable {
   readonly #events: (Event | undefined)[] = [];
@@ -17,7 +18,7 @@ export class EventTable {
     return this.#known;
   }
 
-  /** The highest revision of which anybody told. */
+  /** The highest revision that any node has emitted. */
   get newest(): number {
     return Math.max(0, this.#events.length - 1);
   }
@@ -38,7 +39,7 @@ export class EventTable {
         `${node.id} goes back to revision ${oldest} with a snapshot, and was at ${next - 1}`,
       );
     }
-    // The event at the snapshot's own revision may have been told before.
+    // The event at the snapshot's own revision may already have been emitted.
     node.nextEvent = { least: oldest, most: Math.max(oldest, Math.min(oldest + 1, next)) };
   }
 
@@ -62,7 +63,7 @@ export class EventTable {
     }
   }
 
-  /** No revision is without its event. */
+  /** Checks that every revision has an event. */
   checkWhole(): void {
     if (this.known === this.newest) return;
     throw new Violation(

@@ -9,20 +9,23 @@ import { States } from './states.ts';
 
 const nothing = (): void => {};
 
-/** By path, the revision of the last change: of what clients stored. */
+/** Maps the path of each client file to the revision of its last change. */
 type Files = ReadonlyMap<string, number>;
 
-/** What is known of a cluster that is gone. */
+/** The recorded history of a lost cluster. */
 export type Past = {
   readonly lineage: Lineage;
-  /** The highest revision that anybody was told. */
+  /** The highest revision that any client may have seen. */
   readonly revision: number;
   readonly revisionAt: (index: number) => number;
-  /** The last revision with which these files stood there together; `null`: they never did. */
+  /**
+   * Returns the last revision at which the tree contained exactly these files, or `null` if it
+   * never did.
+   */
   readonly revisionOf: (files: Files) => number | null;
 };
 
-/** Members write the others themselves, and those of before are gone. */
+/** Excludes `/ctl`, which members write themselves. The former members no longer exist. */
 const isOfClients = (path: string): boolean => !path.startsWith('/ctl/');
 
 const filesIn = (files: Iterable<readonly [string, { readonly changed: number }]>): Files =>
@@ -30,7 +33,7 @@ const filesIn = (files: Iterable<readonly [string, { readonly changed: number }]
     [...files].flatMap(([path, { changed }]) => (isOfClients(path) ? [[path, changed]] : [])),
   );
 
-/** As the rules of its whole life have it. */
+/** Builds the history of a cluster from its replayed log. */
 export const pastOf = ({ tree, endOfRange, revisionAt }: Log, lineage: Lineage): Past => ({
   lineage,
   revision: tree.revision,
@@ -48,16 +51,17 @@ export const pastOf = ({ tree, endOfRange, revisionAt }: Log, lineage: Lineage):
 });
 
 /**
- * `return`: the cluster that comes back from a backup is the one that was lost, once, with a state that it had, and
- * whatever it counts goes on far beyond what anybody was told. The rules of `States` hold for its nodes, too.
+ * Checks the rule `return`: a lost cluster is restored from backup exactly once, with the same
+ * cluster id and a state that it really had, and its counters resume far beyond any value that a
+ * client saw. The rules of `StateChecker` also apply to the restored nodes.
  */
 export class Heirs implements Witness {
   readonly #states = new States();
   readonly #nodes = new Map<string, NodeLog>();
   readonly #events = new Map<number, Event>();
-  /** By index. */
+  /** The revision at each applied index. */
   readonly #revisions = new Map<number, number>();
-  /** What the first of them began with; `null`: none has. */
+  /** The initial state of the first restored node, or `null` if none has started. */
   first: TreeState | null = null;
 
   readonly started = ({ node }: LifeName, _: NodeStatus, view: TreeState): void => {
@@ -93,7 +97,7 @@ export class Heirs implements Witness {
     this.#revisions.set(view.appliedIndex, view.revision);
   }
 
-  /** @returns the revision of the state with which it goes on. */
+  /** Returns the revision of the lost cluster that was restored. */
   check(past: Past): number {
     const { first } = this;
     const next = first?.lineage ?? null;
@@ -117,7 +121,7 @@ export class Heirs implements Witness {
     throw new Violation('return', `it holds ${files.size} files as they never were together`);
   }
 
-  /** They are lost, too. */
+  /** The history of the restored cluster, for when it is lost in turn. */
   get past(): Past {
     const first = must(this.first, 'they were a cluster');
     return {

@@ -6,21 +6,27 @@ import { placeText } from './seen-entries.ts';
 import { operationText } from './text.ts';
 
 type At = { readonly index: number; readonly term: number };
-/** How much faster than the world a node's clock may run, and how far it may be ahead. */
+/**
+ * The rate of the fastest node clock relative to simulated time, and how far a clock may be ahead.
+ */
 type Clocks = () => { readonly fastest: number; readonly aheadMs: number };
 
 /**
- * `lease`, in the world's time. No lease ends by its time before it could have run out for its holder, who
- * counts from when it sent the last sign of life that was answered (L1). Nobody is answered that a lease
- * goes on who asked after its end was applied (L2). A sign of life of one's own, asked for and answered, makes it last
- * its whole length from when it was asked for, and what is told of the time left is true. No two clients hold one lock while each may be certain of
- * its lease; tokens rise.
+ * Checks the rules `lease` and `lock` in simulated time:
+ *
+ * - A lease does not expire before its holder's deadline, counted from when the holder sent the
+ *   last acknowledged renewal (L1).
+ * - A request sent after the end of a lease was applied never finds the lease alive (L2).
+ * - An acknowledged renewal extends the lease by its full length from when it was sent, and the
+ *   reported remaining time is correct.
+ * - Two clients never hold the same lock while both can rely on their leases, and fencing tokens
+ *   increase.
  */
 export class LeaseClock {
   readonly #history: History;
   readonly #counts: Counts;
   readonly #clocks: Clocks;
-  /** When the end of each lease was first applied anywhere. */
+  /** When any node first applied the end of each lease. */
   readonly #ends = new Map<number, { readonly atMs: number; readonly isByTime: boolean }>();
 
   constructor(history: History, counts: Counts, clocks: Clocks) {
@@ -29,10 +35,13 @@ export class LeaseClock {
     this.#clocks = clocks;
   }
 
-  /** The first node has applied this, and perhaps more: its view. */
+  /**
+   * Called when a node is the first to apply this command. Its view may already include later
+   * entries.
+   */
   committed(at: At, command: Command, { leases }: Pick<TreeState, 'leases'>): void {
     if (command.kind === 'revoke') {
-      // It may be a copy that was refused.
+      // The command may be a duplicate that was rejected.
       if (leases.get(leaseKey(command.lease)) === undefined) this.#ended(command.lease, false);
     } else if (command.kind === 'expire' && command.term === at.term) {
       for (const lease of command.leases) {
@@ -42,14 +51,14 @@ export class LeaseClock {
     }
   }
 
-  /** The run is over. */
+  /** Runs the checks that need the complete history. */
   check(): void {
     for (const operation of this.#history.operations) this.#checkAsked(operation);
     const { holders, leans } = this.#history;
     for (const holder of [...holders.values(), ...leans.values()]) this.#checkAnswers(holder);
     const byPath = new Map<string, Hold[]>();
     for (const hold of this.#history.holds) {
-      // Who is told too late holds nothing.
+      // A client that learns of the grant after its deadline never held the lock.
       if (this.#untilMs(hold) <= hold.fromMs) continue;
       const others = byPath.get(hold.path) ?? [];
       for (const other of others) this.#checkHolds(other, hold);
@@ -58,7 +67,7 @@ export class LeaseClock {
     }
   }
 
-  /** For so long its client can be certain of it. */
+  /** Returns the time until which the client can rely on holding the lock. */
   #untilMs({ holder, releasedMs }: Hold): number {
     const sign = holder.sign();
     const certainMs = sign === null ? 0 : this.#leastMs(sign);
@@ -90,7 +99,7 @@ export class LeaseClock {
     );
   }
 
-  /** Before this no clock that a run allows can have counted to the end. */
+  /** Returns the earliest time at which any clock allowed in the run can reach the deadline. */
   #leastMs({ sentMs, holdsMs }: { readonly sentMs: number; readonly holdsMs: number }): number {
     const { fastest, aheadMs } = this.#clocks();
     return sentMs + holdsMs / fastest - aheadMs - roundedMs;
@@ -107,7 +116,7 @@ export class LeaseClock {
     );
   }
 
-  /** A client asked how long a lease lasts, with a sign of life or without, and was told. */
+  /** Checks the remaining time that a renewal or a query returned. */
   #checkAsked(operation: Operation): void {
     const { asked, told, beganMs, tookMs } = operation;
     if (asked.kind !== 'renew' || told?.kind !== 'left' || told.leftMs === null) return;
@@ -123,7 +132,8 @@ export class LeaseClock {
     }
     const end = this.#ends.get(lease);
     if (end === undefined) return;
-    // What a renewal leaves counts from when it is answered; a fast clock has counted since it was asked for.
+    // A renewal's remaining time counts from the response, but a fast clock has been counting since
+    // the request.
     const leastMs = this.#leastMs({
       sentMs: beganMs,
       holdsMs: isQuestion ? leftMs : leftMs + tookMs,
@@ -144,5 +154,5 @@ export class LeaseClock {
   }
 }
 
-/** Answers are in whole ms. */
+/** Responses are rounded to whole ms. */
 const roundedMs = 1;

@@ -6,17 +6,19 @@ import type { NodeLog } from './node-log.ts';
 import { configOf, type Made, placeText } from './seen-entries.ts';
 
 export type MembershipRules = {
-  /** The membership controller makes no cluster smaller than this. */
+  /** The minimum number of voters that the autopilot keeps. */
   readonly minVoters: number;
-  /** An operator asked for a smaller one. */
+  /** Whether an operator requested a smaller cluster. */
   readonly operatorShrinks: () => boolean;
-  /** It was put back on an older copy of its folder: it asks to be removed. */
+  /**
+   * Whether the node was rolled back to an older copy of its data directory. It then requests its
+   * own removal.
+   */
   readonly wasCopied: (id: NodeId) => boolean;
-  /** Nothing ever came between this node and the others. */
+  /** Whether the node was reachable by its peers throughout the run. */
   readonly isAlwaysThere: (id: NodeId) => boolean;
 };
 
-/** Two steps back: a joint membership lies between. */
 const textOf = ({ voters, outgoing, learners }: Membership): string =>
   `voters ${voters.join(' ')}${outgoing === null ? '' : `, leaving ${outgoing.join(' ')}`}${learners.length === 0 ? '' : `, learners ${learners.join(' ')}`}`;
 
@@ -24,18 +26,24 @@ const sameSet = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
   a.length === b.length && a.every((id) => b.includes(id));
 
 /**
- * `membership`: quorums of neighbouring memberships meet (each change of voters is joint), one change at a
- * time, by a leader that has committed in its own term (R10, R11); who was removed never comes back; the
- * controller keeps enough voters; nobody sets its data aside who is a member.
- * `quorum`: what was applied anywhere was durable on a majority (while joint, on both) before.
+ * Checks these rules:
+ *
+ * - `membership`: the quorums of consecutive memberships intersect, because every voter change is
+ *   joint. Changes happen one at a time, under a leader that has committed an entry of its term
+ *   (R10, R11). A removed node never returns, the autopilot keeps enough voters, and a member never
+ *   sets its data aside.
+ * - `quorum`: an entry is durable on a majority (on both, while joint) before any node applies it.
  */
 export class Memberships {
   readonly #cluster: Cluster;
   readonly #counts: Counts;
   readonly #rules: MembershipRules;
-  /** Whose data was set aside, since it had been removed. One that still attaches may be dropped and come again. */
+  /**
+   * Nodes that set their data aside after being removed. A node that is still attaching may be
+   * dropped and join again.
+   */
   readonly #left = new Set<NodeId>();
-  /** The last committed one that was final. */
+  /** The last committed membership that was not joint. */
   #final: Membership | null = null;
 
   constructor(cluster: Cluster, counts: Counts, rules: MembershipRules) {
@@ -68,14 +76,15 @@ export class Memberships {
     }
   }
 
-  /** An entry was applied for the first time, by `node`. */
+  /** Called when `node` is the first to apply an entry. */
   committed(node: NodeLog, made: Made): void {
     this.#counts.committed++;
     const { membership } = made;
     if (membership === null) return;
     for (const id of membersOf(membership)) {
       if (!this.#left.has(id)) continue;
-      // Another one on a copy of its folder may ask to be taken in until it has met somebody who knows better.
+      // An instance on a copy of the data directory may request to join until it meets a peer that
+      // knows of the removal.
       if (this.#rules.wasCopied(id) && !isVoter(membership, id)) continue;
       throw new Violation(
         'membership',
@@ -88,11 +97,11 @@ export class Memberships {
     if (before !== null) this.#changed(node, made, before, membership);
   }
 
-  /** The log that was applied through `tip` was durable on a majority before. */
+  /** Checks that the log through `tip` was durable on a majority before it was applied. */
   checkQuorum(node: NodeLog, tip: Made): void {
     const upto = node.holds(tip) ? node.tip : tip;
     if (this.#cluster.isHeld(tip, upto)) return;
-    // The leader may count by a membership that this node has not heard of.
+    // The leader may be counting with a membership that this node has not received.
     for (const other of this.#cluster.nodes.values()) {
       if (other !== node && other.holds(tip) && this.#cluster.isHeld(tip, other.tip)) return;
     }
@@ -102,7 +111,7 @@ export class Memberships {
     );
   }
 
-  /** Its folder is there again, as it was before. */
+  /** Called when the node's data directory is rolled back to an earlier state. */
   putBack(id: NodeId): void {
     this.#left.delete(id);
   }
@@ -141,7 +150,10 @@ export class Memberships {
     );
   }
 
-  /** A stall of the leader counts against it, and not against those it did not hear meanwhile. */
+  /**
+   * Checks that a reachable voter is not demoted. A leader must not blame its peers for silence
+   * during its own stall.
+   */
   #checkSilent(made: Made, id: NodeId): void {
     const { operatorShrinks, isAlwaysThere } = this.#rules;
     if (operatorShrinks() || !isAlwaysThere(id)) return;
@@ -151,7 +163,7 @@ export class Memberships {
     );
   }
 
-  /** Nobody votes who was never given anything: such a voter may be dead. */
+  /** Checks that every new voter has received data. A node that never has may be dead. */
   #checkAdmitted(made: Made, { voters }: Membership, before: Membership): void {
     for (const id of voters) {
       if (before.voters.includes(id)) continue;

@@ -4,14 +4,14 @@ import type { TreeState } from '../../tree/index.ts';
 import { Violation } from '../witness.ts';
 import { type Made, placeText, root, type SeenEntries } from './seen-entries.ts';
 
-/** What a copy of a folder must hold. */
+/** The state that a copy of a data directory must contain. */
 export type LogCopy = Readonly<
   Pick<NodeLog, 'boot' | 'durable' | 'durableTerm' | 'durableVote'>
 > & {
   readonly pending: Persist | null;
 };
 
-/** Of a folder in which nothing had begun. */
+/** The state of an unused data directory. */
 export const emptyCopy: LogCopy = {
   boot: null,
   durable: root,
@@ -20,38 +20,44 @@ export const emptyCopy: LogCopy = {
   pending: null,
 };
 
-/** What one node has on its disk, over all its lives, as far as it can be told from outside. */
+/** A model of one node's disk across all its instances, built from external observation. */
 export class NodeLog {
   readonly id: NodeId;
-  /** Its bit in `Made.holders`; 0 when there are too many nodes to tell them apart. */
+  /** This node's bit in `SeenEntry.holders`, or 0 if there are too many nodes. */
   readonly bit: number;
   boot: BootNumber | null = null;
   alive = false;
-  /** Highest term it is known to be in. */
+  /** The highest term that the node is known to have reached. */
   term = 0;
-  /** What it led, as far as it said: `null` when it does not lead. */
+  /** The term in which the node reports being leader, or `null` if it is not leader. */
   leadsIn: number | null = null;
   commit = 0;
   applied = 0;
   appliedRevision = 0;
   view: TreeState | null = null;
-  /** The revision of its next event; `null`: whichever comes first. */
+  /** The range of revisions allowed for its next event, or `null` for any. */
   nextEvent: { readonly least: number; readonly most: number } | null = null;
-  /** What it voted for, by term, for ever. */
+  /** All votes that the node ever sent, by term. */
   readonly votes = new Map<number, NodeId>();
-  /** Durable; `vote` is 'any' when a crash left it open which of two it is. */
+  /**
+   * The durable hard state. `durableVote` is 'any' if a crash left it unknown which of two votes
+   * was saved.
+   */
   durableTerm = 0;
   durableVote: NodeId | null | 'any' = null;
-  /** The log it asked for, after `base`. */
+  /** The position before `log`, which lists the entries that the node submitted for saving. */
   base: Made;
   readonly log: Made[] = [];
-  /** The log is durable up to here, and as it is now. */
+  /** The last entry up to which the current log is durable. */
   durable: Made;
-  /** The most that ever was durable. */
+  /** The highest index that was ever durable. */
   everDurable = 0;
-  /** Everything through here came in a snapshot. */
+  /** The highest index covered by an installed snapshot. */
   installed = 0;
-  /** Its folder was put back on an older copy, and it may not know of what it promised since. */
+  /**
+   * True if the data directory was rolled back to an older copy, so the node may have forgotten
+   * later promises.
+   */
   forgot = false;
   #pending: Persist | null = null;
 
@@ -66,7 +72,7 @@ export class NodeLog {
     return this.log.at(-1) ?? this.base;
   }
 
-  /** What its log holds at `index`; `null`: nothing, or it is behind the beginning of the log. */
+  /** Returns the entry at `index`, or `null` if there is none or it was compacted. */
   at(index: number): Made | null {
     if (index === this.base.index) return this.base;
     return this.log[index - this.base.index - 1] ?? null;
@@ -86,7 +92,10 @@ export class NodeLog {
     return this.bit === 0 || (made.holders & this.bit) !== 0 || made.index <= this.installed;
   }
 
-  /** It asked its log for `batch`. @param appended  told of each entry. */
+  /**
+   * Records that the node started to save `batch`. Calls `appended` and `truncated` for each
+   * affected entry.
+   */
   save(
     batch: Persist,
     seenEntries: SeenEntries,
@@ -131,7 +140,7 @@ export class NodeLog {
     return { boot, durable, durableTerm, durableVote, pending: this.#pending };
   }
 
-  /** It may have promised something since. */
+  /** Returns true if the node may have made a promise since the copy was taken. */
   wentOnSince({ durable, durableTerm, durableVote }: LogCopy): boolean {
     return (
       durable !== this.durable ||
@@ -140,7 +149,7 @@ export class NodeLog {
     );
   }
 
-  /** Its folder is as it was when this was true. */
+  /** Rolls the model back to the state of the copy. */
   putBack(copy: LogCopy): void {
     this.forgot ||= this.wentOnSince(copy);
     const { boot, durable, durableTerm, durableVote, pending } = copy;
@@ -151,7 +160,10 @@ export class NodeLog {
     this.#pending = pending;
   }
 
-  /** It recovered. What was being saved when it ended may be there or not. */
+  /**
+   * Checks and adopts the state that the node recovered. A batch that was being saved during the
+   * crash may or may not have survived.
+   */
   recover(raft: RaftView, seenEntries: SeenEntries, mayHaveLost: boolean): void {
     this.#recoverTerm(raft.term);
     const last = seenEntries.find(raft.last) ?? this.#found(raft, seenEntries);
@@ -186,7 +198,7 @@ export class NodeLog {
     }
   }
 
-  /** It told somebody of its vote. */
+  /** Records a vote that the node sent to a peer. */
   vote(term: number, candidate: NodeId): void {
     const before = this.votes.get(term);
     if (before === undefined) this.votes.set(term, candidate);
@@ -243,12 +255,15 @@ export class NodeLog {
     this.term = term;
   }
 
-  /** The first entry of a cluster, or nothing at all. */
+  /**
+   * Registers and returns the cluster's bootstrap entry if the log ends with it. Otherwise returns
+   * `null`.
+   */
   #found({ last, membership }: RaftView, seenEntries: SeenEntries): Made | null {
     return last.index === 1 ? seenEntries.first(last, membership) : null;
   }
 
-  /** What was durable is there again, or the node knows that something may be missing. */
+  /** Checks that the node recovered every durable entry, or suspects that entries are missing. */
   #checkKept(last: Made, suspect: Position | null): void {
     const { durable } = this;
     if (last.index >= durable.index && this.#reaches(last, durable)) return;
@@ -266,7 +281,7 @@ export class NodeLog {
   /** Whether the log that ends at `last` holds `made`. */
   #reaches(last: Made, made: Made): boolean {
     let at: Made | null = last;
-    // Most of it is the log that was there before.
+    // Shortcut: most of the recovered log equals the previous one.
     while (at !== null && at.index > made.index) {
       if (this.at(at.index) === at && this.at(made.index) === made) return true;
       at = at.previous;
@@ -282,7 +297,7 @@ export class NodeLog {
       at = at.previous;
     }
     if (at === null || at.index <= baseIndex || at.index < this.base.index) {
-      // Nothing of the log that was known is left.
+      // The recovered log shares no entry with the known one.
       this.log.length = 0;
       this.base = at ?? last;
     } else {

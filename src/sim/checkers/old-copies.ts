@@ -8,16 +8,19 @@ import type { Checkers } from './checkers.ts';
 import { emptyCopy, type LogCopy } from './node-log.ts';
 import { Starts } from './starts.ts';
 
-/** What must be true of a node that is put back on a copy of its folder. */
+/** The expected state of a node that is rolled back to a copy of its data directory. */
 export type KnownCopy = {
-  /** Whose folder it was, as far as a node of it had been heard by then. */
+  /**
+   * The node that owned the data directory, or `null` if none had been observed when the copy was
+   * taken.
+   */
   readonly of: NodeId | null;
   readonly atMs: number;
   readonly log: LogCopy;
   readonly known: ReturnType<Starts['knownTo']>;
 };
 
-/** A peer that refuses a link is dialled again after 2 s at most. */
+/** A peer that rejects a connection is dialled again within 2 s. */
 const greetedWithinMs = 5000;
 
 type Beside = {
@@ -28,32 +31,45 @@ type Beside = {
 };
 
 /**
- * `oldCopy`: a node on an older copy of its folder takes no part where somebody it met can tell, and the others can do
- * without it. Where nobody could tell, or only copies are left, what was promised may be lost for good: from then on
- * the other rules are not asked, but that a term has one leader; and in the end that all agree (`Run`).
+ * Checks the rule `oldCopy`: a node on an older copy of its data directory does not participate if
+ * a peer that it met can detect the rollback and the others have a quorum without it.
  *
- * Stands between machines and the rules. Of a copy that runs beside the node itself those hear nothing.
+ * If no peer can detect it, or only copies remain, acknowledged data may be lost permanently. From
+ * then on the only rules checked are that a term has one leader and, in `Run`, that all nodes agree
+ * in the end.
+ *
+ * This class sits between the machines and the other checkers, and hides from them any copy that
+ * runs alongside the original node.
  */
 export class OldCopies implements Witness {
   readonly #rules: Checkers;
   readonly #starts: Starts;
   readonly #now: () => number;
-  /** Ids that ever were on an older copy. */
+  /** Nodes that have ever run on an older copy. */
   readonly #copied = new Set<NodeId>();
   readonly #lives = new Set<LifeName>();
-  /** When a node was last in doubt of its log. */
+  /** When each node last reported suspect log entries. */
   readonly #doubtedMs = new Map<NodeId, number>();
-  /** The machine on which a node first ran: what starts elsewhere under its id runs on a copy. */
+  /**
+   * The machine on which each node first ran. An instance with the same id on another machine runs
+   * on a copy.
+   */
   readonly #homes = new Map<NodeId, string | undefined>();
-  /** Of each machine on which a copy of another one's folder was put, and what is known of who started there. */
+  /**
+   * The machines that hold a copy of another machine's data directory, with the state of the
+   * instance started there.
+   */
   readonly #beside = new Map<LifeName['on'], Beside>();
-  /** Whose folder each machine has. What was set aside, or lay where a copy is now, promises nothing any more. */
+  /**
+   * The node whose data directory each machine holds. Promises in a directory that was set aside or
+   * overwritten by a copy no longer count.
+   */
   readonly #present = new Map<LifeName['on'], NodeId>();
-  /** By machine that was put back, until something starts there. */
+  /** The copy placed on each machine, until a node starts there. */
   readonly #copyOn = new Map<LifeName['on'], KnownCopy>();
-  /** Starts that say themselves that they may have promised more than they show. */
+  /** Instances that reported at startup that they may have lost acknowledged entries. */
   readonly #inDoubt = new WeakSet<LifeName>();
-  /** What was lost for good, and why; `null`: nothing. */
+  /** Describes the permanent data loss, or is `null` if there was none. */
   loss: string | null = null;
   #mayLeadTwice = false;
 
@@ -67,7 +83,7 @@ export class OldCopies implements Witness {
     return this.#copied.has(id);
   }
 
-  /** Of the folder of `id` as `machine` has it, which may be a copy itself. */
+  /** Captures the state of the data directory of `id` on `machine`, which may itself be a copy. */
   copy(id: NodeId | null, machine: string): KnownCopy {
     const atMs = this.#now();
     if (id === null) return { of: id, atMs, log: emptyCopy, known: new Map() };
@@ -75,7 +91,7 @@ export class OldCopies implements Witness {
     return { of: id, atMs, log, known: this.#starts.knownTo(id) };
   }
 
-  /** The folder of this machine is what was copied. */
+  /** Records that the machine's data directory was replaced by the copy. */
   putBack(machine: string, copy: KnownCopy): void {
     this.#copyOn.set(machine, copy);
     const { of: id, atMs, log, known } = copy;
@@ -93,7 +109,7 @@ export class OldCopies implements Witness {
     if (this.loss !== null) this.#mayLeadTwice = true;
   }
 
-  /** A folder cannot be read, and its machine comes back as a new node. */
+  /** Called when a data directory is unreadable and its machine returns as a new node. */
   givenUp(): void {
     if (this.loss !== null || this.#rules.cluster.hasQuorumWithout(this.#copied)) return;
     this.#mayLeadTwice = true;
@@ -101,7 +117,10 @@ export class OldCopies implements Witness {
     this.loss = 'copies that are needed cannot be read';
   }
 
-  /** Before anything that others may count on. `isSaid`: they hear of it now; until then a copy elsewhere concerns nobody. */
+  /**
+   * Called before any action that other nodes may rely on. `isVisible` is true if they observe it
+   * now. Until then, a copy on another machine affects no other node.
+   */
   #takesPart(life: LifeName, isSaid = false): void {
     if (this.loss !== null || !this.#starts.isOlder(life)) return;
     if (this.#isBeside(life) && !isSaid && !this.#mayMove(life)) return;
@@ -114,7 +133,7 @@ export class OldCopies implements Witness {
     const isHome = !isBeside || this.#movesTo(life);
     if (isHome && !log.forgot) return;
     log.forgot = false;
-    // Nobody waits for the word of others about a copy without a vote.
+    // A copy that is not a voter does not wait for confirmation from its peers.
     const hasVote = this.#rules.cluster.votersInForce().flat().includes(node);
     const isNeeded =
       (isBeside && !hasVote) ||
@@ -133,14 +152,19 @@ export class OldCopies implements Witness {
       teller === null ? `nobody could tell ${node}` : `only ${node} and other copies are left`;
   }
 
-  /** On whom a copy cannot count; of doubts it may have heard when it greeted last. */
+  /**
+   * Returns the nodes that a copy cannot count on: other copies, and nodes that were suspect
+   * recently enough to have said so in their last handshake.
+   */
   #unsound(): ReadonlySet<NodeId> {
     const sinceMs = this.#now() - greetedWithinMs;
     const doubted = [...this.#doubtedMs].filter(([, atMs]) => atMs >= sinceMs);
     return new Set([...this.#copied, ...doubted.map(([id]) => id)]);
   }
 
-  /** Whether the node did nothing since its folder was copied to this machine. */
+  /**
+   * Returns true if the node has done nothing since its data directory was copied to this machine.
+   */
   #mayMove({ node, on }: LifeName): boolean {
     const beside = this.#besideOn(on, node);
     const log = this.#rules.cluster.node(node);
@@ -148,7 +172,7 @@ export class OldCopies implements Witness {
     return beside !== undefined && !log.wentOnSince(beside.log) && (!log.alive || isNew);
   }
 
-  /** It goes on here then. */
+  /** Makes this machine the node's home if the node may move, and returns whether it did. */
   #movesTo(life: LifeName): boolean {
     const { node, on } = life;
     const beside = this.#besideOn(on, node);
@@ -158,7 +182,7 @@ export class OldCopies implements Witness {
     if (status === null || view === null) return false;
     const before = this.#homes.get(node);
     if (before !== undefined) {
-      // Where it ran is what is older now.
+      // The previous machine now holds the older copy.
       this.#starts.movedFrom(before, node);
       this.#beside.set(before, { id: node, log: log.copy(), status: null, view: null });
     }
@@ -170,7 +194,7 @@ export class OldCopies implements Witness {
     return true;
   }
 
-  /** The other rules hold for it. */
+  /** Returns true if the other checkers apply to this instance. */
   isHeard(life: LifeName): boolean {
     return this.loss === null && !this.#isBeside(life);
   }
@@ -191,7 +215,7 @@ export class OldCopies implements Witness {
     const log = this.#rules.cluster.node(node);
     const copy = this.#copyOn.get(on);
     this.#copyOn.delete(on);
-    // When the copy was made nobody had heard of this node.
+    // The copy was taken before this node was first observed.
     if (copy !== undefined && copy.of !== node && log.boot !== null) {
       this.#copied.add(node);
       this.#starts.isOn(on, node, copy.atMs);
@@ -244,7 +268,7 @@ export class OldCopies implements Witness {
 
   readonly applied = (life: LifeName, view: TreeState): void => {
     const { outgoing, voters } = view.membership;
-    // Who votes alone needs no peer to hear of it: clients do.
+    // A sole voter needs no peer: its writes are visible to clients at once.
     const isAlone = outgoing === null && voters.length === 1 && voters[0] === life.node;
     this.#takesPart(life, isAlone);
     if (this.isHeard(life)) this.#rules.applied(life, view);
@@ -264,7 +288,7 @@ export class OldCopies implements Witness {
   };
 
   readonly setsAside = (life: LifeName): void => {
-    // It gives way to one on another copy.
+    // The instance is yielding to another one with the same id, on another copy.
     for (const other of this.#lives) if (other !== life && other.node === life.node) return;
     if (this.isHeard(life)) this.#rules.setsAside(life);
   };

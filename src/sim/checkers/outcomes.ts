@@ -13,25 +13,26 @@ export type OutcomesParts = ReadsParts & {
   readonly hasSession: (workload: string) => boolean;
 };
 
-/** The library gives a request no less, unless it is told to. */
+/** The client library's default timeout is at least this long. */
 const patienceMsMin = 5000;
 
 /**
- * What clients were told, in the order in which it happened. The history of events is the order of all
- * writes, so that a run is linearizable if every operation finds a place in it: not before the place of
- * any that had ended when it began, and not beyond what was applied when it ended. To take the earliest
- * place that fits is best, since it binds later ones least.
+ * Checks the responses to clients in real-time order. The event history orders all writes, so a run
+ * is linearizable if every operation can be assigned a revision that is neither before that of an
+ * operation completed before it started, nor after what was applied when it completed. The earliest
+ * such revision is the best choice, because it constrains later operations least.
  *
- * `outcome`: a write of a session has an unknown outcome only if its session was lost or its client gave up.
- * `session`: what one client is told of the cluster's revision never goes back.
+ * - `outcome`: a write in a session has an unknown outcome only if the session was lost or the
+ *   client gave up.
+ * - `session`: the revisions that one client sees never decrease.
  */
 export class Outcomes {
   readonly #parts: OutcomesParts;
   readonly #reads: Reads;
-  /** Every operation that ended had its place at or before this. */
+  /** The highest revision assigned to any completed operation. */
   #floor = 0;
   readonly #floors: number[] = [];
-  /** The highest revision that each client was told of. */
+  /** The highest revision that each client has seen. */
   readonly #seen = new Map<string, number>();
   readonly #seenAtBegin: number[] = [];
 
@@ -70,15 +71,18 @@ export class Outcomes {
     this.#checkSession(operation, place);
   }
 
-  /** In a session nobody is left in the dark, but for who gave up and whose session was lost. */
+  /**
+   * Checks that a request in a session has a known outcome, unless the client gave up or the
+   * session was lost.
+   */
   #checkUnknown(operation: Operation): void {
     const { workload, told, tookMs, asked } = operation;
     if (told?.kind !== 'unknown' || !this.#parts.hasSession(workload)) return;
     if (told.code === 'ERR_CANCELLED' || told.code === 'ERR_SESSION_LOST') return;
     if (told.code === 'ERR_OUTCOME_UNKNOWN' && tookMs >= patienceMsMin) return;
-    // The library may have asked for the next keys before somebody waited for them.
+    // The library may have prefetched the keys before the caller requested them.
     if (asked.kind === 'keys' && told.code === 'ERR_OUTCOME_UNKNOWN') return;
-    // A sign of life is in no session: it may be given again as often as one likes.
+    // A renewal is idempotent and is not sent within a session.
     if (asked.kind === 'renew' && told.code === 'ERR_TIMEOUT' && tookMs >= patienceMsMin) return;
     throw new Violation(
       'outcome',

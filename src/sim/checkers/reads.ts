@@ -9,16 +9,22 @@ type Looking = Extract<Asked, { readonly kind: 'get' | 'stat' | 'list' | 'walk' 
 
 export type ReadsParts = {
   readonly tree: NaiveTree;
-  /** A revision at which some node's state stood, at or after this one: reads are answered there. */
+  /**
+   * Returns the first revision at or after this one that ends an entry. Reads are served from such
+   * states.
+   */
   readonly endOfRange: (revision: number) => number;
-  /** REV may have been answered without a quorum, after its time. */
+  /** Whether REV may have been answered without a quorum, after the timeout. */
   readonly mayBeStale: (operation: Operation) => boolean;
 };
 
 /**
- * `linearizable`: what a read of the newest state was told fits a state between the newest that anybody
- * knew of when it began and the newest there was when it ended; a read at a revision is told that state;
- * nobody hears of the future. `wait`: the first event that matches, and none earlier.
+ * Checks these rules:
+ *
+ * - `linearizable`: a read of the current state matches a state between the latest one known when
+ *   it started and the latest one applied when it completed. A read at a revision returns that
+ *   state. No read returns a future state.
+ * - `wait`: a wait returns the first matching event.
  */
 export class Reads {
   readonly #parts: ReadsParts;
@@ -27,7 +33,10 @@ export class Reads {
     this.#parts = parts;
   }
 
-  /** The earliest revision that a read can have seen, or `null` when nothing tells. */
+  /**
+   * Returns the earliest revision that the read can have seen, or `null` if the response does not
+   * constrain it.
+   */
   placeOf(operation: Operation, floor: number): number | null {
     const { asked, told, ceiling } = operation;
     if (told === null || told.kind === 'unknown') return null;
@@ -83,7 +92,7 @@ export class Reads {
     for (let revision = from; revision <= to; revision++) {
       const state = at === null ? revision : endOfRange(revision);
       if (!agrees({ ...told, state: undefined }, this.#answer(asked, state))) continue;
-      // What one node had, however old, binds nobody.
+      // A local read may be stale, so it does not constrain later operations.
       return least === undefined ? revision : null;
     }
     throw new Violation(
@@ -92,7 +101,7 @@ export class Reads {
     );
   }
 
-  /** What has to be told of the state at `revision`. */
+  /** Returns the expected response for the state at `revision`. */
   #answer(asked: Looking, revision: number): Told {
     const { tree } = this.#parts;
     if (asked.kind === 'walk') {
@@ -124,10 +133,10 @@ export class Reads {
   }
 }
 
-/** Refusals that say something of the state. */
+/** Errors that depend on the state of the tree. */
 const telling: readonly string[] = ['ERR_IS_DIRECTORY', 'ERR_NOT_DIRECTORY', 'ERR_NO_ENTRY'];
 
-/** The revision of the state that was read, where it is told. */
+/** Returns the revision of the state that was read, if the response includes it. */
 export const stateOf = (told: Told): number | null =>
   told.kind === 'value' || told.kind === 'names' || told.kind === 'files'
     ? (told.state ?? null)

@@ -8,13 +8,16 @@ import type { States } from './states.ts';
 
 const nothing = (): void => {};
 
-/** What a replica holds is what members hold at that index, by the same events; and in one life it never goes back. */
+/**
+ * Checks that a replica has the same state and events as the members at each index, and that its
+ * state never goes back within one instance.
+ */
 export class Replicas implements Witness {
   readonly #states: States;
   readonly #events: EventTable;
-  /** By the id and the start of each. */
+  /** Keyed by node id and boot number. */
   readonly #lives = new Map<string, NodeLog>();
-  /** The last index that each life found in its log. */
+  /** The last index that each instance recovered from its log. */
   readonly #recovered = new Map<string, number>();
 
   constructor(states: States, events: EventTable) {

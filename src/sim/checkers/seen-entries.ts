@@ -2,23 +2,26 @@ import { type Membership, sameBytes, sameMembership } from '../../base/index.ts'
 import type { Entry, EntryPayload, Position } from '../../raft/index.ts';
 import { Violation } from '../witness.ts';
 
-/** An entry that some node asked its log for. Of one index and term there is one, with one before it. */
+/**
+ * An entry that some node submitted to its log. An index and a term identify one entry and its
+ * predecessor.
+ */
 export type Made = {
   readonly index: number;
   readonly term: number;
-  /** `null` on the root alone, which stands before every log. */
+  /** `null` only for the root, which precedes every log. */
   readonly previous: Made | null;
   /** The first entry of this term in this log. */
   readonly termStart: Made;
-  /** `null`: it was there when its first node was first seen. */
+  /** `null` if the entry already existed when its first node was first observed. */
   payload: EntryPayload | null;
-  /** What it makes of the membership; `null`: nothing. */
+  /** The membership that the entry sets, if any. */
   membership: Membership | null;
-  /** One bit for each node that had it durable at some time. */
+  /** One bit for each node on which the entry was ever durable. */
   holders: number;
 };
 
-/** `5@2`: index 5 of term 2. */
+/** Formats a log position: `5@2` is index 5 in term 2. */
 export const placeText = ({ index, term }: { readonly index: number; readonly term: number }) =>
   `${index}@${term}`;
 
@@ -44,13 +47,14 @@ function makeRoot(): Made {
 }
 
 /**
- * All entries that any node ever asked its log for. `logMatching`: an index and a term name one
- * payload everywhere, and one entry before it; so a log is known by its last position alone.
+ * All entries that any node ever submitted to its log. Checks the rule `logMatching`: an index and
+ * a term identify the same payload and predecessor on every node, so the last position identifies a
+ * whole log.
  */
 export class SeenEntries {
   readonly #byIndex: Made[][] = [];
 
-  /** Stands before every log. */
+  /** The sentinel that precedes every log. */
   get root(): Made {
     return root;
   }
@@ -63,7 +67,7 @@ export class SeenEntries {
     return null;
   }
 
-  /** @param who  for the text of a violation. */
+  /** @param nodeName  names the node in a violation message. */
   add(entry: Entry, previous: Made, who: string): { readonly made: Made; readonly fresh: boolean } {
     const known = this.find(entry);
     if (known === null) return { made: this.#make(entry, entry, previous, who), fresh: true };
@@ -84,7 +88,7 @@ export class SeenEntries {
     return { made: known, fresh: false };
   }
 
-  /** The first entry of a cluster, which was there before anybody looked. */
+  /** Registers the bootstrap entry of a cluster, which is written before observation starts. */
   first(at: Position, membership: Membership): Made {
     const made = this.#make(at, null, root, 'the founder');
     made.membership = membership.voters.length > 0 ? membership : null;

@@ -3,68 +3,79 @@ import type { LifeName } from '../witness.ts';
 
 type Machine = LifeName['on'];
 
-/** The last start of a node that another one heard, and since when and until when. */
+/** The latest instance of a node that a peer has heard from, and the period of contact. */
 type Heard = { readonly start: LifeName; readonly sinceMs: number; untilMs: number };
 
 type Known = ReadonlyMap<NodeId, Readonly<Heard>>;
 
-/** A node on an older copy of its folder, until it takes part. */
+/** A node on an older copy of its data directory that has not yet participated. */
 type Older = {
   readonly id: NodeId;
   readonly copiedMs: number;
   start: { readonly life: LifeName; readonly atMs: number } | null;
-  /** With whom it exchanged a word since that start. */
+  /** The peers that it has exchanged messages with since that start. */
   readonly met: Set<NodeId>;
 };
 
-/** A node that runs on says so every 10 s, by a clock that may be slow, and others write it down with their own word. */
+/**
+ * A running node announces its progress every 10 s on a clock that may be slow, and peers persist
+ * it together with their own announcement.
+ */
 const runsOnWithinMs = 25_000;
 
-/** Who is linked with the node itself for so long beside a copy knows that both live; a link that ends before was maybe dead. */
+/**
+ * A peer that stays connected to the original this long after a copy started knows that both are
+ * alive. A connection that closes sooner may already have been dead.
+ */
 const staleLinkMs =
   (limits.peerQuietTimesMax + 1) * limits.peerQuietMs + 2 * limits.peerRedialMsMax;
 
 /**
- * Who can tell that the folder of a node is an older copy: whoever heard a later start of it, or the same one for long
- * enough after the copy was made. While all of these are away nobody can, and what it promised since is lost.
+ * Determines which peers can detect that a node's data directory is an older copy: those that heard
+ * from a later instance, or from the same instance long enough after the copy was taken. While all
+ * of them are absent, the rollback is undetectable and the node's later promises are lost.
  */
 export class Starts {
   readonly #now: () => number;
   readonly #savedWithinMs: (id: NodeId) => number;
   readonly #last = new Map<NodeId, LifeName>();
-  /** By who heard, what its folder knows. */
+  /** For each node, what its data directory records about its peers. */
   readonly #known = new Map<NodeId, Map<NodeId, Heard>>();
   readonly #ended = new WeakSet<LifeName>();
-  /** By machine. */
   readonly #older = new Map<Machine, Older>();
 
-  /** `savedWithinMs`: whoever heard of a start for so long has it on its disk. */
+  /**
+   * @param savedWithinMs  the time after which a node has persisted that it heard from an instance.
+   */
   constructor(now: () => number, savedWithinMs: (id: NodeId) => number) {
     this.#now = now;
     this.#savedWithinMs = savedWithinMs;
   }
 
-  /** What a copy made now of this node's folder knows of the others. */
+  /** Returns what a copy of this node's data directory, taken now, would record about its peers. */
   knownTo(id: NodeId): Known {
     return new Map([...(this.#known.get(id) ?? [])].map(([of, heard]) => [of, { ...heard }]));
   }
 
-  /** `known`: as `knownTo` said then. */
+  /** Restores the records that `knownTo` returned when the copy was taken. */
   putBack(id: NodeId, known: Known): void {
     this.#known.set(id, new Map([...known].map(([of, heard]) => [of, { ...heard }])));
   }
 
-  /** The folder of this machine is what that of `id` was at `copiedMs`. */
+  /** Records that the machine holds the data directory of `id` as of `copiedMs`. */
   isOn(machine: Machine, id: NodeId, copiedMs: number): void {
     this.#older.set(machine, { id, copiedMs, start: null, met: new Set() });
   }
 
-  /** It goes on elsewhere, on a copy, from its last start on. */
+  /** Records that the node has continued on a copy on another machine since its last start. */
   movedFrom(machine: Machine, id: NodeId): void {
     this.isOn(machine, id, this.#last.get(id)?.openedMs ?? this.#now());
   }
 
-  /** Of a start on an older copy nobody hears a frame before it takes part. */
+  /**
+   * An instance on an older copy sends no frames until it participates, so it does not yet count as
+   * the latest.
+   */
   started(life: LifeName): void {
     const older = this.#older.get(life.on);
     if (older?.id !== life.node) {
@@ -86,7 +97,7 @@ export class Starts {
     else known.set(from, { start, sinceMs: this.#now(), untilMs: this.#now() });
   }
 
-  /** Word of what `peer` knows reached this start. */
+  /** Records that this instance has received the start records of `peer`. */
   met(life: LifeName, peer: NodeId): void {
     const older = this.#older.get(life.on);
     if (older?.start?.life === life) older.met.add(peer);
@@ -96,12 +107,15 @@ export class Starts {
     this.#ended.add(life);
   }
 
-  /** Whether it runs on an older copy, and has taken no part. */
+  /** Returns true if the instance runs on an older copy and has not participated. */
   isOlder(life: LifeName): boolean {
     return this.#older.get(life.on)?.start?.life === life;
   }
 
-  /** Of those that this start has met, one that can tell; `null`: nobody could. */
+  /**
+   * Returns a peer that this instance has met and that can detect the rollback, or `null` if there
+   * is none.
+   */
   teller({ node, on }: LifeName): NodeId | null {
     const older = this.#older.get(on);
     for (const peer of older?.met ?? []) {
@@ -122,12 +136,15 @@ export class Starts {
     );
   }
 
-  /** The copy was made of the start before: what is forgotten may be a vote in a term that still goes on. */
+  /**
+   * Returns true if the copy was taken during the previous instance. The node may then have
+   * forgotten a vote in the current term.
+   */
   isYoung({ node, on }: LifeName): boolean {
     return (this.#last.get(node)?.openedMs ?? 0) < (this.#older.get(on)?.copiedMs ?? 0);
   }
 
-  /** From now on its folder is what the node has. */
+  /** Records that the copy is now the node's real data directory. */
   takesPart({ node, on }: LifeName): void {
     const start = this.#older.get(on)?.start ?? null;
     if (start !== null) this.#last.set(node, start.life);

@@ -7,8 +7,11 @@ import type { NodeLog } from './node-log.ts';
 type Kept = { readonly view: TreeState; readonly node: string };
 
 /**
- * `lineage`: nobody founds a second cluster. `digest`: equal applied index, equal state (T2). `stateMachine`: what is
- * applied, and the revision with it, never goes back in one life.
+ * Checks these rules:
+ *
+ * - `lineage`: no node bootstraps a second cluster.
+ * - `digest`: nodes with the same applied index have the same state (T2).
+ * - `stateMachine`: the applied index and the revision never decrease within one instance.
  */
 export class States {
   readonly #byIndex = new Map<number, Kept>();
@@ -59,7 +62,7 @@ export class States {
   }
 }
 
-/** Compares whatever the digest covers, without making one. */
+/** Compares everything that the digest covers, without computing it. */
 function sameState(a: TreeState, b: TreeState): boolean {
   if (a === b) return true;
   const x = a.filesDigest;
@@ -85,7 +88,7 @@ function sameState(a: TreeState, b: TreeState): boolean {
   );
 }
 
-/** Nodes that have applied the same hold the same. */
+/** Returns true if all these nodes have the same state. */
 export function doAgree(nodes: readonly NodeHandle[]): boolean {
   const [first, ...others] = nodes.map((node) => node.view());
   return others.every((view) => first !== undefined && sameState(view, first));

@@ -10,27 +10,37 @@ import { faultOf } from './watches.ts';
 type WatchRequest = Extract<NativeRequest, { readonly kind: 'watch' }>;
 type Events = Extract<NativeReply, { readonly kind: 'events' }>;
 
-/** One watch on one connection, as it stands on the wire. */
+/** One watch on one connection, as seen on the wire. */
 type Stream = {
   readonly request: WatchRequest;
   readonly name: string;
   /** Events the node may still send. */
   credits: number;
-  /** What was sent, each with one word about progress: all that matches up to there was sent. */
+  /**
+   * The messages sent. Each has a progress revision, up to which all matching events have been
+   * sent.
+   */
   readonly pieces: Events[];
 };
 
 /**
- * `stream`: each watch of the native protocol as the node sends it, without the library, which would hide
- * a repeat or a mark that is ahead. After etcd's validators of watches: *ordered* and *unique* (revisions
- * rise), *filtered* (all match), *bookmarkable* (nothing at or below a word about progress comes after it),
- * *reliable* (whatever matches up to that word was sent before it), *resumable* (from the revision asked
- * for on, or "forgotten", and only if it is), *atomic* (a mark never stands inside a transaction; of the
- * events of one everybody is told of all that match, or the stream ends and is resumed inside), kind and
- * body are the event's own, and what is shown as standing there *before* did. And no more events than the
- * client gave credits for.
+ * Checks the rule `stream` on native watches at the wire level, because the client library would
+ * hide a duplicate event or a premature progress mark. The properties follow etcd's watch
+ * validators:
  *
- * @see https://github.com/etcd-io/etcd/blob/main/tests/robustness/validate/watch.go  the rules
+ * - Ordered and unique: revisions increase.
+ * - Filtered: every event matches the glob.
+ * - Bookmarkable: no event at or below a progress revision is sent after it.
+ * - Reliable: every matching event up to a progress revision is sent before it.
+ * - Resumable: the stream starts at the requested revision, or fails as compacted only if that
+ *   revision is compacted.
+ * - Atomic: a progress mark never falls inside a transaction. The client receives all its matching
+ *   events, unless the stream ends and is resumed inside it.
+ *
+ * In addition, the kind, body and previous body of each event are correct, and the node never
+ * exceeds the client's credits.
+ *
+ * @see https://github.com/etcd-io/etcd/blob/main/tests/robustness/validate/watch.go
  */
 export class Streams implements NativeTap {
   readonly #counts: Counts;
@@ -72,9 +82,9 @@ export class Streams implements NativeTap {
   };
 
   /**
-   * The run is over: what was sent, against all that happened.
+   * Checks all sent messages against the event history, at the end of the run.
    *
-   * @param endOfRange  the last revision of the entry that a revision belongs to.
+   * @param endOfRange  returns the last revision of the entry that produced a revision.
    */
   check(tree: NaiveTree, endOfRange: (revision: number) => number): void {
     for (const stream of this.#all) {
@@ -102,7 +112,7 @@ export class Streams implements NativeTap {
   }
 
   #begin(connection: object, request: WatchRequest): void {
-    // A bad glob is refused.
+    // The server rejects an invalid glob.
     if (compileGlob(request.glob) === null) return;
     const name = `stream ${this.#counts.streams++} on ${request.glob} from ${request.from}`;
     const stream: Stream = { request, name, credits: request.credits, pieces: [] };

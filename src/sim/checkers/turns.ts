@@ -5,9 +5,10 @@ import type { NaiveTree } from './naive/tree.ts';
 import { operationText } from './text.ts';
 
 /**
- * `fence`: what took effect under a lock was written by who was first in its queue then, so tokens
- * never fall along the writes of one lock, whenever they were sent: one of a past holder is refused. And a lock
- * that was told as held was held: its file was made at its token.
+ * Checks the rule `fence`: a write guarded by a lock succeeds only if its client is first in the
+ * lock's queue at that revision. Tokens therefore never decrease across the writes under one lock,
+ * whenever they were sent, and a former holder's write is rejected. A lock reported as held really
+ * was held: its file was created at the revision of its token.
  */
 export function checkTurns(
   { guarded, holds }: History,
@@ -37,7 +38,7 @@ export function checkTurns(
 
 const isTurn = (path: string): boolean => path.startsWith('/turns/');
 
-/** Those that took effect, in the order of their revisions. */
+/** Returns the successful writes in revision order. */
 function inOrder(
   guarded: readonly GuardedWrite[],
   counts: Pick<Counts, 'turnsFenced' | 'turnsWritten'>,
@@ -54,6 +55,6 @@ function inOrder(
   return done.sort((a, b) => a.at - b.at);
 }
 
-/** The token of who was first in the queue after `revision`; `null`: it was empty. */
+/** Returns the first token in the queue after `revision`, or `null` if the queue was empty. */
 const firstIn = (tree: NaiveTree, folder: string, revision: number): number | null =>
   tree.walk(`${folder}/*`, revision)[0]?.[1].created ?? null;

@@ -1,4 +1,5 @@
-// Sessions and leases as the page on the data model tells them, and what each command has to answer.
+// A reference model of sessions and leases, written from the data model page. It predicts the reply
+// to each command.
 import {
   type ErrorCode,
   fileLeaseWindow,
@@ -13,16 +14,19 @@ import { NaiveTree } from './tree.ts';
 export type NaiveLease = {
   readonly id: number;
   readonly lengthMs: number;
-  /** Who opened it. */
+  /** The name of the client that created the lease. */
   readonly owner: string;
-  /** 0: a lease without answers. */
+  /** 0 for a lease that is not a session and caches no replies. */
   readonly window: number;
   ackedBelow: number;
-  /** By request number. */
+  /** Cached replies, by request number. */
   readonly answers: Map<number, Reply>;
 };
 
-/** How a command stood to its session. */
+/**
+ * How the session classifies a request: new, already answered, session lost, or invalid request
+ * number.
+ */
 export type Standing = 'new' | 'answered' | 'lost' | 'number';
 
 export type Expected = {
@@ -30,31 +34,34 @@ export type Expected = {
   readonly reply: Reply;
 };
 
-/** Refusals whose reasons are not judged here: sizes, slots, bounds of the cluster. */
+/**
+ * Rejections that the model accepts without checking their cause: sizes, slots and cluster limits.
+ */
 const unjudged: readonly ErrorCode[] = [
   'ERR_TOO_LARGE',
   'ERR_BAD_SLOT',
   'ERR_UNKNOWN_VERB',
   'ERR_OVERLOADED',
 ];
-/** Refusals that leave no note. */
+/** Returns true for commands whose rejection is not recorded in `/ctl/err`. */
 const isQuiet = ({ kind }: Command): boolean =>
   kind === 'grant' || kind === 'revoke' || kind === 'expire' || kind === 'checkpoint';
 
 type At = { readonly index: number; readonly term: number };
 
-/** All leases of a cluster, and its naive tree. */
+/** The reference model of a cluster: its leases and its tree. */
 export class Book {
   readonly tree = new NaiveTree();
   readonly leases = new Map<number, NaiveLease>();
-  /** Who asks, by name; `null`: the cluster itself. */
+  /** The name of the requesting client, or `null` for the cluster itself. */
   #name: string | null = null;
   readonly #hasLease = (id: number): boolean => this.#lease(id) !== null;
 
   /**
-   * Does to the tree what the command has to do, and says what it has to be answered.
+   * Applies the command to the model and returns the expected reply.
    *
-   * @param given  the answer of the code under test: it is believed where this book does not judge.
+   * @param given the reply of the code under test, which is trusted for cases that the model does
+   * not cover.
    */
   take(at: At, envelope: CommandEnvelope, given: Reply): Expected {
     this.tree.begin(envelope);
@@ -85,7 +92,10 @@ export class Book {
     return lease === null || lease.window === 0 ? null : lease;
   }
 
-  /** Nobody else's, unless an operator asks, or who needs no secret. */
+  /**
+   * Returns the lease if the requester may use it: its owner, an operator, the cluster, or a client
+   * that needs no secret.
+   */
   #lease(id: number): NaiveLease | null {
     const lease = this.leases.get(id);
     const may = [null, '', 'operator', lease?.owner].includes(this.#name);
@@ -97,7 +107,7 @@ export class Book {
   }
 
   #refused(code: ErrorCode): Reply {
-    // Why it was refused may be said in other words.
+    // The detail is omitted because its wording may differ.
     return { kind: 'refused', code, revision: this.#revision } as Reply;
   }
 
@@ -146,7 +156,7 @@ export class Book {
         for (const id of command.leases) if (this.leases.has(id)) this.#end(id);
         return this.#applied();
       case 'checkpoint':
-        // Deadlines are judged by their effect, in `LeaseClock`.
+        // `LeaseChecker` checks deadlines by their effect.
         return command.term === at.term ? this.#applied() : this.#refused('ERR_BAD_ARGUMENT');
       case 'takeKeys':
         return takeKeys(this.tree, command);
@@ -154,7 +164,7 @@ export class Book {
       case 'publish':
       case 'raiseVersion':
       case 'unreadable':
-        // What nodes say of themselves is not judged.
+        // The model does not cover the commands that nodes issue themselves.
         return given;
       default:
         return unreachable(command);

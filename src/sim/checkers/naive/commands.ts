@@ -1,10 +1,10 @@
-// What each write of a command does to the naive tree, or why it does nothing.
+// The effect of each kind of write on the naive tree, or the reason why it is rejected.
 import { type ErrorCode, textOf, utf8 } from '../../../base/index.ts';
 import { errorFile, type Path, parsePath } from '../../../paths/index.ts';
 import type { Command, Compare, Operation, OperationResult, Write } from '../../../tree/index.ts';
 import type { NaiveTree } from './tree.ts';
 
-/** What /ctl/err says of each refusal. */
+/** The text that `/ctl/err` contains after each kind of rejection. */
 export const notes: Partial<Record<ErrorCode, string>> = {
   ERR_REV_MISMATCH: 'rev mismatch',
   ERR_NOT_DIRECTORY: 'not a directory',
@@ -21,7 +21,7 @@ export type Done =
   | { readonly code: ErrorCode }
   | { readonly code: null; readonly value: number | null };
 
-/** Whether a lease is there for who asks. */
+/** Returns true if the lease exists and the requester may use it. */
 export type HasLease = (lease: number) => boolean;
 
 const done: Done = { code: null, value: null };
@@ -78,7 +78,10 @@ function count(
   return outcome.code === null ? { code: null, value: value + 0 } : outcome;
 }
 
-/** Why a write after revision `at` is refused: a file above, then the guard, then a directory in the way. */
+/**
+ * Returns the error for a write after revision `at`, or `null`. It checks for a file among the
+ * ancestors, then the guard, then for a directory at the path.
+ */
 export function misplaced(
   tree: NaiveTree,
   path: Path,
@@ -103,7 +106,9 @@ export type Transacted =
       readonly results: readonly OperationResult[];
     };
 
-/** All of one branch; on a refusal the caller takes back what was done. */
+/**
+ * Runs one branch of a transaction. On a rejection, the caller must roll back its partial effects.
+ */
 export function transact(tree: NaiveTree, hasLease: HasLease, command: Transaction): Transacted {
   const succeeded = command.compares.every((compare) => holds(tree, compare));
   const results: OperationResult[] = [];
@@ -122,7 +127,7 @@ function operate(
 ): OperationResult | { readonly code: ErrorCode } {
   if (operation.kind === 'get') {
     const file = tree.fileAt(operation.path);
-    // Who wrote it is not told here.
+    // A read within a transaction does not report the author.
     const read = file && { ...file, by: undefined, wallSeconds: undefined };
     return { kind: 'read', file: read } as unknown as OperationResult;
   }
@@ -171,7 +176,7 @@ function orderOf(a: Uint8Array, b: Uint8Array): number {
   }
 }
 
-/** A refusal leaves a note, or a nop where it has no place. */
+/** Records a rejection in `/ctl/err`, or emits a nop if that path cannot be written. */
 export function leaveNote(tree: NaiveTree, code: ErrorCode): void {
   if (misplaced(tree, errorFile, -1) !== null) tree.nop();
   else tree.set(errorFile, utf8(notes[code] ?? code), 0);

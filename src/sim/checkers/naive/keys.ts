@@ -1,10 +1,10 @@
-// What a request for keys has to do and to answer, in the first epoch of a cluster.
+// The expected effect of a request for keys and its reply, in the first epoch of a cluster.
 import { textOf, utf8 } from '../../../base/index.ts';
 import { path } from '../../../paths/index.ts';
 import type { Command, Reply } from '../../../tree/index.ts';
 import type { NaiveTree } from './tree.ts';
 
-/** Of a space that is there, or of a new one without a start of its own. */
+/** Takes keys from an existing key space, or from a new one with the default start value. */
 export function takeKeys(
   tree: NaiveTree,
   { space, form, count, random }: Extract<Command, { kind: 'takeKeys' }>,

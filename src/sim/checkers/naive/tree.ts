@@ -19,36 +19,36 @@ export type NaiveFile = Authorship & {
   readonly lease: number;
 };
 
-/** What a path held from a revision on; `null`: nothing. */
+/** The file at a path from this revision on, or `null` if it was deleted. */
 type Version = { readonly revision: number; readonly file: NaiveFile | null };
 
 /**
- * The tree, written a second time and differently: a list of all events, and of each path all that ever stood there.
- * So it answers for every revision.
+ * An independent implementation of the tree: a list of all events, and all versions of each path.
+ * It can therefore be read at any revision.
  */
 export class NaiveTree {
   readonly #events: Event[] = [];
   readonly #versions = new Map<string, Version[]>();
-  /** By directory: the paths below it that ever held a file. */
+  /** Maps a directory to all paths below it that ever held a file. */
   readonly #below = new Map<string, Path[]>();
-  /** By glob; forgotten when a new path comes. */
+  /** Caches the paths that match each glob. Cleared when a new path is added. */
   readonly #matches = new Map<string, readonly Path[]>();
   readonly #shown: Shown[] = [];
   /** The revision before the last command. */
   #before = 0;
-  /** Of the last command. */
+  /** The author and time of the last command. */
   #authorship: Authorship = { by: null, wallSeconds: 0 };
 
   get revision(): number {
     return this.#events.length;
   }
 
-  /** What the last command did. */
+  /** The events of the last command. */
   get events(): readonly Event[] {
     return this.#events.slice(this.#before);
   }
 
-  /** What one command does is done from here on, and can be taken back. */
+  /** Starts a command, whose changes can be rolled back. */
   begin({ by, wallSeconds }: Authorship): void {
     this.#authorship = { by, wallSeconds };
     this.#before = this.revision;
@@ -79,7 +79,7 @@ export class NaiveTree {
     this.#take('nop', rootPath, noBytes);
   }
 
-  /** An event that is taken as it is. */
+  /** Applies an event without checking it. */
   follow({ kind, path, body }: Pick<Event, 'kind' | 'path' | 'body'>): void {
     if (kind === 'set') this.set(path, body, 0);
     else if (kind === 'delete') this.delete(path);
@@ -125,20 +125,23 @@ export class NaiveTree {
     });
   }
 
-  /** In walk order. */
+  /** Returns the paths attached to a lease, in walk order. */
   filesOf(lease: number): Path[] {
     const paths = [...this.#versions.keys()] as Path[];
     return paths.filter((path) => this.fileAt(path)?.lease === lease).sort(comparePaths);
   }
 
-  /** Whether the last command took from this lease the only file that it had. */
+  /** Returns true if the last command removed the last file of this lease. */
   hasLost(lease: number): boolean {
     const isOf = (path: Path, revision: number) => this.fileAt(path, revision)?.lease === lease;
     const had = this.events.some(({ path, revision }) => isOf(path, revision - 1));
     return had && this.filesOf(lease).length === 0;
   }
 
-  /** An event as clients are shown it. Not to be taken back any more. */
+  /**
+   * Returns an event as clients see it. The result is cached, so the event must not be rolled back
+   * afterwards.
+   */
   shown(revision: number): Shown | undefined {
     const event = this.#events[revision - 1];
     if (event !== undefined && this.#shown[revision] === undefined) {
@@ -151,12 +154,12 @@ export class NaiveTree {
     return this.#shown[revision];
   }
 
-  /** What a watch is told from one revision to another, both included. */
+  /** Yields the events that a watch receives between two revisions, inclusive. */
   *matching(glob: string, from: number, to = this.revision): Generator<Shown> {
     const pattern = must(compileGlob(glob), 'what was answered was a glob');
     for (let revision = Math.max(1, from); revision <= to; revision++) {
       const event = this.#events[revision - 1];
-      // A nop matches what matches its path, `/`.
+      // A nop has the path `/` and matches like any other event.
       if (event !== undefined && pattern.matches(event.path)) yield this.shown(revision) as Shown;
     }
   }
@@ -178,11 +181,11 @@ export class NaiveTree {
   }
 }
 
-/** As the library says it. */
+/** Converts authorship to the form that the client library reports. */
 export const toldBy = ({ by, wallSeconds }: Authorship): WrittenBy | null =>
   by && { name: by.name, address: by.address, time: wallSeconds * 1000 };
 
-/** How many of these, which rise, are of `revision` or before. */
+/** Counts the items at or before `revision` in a list sorted by revision. */
 export function countThrough(
   list: readonly { readonly revision: number }[],
   revision: number,
