@@ -35,20 +35,20 @@ import {
   sessionsVersion,
 } from './types.ts';
 
-/** What a change did. The state before it stays valid and unchanged. */
+/** The result of applying a change. The previous state remains valid and unchanged. */
 export type Applied = {
   readonly state: TreeState;
   /** `null` unless the change was a command. */
   readonly reply: Reply | null;
-  /** In revision order, each with a revision of its own, the last at `state.revision`. */
+  /** In revision order, one revision per event. The last event has `state.revision`. */
   readonly events: readonly Event[];
 };
 
 /**
- * The state after `change`, the same on every node. It takes the next index; bodies are kept as
- * they are, so nobody may write into them afterwards.
+ * Applies `change`, which must have the next log index, and returns the same result on every node.
+ * Values are stored without copying, so the caller must not modify them afterwards.
  *
- * Nothing that a client can write makes it assert: what has no place in the tree is refused.
+ * Client input never triggers an assertion: an invalid command is rejected.
  */
 export function apply(state: TreeState, change: Change): Applied {
   assert(change.index === state.appliedIndex + 1, 'entries are applied in order, each once');
@@ -70,7 +70,7 @@ export function apply(state: TreeState, change: Change): Applied {
 function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope): Applied {
   const { behaviourVersion } = state;
   if (given.command.kind === 'takeKeys' && behaviourVersion < authorsVersion) {
-    // For members of releases before that it is unreadable, and leaves the same.
+    // Earlier releases decode this command as unreadable, so it must produce the same state here.
     const why = badMutation('This cluster gives keys from `doozer finish-upgrade` on');
     return refuse(state, change, unreadable(given), { ...why, code: 'ERR_UNKNOWN_VERB' });
   }
@@ -95,7 +95,9 @@ function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope)
   return finish(draft, state, change, settledBy(state, command), outcome);
 }
 
-/** How members of earlier releases decode an envelope with an author, or a command that they do not know. */
+/**
+ * Returns what earlier releases decode from an envelope that has an author or an unknown command.
+ */
 const unreadable = ({ origin }: CommandEnvelope): CommandEnvelope => ({
   ...{ origin, session: noSession, seq: 0, ackedBelow: 0, ...byNobody },
   command: { kind: 'unreadable' },
@@ -124,7 +126,7 @@ const isOfSessionsVersion = (command: Command): boolean => {
   }
 };
 
-/** Nothing is done but to say why: of what the command had begun, nothing is kept. */
+/** Rejects the command: discards its partial changes and records only the reason. */
 function refuse(
   state: TreeState,
   change: Change,
@@ -145,7 +147,7 @@ const noRoomForReply = ({ limits: { sessionReplyBytesMax } }: TreeState): Refusa
   detail: `What the session has read and not acknowledged has more than ${sessionReplyBytesMax} bytes`,
 });
 
-/** What a write leaves alone. */
+/** The fields of the state that ordinary writes do not change. */
 type Settings = Pick<
   TreeState,
   'lineage' | 'name' | 'limits' | 'behaviourVersion' | 'membership' | 'membershipInForce'
@@ -160,12 +162,14 @@ function finish(
 ): Applied {
   if (before.behaviourVersion >= authorsVersion) draft.endUnused();
   const { events, revision } = draft;
-  // Spelled out, since copying a state of so many fields by spreading it took a fifth of a write.
+  // Fields are listed explicitly because spreading this large object took a fifth of the time of a
+  // write.
   const state: TreeState = {
     revision,
     appliedIndex: index,
     appliedTerm: term,
-    // A new leader may stamp less than the last one did; cluster time never falls (T5).
+    // A new leader's timestamps may be lower than its predecessor's, but cluster time never
+    // decreases (T5).
     clusterTime: Math.max(before.clusterTime, time) as ClusterTime,
     files: draft.files,
     directories: draft.directories,
@@ -190,15 +194,15 @@ function finish(
 }
 
 /**
- * Leaves a note at the refused command's revision. Where clients have made the note impossible (/ctl
- * is a file, or /ctl/err a directory), the revision is taken all the same, by a nop.
+ * Writes the refusal's note to /ctl/err. If that is impossible (/ctl is a file, or /ctl/err is a
+ * directory), a nop consumes the revision instead.
  */
 function noteRefusal(draft: Draft, { note }: Refusal): void {
   if (canHoldFile(draft, errorFile)) draft.set(errorFile, utf8(note));
   else draft.nop();
 }
 
-/** On a refusal the draft may hold a part of the command, and is of no use any more. */
+/** After a refusal the draft may contain partial changes and must be discarded. */
 function applyCommand(
   draft: Draft,
   state: TreeState,
@@ -252,7 +256,10 @@ function applyCommand(
 
 const applied = ({ revision }: Draft): Reply => ({ kind: 'applied', revision });
 
-/** A refusal without a note: what concerns leases only takes no revision, done or not. */
+/**
+ * Builds a refusal that writes no note, because commands that affect only leases never take a
+ * revision. `detail` is hashed into the digest, so its wording is frozen (see `Refusal`).
+ */
 const quietly = ({ revision }: TreeState, code: ErrorCode, detail: string): Reply => ({
   kind: 'refused',
   code,
@@ -291,7 +298,10 @@ function grant(
   return { kind: 'granted', revision: draft.revision, lease: id };
 }
 
-/** The log holds it in the leader's own term, or its word is void: another leader may have renewed. */
+/**
+ * Applies only in the term of the leader that proposed it, because a later leader may have renewed
+ * the leases.
+ */
 function expire(
   draft: Draft,
   state: TreeState,
@@ -329,7 +339,7 @@ function checkpoint(
 type Found = Extract<Command, { kind: 'found' }>;
 type Publish = Extract<Command, { kind: 'publish' }>;
 
-/** Founds a cluster once: all of its first files are written, or none is. */
+/** Bootstraps the cluster, at most once. The initial files are written atomically. */
 function found(draft: Draft, state: TreeState, command: Found): Refusal | null {
   if (state.lineage !== null) return badMutation(`Cluster "${state.name}" is founded already`);
   const ruled = founded(state, command);
@@ -342,7 +352,7 @@ function found(draft: Draft, state: TreeState, command: Found): Refusal | null {
   return null;
 }
 
-/** The state with what the command settles. */
+/** Returns the state with the cluster settings of the bootstrap command. */
 const founded = (
   state: TreeState,
   { lineage, name, limits, behaviourVersion }: Found,
@@ -355,10 +365,10 @@ const founded = (
 });
 
 /**
- * Writes what a member says of itself, and nothing for a node that is none any more: its last words
- * may be committed after its removal, and would stay for ever. A file that has no place (a client's
- * file stands in the way) is passed over, since a pulse that wrote /ctl/err would drown every other
- * note.
+ * Writes a member's status files. Ignores nodes that are no longer members: their last update may
+ * commit after their removal, and the files would never be deleted. A file whose path is blocked by
+ * a client's file is skipped silently, because a heartbeat that wrote /ctl/err would overwrite
+ * every other note.
  */
 function publish(draft: Draft, state: TreeState, { node, files }: Publish): void {
   if (!isMember(state.membership, node) && !isMember(state.membershipInForce, node)) return;

@@ -1,14 +1,17 @@
-// Who did something, and how a snapshot says it.
+// Authors of writes, and their encoding in snapshots.
 import type { ByteReader, ByteWriter } from './bytes.ts';
 import type { Author, Authorship } from './types.ts';
 
-/** Who shows the read-write secret of the nodes. */
+/** The name of a client that authenticates with the nodes' read-write secret. */
 export const operatorName = 'operator';
 
-/** What the cluster does by itself. */
+/** The authorship of changes that the cluster makes itself. */
 export const byNobody: Authorship = { by: null, wallSeconds: 0 };
 
-/** More clients than write at a time; beyond, each has one object more. */
+/**
+ * Cache size, well above the usual number of concurrent writers. Exceeding it only costs extra
+ * objects.
+ */
 const knownMax = 4096;
 const known = new Map<string, KnownAuthor>();
 
@@ -28,18 +31,24 @@ class KnownAuthor implements Author {
   }
 }
 
-/** What stands for an author in digests: mixing both texts anew for each write would cost more than the rest of them. */
+/**
+ * Returns the hash that represents an author in digests. It is cached because hashing both strings
+ * on every write would cost more than the rest of the digest.
+ */
 export const markOf = (author: Author): number =>
   author instanceof KnownAuthor ? author.mark : markOfText(`${author.name}\n${author.address}`);
 
-/** FNV-1a of 32 bits, over the characters' codes. */
+/** 32-bit FNV-1a over the character codes. */
 function markOfText(text: string): number {
   let mark = 0x811c9dc5;
   for (let i = 0; i < text.length; i++) mark = Math.imul(mark ^ text.charCodeAt(i), 0x01000193);
   return mark;
 }
 
-/** One object for all that a client writes. Nobody can tell but by what it costs. */
+/**
+ * Returns an interned author, so that a client's writes share one object. This only affects
+ * performance.
+ */
 export function authorOf(name: string, address: string): Author {
   const key = `${name} ${address}`;
   const found = known.get(key);
@@ -51,8 +60,8 @@ export function authorOf(name: string, address: string): Author {
 }
 
 /*
- * In a snapshot: 0 for nobody; 1 for who was named last before; or 2, name and address. Then, unless it is nobody, the
- * seconds.
+ * Snapshot encoding: 0 for no author, 1 for the same author as the previous record, or 2 followed
+ * by the name and address. After 1 or 2 comes the time in seconds.
  */
 
 export class AuthorWriter {
@@ -75,12 +84,12 @@ export class AuthorWriter {
 export class AuthorReader {
   #last: Author | null;
 
-  /** @param last  who was named last before what is read. */
+  /** @param last  the author of the previous record. */
   constructor(last: Author | null = null) {
     this.#last = last;
   }
 
-  /** The seconds are next, unless it is nobody. */
+  /** If the result is not `null`, the caller must read the time in seconds next. */
   read(reader: ByteReader): Author | null {
     const kind = reader.byte();
     if (kind === 0) return null;

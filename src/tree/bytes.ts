@@ -1,7 +1,7 @@
 import { assert, copyBytes, noBytes, textAt, utf8 } from '../base/index.ts';
 import type { Slabs } from './slabs.ts';
 
-/** Collects bytes; `bytes()` gives a copy of what was collected. */
+/** A growable byte buffer. `bytes()` returns a copy of its contents. */
 export class ByteWriter {
   #buffer = new Uint8Array(256);
   #length = 0;
@@ -14,7 +14,10 @@ export class ByteWriter {
     return this.#buffer.slice(0, this.#length);
   }
 
-  /** What `read` makes of them where they stand: the first `length` of `bytes`, which it may not keep. */
+  /**
+   * Calls `read` with the internal buffer and the number of valid bytes, without copying. `read`
+   * must not retain the buffer.
+   */
   lent<T>(read: (bytes: Uint8Array, length: number) => T): T {
     return read(this.#buffer, this.#length);
   }
@@ -28,9 +31,7 @@ export class ByteWriter {
     this.#buffer[this.#length++] = value;
   }
 
-  /**
-   * A safe whole number, seven bits a byte, the lowest first, the high bit set in all but the last.
-   */
+  /** Writes a non-negative safe integer as an unsigned LEB128 varint. */
   number(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, 'a written number is safe and whole');
     let rest = value;
@@ -47,13 +48,13 @@ export class ByteWriter {
     this.#length += to - from;
   }
 
-  /** UTF-8 after its length in bytes. */
+  /** Writes the length in bytes, then the string as UTF-8. */
   text(text: string): void {
     const { length } = text;
     const before = this.#length;
     this.number(length);
     this.#reserve(length);
-    // Nearly all texts are ASCII, and for those nothing need be made that is thrown away at once.
+    // Fast path: almost all strings are ASCII and need no temporary buffer.
     const buffer = this.#buffer;
     let at = this.#length;
     for (let i = 0; i < length; i++) {
@@ -74,20 +75,23 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
-  /** Begins something that stands after its length, four bytes, little-endian. @returns where, for `end`. */
+  /**
+   * Starts a record by reserving its 4-byte little-endian length prefix. @returns the offset to
+   * pass to `end`.
+   */
   begin(): number {
     this.#reserve(4);
     this.#length += 4;
     return this.#length;
   }
 
-  /** Everything since `begin` is what the length says. */
+  /** Fills in the length prefix that `begin` reserved. */
   end(from: number): void {
     const length = this.#length - from;
     for (let i = 0; i < 4; i++) this.#buffer[from - 4 + i] = (length >>> (8 * i)) & 255;
   }
 
-  /** A copy of the first `length` bytes. The others take their place. */
+  /** Removes and returns the first `length` bytes. */
   take(length: number): Uint8Array {
     assert(length <= this.#length, 'what is taken was written');
     const bytes = this.#buffer.slice(0, length);
@@ -105,8 +109,8 @@ export class ByteWriter {
 }
 
 /**
- * Reads what `ByteWriter` wrote, one record after the other. `fail` is called, and must throw, at
- * whatever it cannot be, with the place in the bytes.
+ * Reads the output of `ByteWriter`, one record at a time. On malformed input it calls `fail` with
+ * the reason and the byte offset. `fail` must throw.
  */
 export class ByteReader {
   readonly #fail: (what: string, at: number) => never;
@@ -118,7 +122,7 @@ export class ByteReader {
     this.#fail = fail;
   }
 
-  /** The next record is `bytes` from `at` to `end`. */
+  /** Starts reading the record in `bytes` from `at` to `end`. */
   begin(bytes: Uint8Array, at: number, end: number): void {
     assert(at <= end && end <= bytes.length, 'a record lies in its bytes');
     this.#bytes = bytes;
@@ -130,7 +134,7 @@ export class ByteReader {
     return this.#at;
   }
 
-  /** How many bytes of the record are left. */
+  /** The number of unread bytes in the record. */
   get left(): number {
     return this.#end - this.#at;
   }
@@ -165,7 +169,7 @@ export class ByteReader {
     return textAt(this.#bytes, this.skip(length), length);
   }
 
-  /** @returns where the next `length` bytes begin, which are passed over. */
+  /** Skips `length` bytes and returns the offset where they start. */
   skip(length: number): number {
     if (length > this.left) return this.fail('a record ends too early');
     const from = this.#at;
@@ -173,7 +177,7 @@ export class ByteReader {
     return from;
   }
 
-  /** A copy of the next `length` bytes. */
+  /** Returns a copy of the next `length` bytes. */
   raw(length: number): Uint8Array {
     const from = this.skip(length);
     const copy = new Uint8Array(length);
@@ -181,19 +185,19 @@ export class ByteReader {
     return copy;
   }
 
-  /** A copy of everything that is left. */
+  /** Returns a copy of the rest of the record. */
   rest(): Uint8Array {
     return this.left === 0 ? noBytes : this.raw(this.left);
   }
 
-  /** Everything that is left, without a copy: the buffer behind it stays as long as this does. */
+  /** Returns a view of the rest of the record. The view keeps the whole underlying buffer alive. */
   restShared(): Uint8Array {
     const { buffer, byteOffset } = this.#bytes;
     const { left } = this;
     return new Uint8Array(buffer, byteOffset + this.skip(left), left);
   }
 
-  /** As `rest`, among other values in `slabs`. */
+  /** Like `rest`, but allocates the copy from `slabs`. */
   restIn(slabs: Slabs): Uint8Array {
     return slabs.copy(this.#bytes, this.skip(this.left), this.#end);
   }

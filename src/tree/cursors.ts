@@ -1,13 +1,13 @@
 import { assert } from '../base/index.ts';
 import { comparePaths, type Path } from '../paths/index.ts';
 
-/** Checkpoints of one listing. Beyond this, every second one is dropped. */
+/** Maximum checkpoints per listing. At this limit, every second checkpoint is dropped. */
 const checkpointsMax = 4096;
 /** The initial number of items between two checkpoints. */
 const firstStride = 32;
-/** Positions where pages ended: one for each reader that pages through the listing. */
+/** Maximum number of cached page ends. Each reader that pages through the listing uses one. */
 const recentMax = 64;
-/** A listing's key counts as one position for every so many characters. */
+/** This many characters of a listing's key count as one cached position. */
 const keyCharactersPerPosition = 32;
 
 /** A scan has examined every path up to and including `after`, and found `offset` items there. */
@@ -42,7 +42,7 @@ export class Cursor {
     return key + this.#checkpoints.length + this.#recent.size + 2 * this.#gaps.size;
   }
 
-  /** Returns the furthest known position that does not pass the item at `offset`. */
+  /** Returns the furthest known position at or before the item at `offset`. */
   before(offset: number): Position {
     const exact = this.#recent.get(offset);
     if (exact !== undefined) return { offset, after: exact.after };
@@ -64,7 +64,7 @@ export class Cursor {
     this.#stride *= 2;
   }
 
-  /** Records where a page ended. That replaces the position where it started. */
+  /** Records where a page ended, replacing the position where it started. */
   stop(from: Position, { offset, after }: Position): void {
     if (after === null) return;
     if (from.offset !== offset) leave(this.#recent, from.offset);
@@ -83,7 +83,10 @@ export class Cursor {
   }
 }
 
-/** Keeps the further of two positions, or readers of one listing would undo each other's progress. */
+/**
+ * Keeps the further of two positions, so that readers of one listing do not undo each other's
+ * progress.
+ */
 function remember<K>(marks: Map<K, Mark>, key: K, position: Path): void {
   const { after, readers } = marks.get(key) ?? { after: position, readers: 0 };
   marks.delete(key);
@@ -100,15 +103,18 @@ function leave<K>(marks: Map<K, Mark>, key: K): void {
 }
 
 /**
- * Caches positions in listings, so that a page costs no more than its own part of the scan, however
- * large the listing and however many readers take turns. It never retains a view.
+ * Caches positions in listings, so that reading a page scans only that page, regardless of the size
+ * of the listing and the number of interleaved readers. The cache never retains a view.
  *
- * Beyond `positionsMax` positions in total, the least recently used listing is evicted, and its
- * readers pay for one scan.
+ * Above `positionsMax` positions in total, the least recently used listing is evicted, and its
+ * readers must rescan it once.
  */
 export class Cursors {
   readonly #positionsMax: number;
-  /** By the files of a view, since entries that change no file make a new view of the same files. */
+  /**
+   * Keyed by a view's files, because an entry that changes no file creates a new view of the same
+   * files.
+   */
   readonly #views = new WeakMap<object, Map<string, Cursor>>();
   /** The size with which each cursor is counted, least recently used first. */
   readonly #sizes = new Map<Cursor, number>();
@@ -139,9 +145,12 @@ export class Cursors {
     return cursor;
   }
 
-  /** Counts what was added to `cursor`, and evicts others if the cache is now too large. */
+  /**
+   * Accounts for the growth of `cursor`, and evicts other cursors if the cache is now too large.
+   */
   close(cursor: Cursor): void {
-    // Evicted during the scan. The reader's progress is in it, so it returns unless it was replaced.
+    // Reinsert a cursor that was evicted during the scan, unless it was replaced: it holds the
+    // reader's progress.
     if (!cursor.home.has(cursor.key)) cursor.home.set(cursor.key, cursor);
     if (cursor.home.get(cursor.key) !== cursor) return;
     this.#size += cursor.size - (this.#sizes.get(cursor) ?? 0);

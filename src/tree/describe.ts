@@ -1,11 +1,11 @@
 import { textOf, unreachable } from '../base/index.ts';
 import type { Event, OperationResult, Reply } from './types.ts';
 
-/** `event set /a @3`, in the words of scenarios, logs and the simulator. */
+/** Formats an event for scenarios, logs and the simulator, for example `event set /a @3`. */
 export const describeEvent = ({ kind, path, revision }: Event): string =>
   `event ${kind} ${path} @${revision}`;
 
-/** `applied revision=3`, or `refused ERR_REV_MISMATCH revision=3`. */
+/** Formats a reply, for example `applied revision=3` or `refused ERR_REV_MISMATCH revision=3`. */
 export function describeReply(reply: Reply): string {
   const { kind, revision } = reply;
   switch (kind) {

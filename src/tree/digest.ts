@@ -18,10 +18,13 @@ export const sameDigest = (x: Digest, y: Digest): boolean =>
 
 const hex = (lane: number): string => (lane >>> 0).toString(16).padStart(8, '0');
 
-/** 32 hexadecimal digits. */
+/** Formats a digest as 32 hexadecimal digits. */
 export const digestHex = ({ a, b, c, d }: Digest): string => hex(a) + hex(b) + hex(c) + hex(d);
 
-/** A sum of digests that changes in place, for a tree that is being changed; a digest once it changes no more. */
+/**
+ * A mutable sum of digests, used while a change is applied. It serves as a `Digest` once it is no
+ * longer modified.
+ */
 export class DigestSum implements Digest {
   a: number;
   b: number;
@@ -62,11 +65,14 @@ export class DigestSum implements Digest {
   }
 }
 
-/** The digest of a file at `path`; it is another one's with the next call. */
+/**
+ * Returns the digest of a file at `path`. The result is a shared object that the next call
+ * overwrites.
+ */
 export const mixFile = (path: Path, file: Omit<File, 'digest'>): Digest =>
   mix(path, file.body, file.created, file.changed, file.lease, file);
 
-/** The same of the parts of a file. */
+/** Like `mixFile`, but takes the file's fields separately. */
 export function mix(
   path: Path,
   body: Uint8Array,
@@ -81,7 +87,10 @@ export function mix(
   return finished(body.length, created, changed, lease, authorship);
 }
 
-/** The same of a file that stands in bytes: its path, and its body from `bodyAt` to `end`. */
+/**
+ * Like `mixFile`, for an encoded file whose body runs from `bodyAt` to `end` in the same buffer as
+ * its path.
+ */
 export function mixInPlace(
   { bytes, at, length }: PathPlace,
   bodyAt: number,
@@ -108,12 +117,14 @@ function finished(
   return mixer;
 }
 
-/** The digest of some bytes. */
 export function digestOfBytes(bytes: Uint8Array): Digest {
   return ownDigest(mixBytes(bytes, bytes.length));
 }
 
-/** The digest of the first `length` bytes; it is another one's with the next call. */
+/**
+ * Returns the digest of the first `length` bytes. The result is a shared object that the next call
+ * overwrites.
+ */
 export function mixBytes(bytes: Uint8Array, length: number): Digest {
   mixer.begin();
   mixer.bytes(bytes, 0, length);
@@ -122,10 +133,9 @@ export function mixBytes(bytes: Uint8Array, length: number): Digest {
   return mixer;
 }
 
-/** A copy that stays as it is. */
 export const ownDigest = ({ a, b, c, d }: Digest): Digest => ({ a, b, c, d });
 
-/** What of a safe whole number stands above its low 32 bits. */
+/** Returns the bits of a safe integer above the low 32. */
 const high = (n: number): number => Math.floor(n / 2 ** 32);
 
 const rotate = (x: number, by: number): number => (x << by) | (x >>> (32 - by));
@@ -138,8 +148,8 @@ function avalanche(lane: number): number {
 
 /**
  * Mixes 16 bytes at a time into four lanes, with the rounds and constants of MurmurHash3 x86_128
- * (Austin Appleby, public domain). Text and bytes are padded with zeros to a whole block; whoever
- * mixes bytes also mixes their length. It tells accidents apart, not adversaries.
+ * (Austin Appleby, public domain). Input is zero-padded to a whole block, so callers that mix bytes
+ * must also mix their length. The hash detects accidental corruption and is not cryptographic.
  */
 class Mixer {
   a = 0;
@@ -154,7 +164,7 @@ class Mixer {
     this.d = 0;
   }
 
-  /** Each character is one byte, as in all paths. */
+  /** Mixes one byte per character, which is sufficient for paths. */
   ascii(text: string): void {
     const { length } = text;
     let i = 0;
@@ -172,7 +182,7 @@ class Mixer {
     this.block(k1, k2, k3, k4);
   }
 
-  /** The lanes are local here: as fields they would go to memory and back with each round. */
+  /** Copies the lanes into locals to avoid loading and storing fields in every round. */
   bytes(bytes: Uint8Array, from = 0, to = bytes.length): void {
     let { a, b, c, d } = this;
     let i = from;
@@ -229,10 +239,10 @@ class Mixer {
   }
 }
 
-/** One for all: what it has mixed is taken from it at once. */
+/** Shared instance: callers consume each result before the next use. */
 const mixer = new Mixer();
 
-/** Four characters of `text`, each one byte, as one number. */
+/** Packs four one-byte characters of `text` into a little-endian word. */
 const four = (text: string, i: number): number =>
   text.charCodeAt(i) |
   (text.charCodeAt(i + 1) << 8) |

@@ -5,7 +5,7 @@ import { PathMap } from './path-map.ts';
 /** Directories up to this depth always have an entry, so ordinary paths take one hash lookup. */
 export const shallowDepthMax = 8;
 
-/** Writes that `index` takes in as one step. */
+/** The number of writes that `index` processes per step. */
 const indexStepWrites = 32;
 
 /** Returns true if `path` has more than `shallowDepthMax` names. */
@@ -19,8 +19,8 @@ export function isDeep(path: Path): boolean {
 }
 
 /**
- * Returns the directory above `path` that ends at the slash at index `end`. V8 keeps all of a string
- * alive for a slice of it, so a much shorter directory, which may outlive the file, is copied.
+ * Returns the ancestor of `path` that ends at the slash at index `end`. In V8 a slice keeps the
+ * whole string alive, so a much shorter directory path, which may outlive the file, is copied.
  */
 export function directoryAt(path: Path, end: number): Path {
   if (end === 0) return rootPath;
@@ -43,7 +43,7 @@ export function newEntries(existing: Path, path: Path): Path[] {
   return entries;
 }
 
-/** Returns where the lowest directory above `path` ends that is, or contains, `directory`. */
+/** Returns the end index of the lowest ancestor of `path` that is, or contains, `directory`. */
 function endOfSharedDirectory(path: Path, directory: Path | null): number {
   if (directory === null) return 0;
   if (isBelow(path, directory)) return directory.length;
@@ -70,7 +70,7 @@ export class Directories {
     return new Directories(PathMap.empty<number>().with(rootPath, 0), PathMap.empty());
   }
 
-  /** The number of entries, which is what takes memory. */
+  /** The number of stored entries, which determines memory use. */
   get size(): number {
     return this.shallow.size + this.deep.size;
   }
@@ -90,7 +90,7 @@ export class Directories {
     yield* this.deep.entries();
   }
 
-  /** Returns the lowest existing directory above `path`, which is not the root. */
+  /** Returns the lowest existing ancestor of `path`. `path` must not be the root. */
   nearestAbove(path: Path): Path {
     const parent = must(parentOf(path), 'only the root has no parent');
     if (this.#entry(parent) !== undefined) return parent;
@@ -133,14 +133,17 @@ export class Directories {
     }
   }
 
-  /** Sets one entry and nothing else. */
+  /** Sets one entry without updating its ancestors. */
   withCount(directory: Path, count: number): Directories {
     return isDeep(directory)
       ? new Directories(this.shallow, this.deep.with(directory, count))
       : new Directories(this.shallow.with(directory, count), this.deep);
   }
 
-  /** Returns an equal instance for one reader of the past, so that what its reads cache goes away with it. */
+  /**
+   * Returns an equal instance for one historical read, so that the caches it builds are freed with
+   * it.
+   */
   forReader(): Directories {
     return new Directories(this.shallow, this.deep.later(0) ?? this.deep);
   }

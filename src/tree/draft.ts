@@ -20,8 +20,8 @@ import type { Authorship, Digest, Event, File } from './types.ts';
 import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
 
 /**
- * The files and leases of a tree while one change is being applied. Everything it does takes the next revision
- * and leaves exactly one event there, so revisions and events cannot drift apart (T1).
+ * The mutable files and leases of a tree while one change is applied. Each file operation takes the
+ * next revision and emits exactly one event, which keeps revisions and events aligned (T1).
  */
 export class Draft {
   fileBytes: number;
@@ -34,14 +34,14 @@ export class Draft {
   #sum: DigestSum | null = null;
   readonly #before: Digest;
   #leases: PathMap<Lease>;
-  /** `null` until a lease or an answer in one changes. */
+  /** `null` until a lease or a saved reply changes. */
   #leasesSum: DigestSum | null = null;
   readonly #leasesBefore: Digest;
-  /** Leases for one file that lost it; `null`: none did. */
+  /** Single-file leases that lost their file, or `null` if there are none. */
   #unused: LeaseId[] | null = null;
   readonly #authorship: Authorship;
 
-  /** @param authorship  of all that it does. */
+  /** @param authorship  recorded on every file and event that this draft writes. */
   constructor(state: TreeState, authorship: Authorship = byNobody) {
     const { files, directories, revision, filesDigest, leases, leasesDigest } = state;
     this.fileBytes = state.fileBytes;
@@ -87,17 +87,17 @@ export class Draft {
     return this.#leases.get(leaseKey(id));
   }
 
-  /** The lease, if it is there for who asks. */
+  /** Returns the lease if it exists and the command's author may use it. */
   usableLease(id: LeaseId): Lease | undefined {
     const lease = this.lease(id);
     return lease !== undefined && mayUse(lease, this.#authorship.by) ? lease : undefined;
   }
 
   /**
-   * Writes a file. The caller knows that no ancestor is a file, that `at` is no directory, and that
-   * the lease exists.
+   * Writes a file. The caller must have checked that no ancestor is a file, that `at` is not a
+   * directory, and that the lease exists.
    *
-   * @param old  what `files` has there, for callers that looked already.
+   * @param old  the current file at `at`, if the caller has already looked it up.
    */
   set(
     at: Path,
@@ -124,7 +124,9 @@ export class Draft {
     if (lease !== noLease) this.#tie(path, lease);
   }
 
-  /** Deletes a file, and every directory that it leaves empty; or does nothing if it is missing. */
+  /**
+   * Deletes a file and any directories that become empty. A missing file only produces an event.
+   */
   delete(path: Path): void {
     const old = this.#files.get(path);
     this.#next('delete', path, null, old ?? null);
@@ -137,7 +139,7 @@ export class Draft {
     if (old.lease !== noLease) this.#untie(path, old.lease);
   }
 
-  /** A new lease, without files, and without answers. */
+  /** Adds a new lease, which must have no files and no saved replies. */
   grant(lease: Lease): void {
     this.#leases = this.#leases.with(leaseKey(lease.id), lease);
     this.leaseBytes += leaseUsage(lease);
@@ -165,13 +167,16 @@ export class Draft {
     this.leaseBytes -= leaseUsage(lease);
   }
 
-  /** Ends the leases for one file whose file is gone, or goes with another lease. */
+  /** Ends single-file leases whose file was deleted or moved to another lease. */
   endUnused(): void {
     if (this.#unused === null) return;
     for (const id of this.#unused) if (this.lease(id)?.files.size === 0) this.end(id);
   }
 
-  /** What a session was answered, or acknowledged, changes. @param gone  the answers that go. */
+  /**
+   * Stores a session's updated replies and acknowledgement. @param gone the replies that were
+   * evicted.
+   */
   updateSession(lease: Lease, gone: readonly SavedReply[], added: SavedReply | null): void {
     const { id } = lease;
     const sum = this.#changedLeases();
@@ -199,7 +204,7 @@ export class Draft {
     return this.#leasesSum;
   }
 
-  /** The digest of a file holds its lease: that of the lease need not hold its files. */
+  /** The lease's digest needs no update, because each file's digest already covers its lease id. */
   #tie(path: Path, id: LeaseId): void {
     const lease = this.#must(id);
     this.leaseBytes += overheadBytes.leasedFile;

@@ -1,4 +1,4 @@
-// What is left of an earlier epoch in the state with which the next one begins.
+// Adjusts the state that a new epoch inherits from the previous one.
 import { type LeaseId, type LogIndex, logIndex, noIndex, textOf } from '../base/index.ts';
 import { epochFile, keysFolder } from '../paths/index.ts';
 import { addDigests, noDigest } from './digest.ts';
@@ -9,9 +9,10 @@ import type { TreeState, View } from './state.ts';
 import { leaseUsage } from './usage.ts';
 
 /**
- * The state without its sessions: what their clients sent since is lost, and a request that was answered must not be taken
- * for a new one. As leases they stay, with their files. Deadlines are dropped too: a keep-alive that was acknowledged
- * since may be lost, so every lease must last its full length once more.
+ * Returns the state without sessions. Later requests of their clients may be lost, and a request
+ * that was already answered must not run again as a new one. The sessions remain as plain leases,
+ * with their files. Deadlines are dropped too: an acknowledged keep-alive may be lost, so every
+ * lease must last its full length again.
  */
 export function withoutSessions(state: TreeState): TreeState {
   let { leases } = state;
@@ -28,10 +29,11 @@ export function withoutSessions(state: TreeState): TreeState {
 }
 
 /**
- * The state with key spaces that give nothing in `epoch` which was given before.
+ * Returns the state with its key spaces advanced, so that `epoch` cannot reissue a key.
  *
- * @param others  the newest states that are known of this cluster's epochs. `null`: others may go on as this cluster, or with
- *   this very epoch; then all that counts is held until somebody says where it begins.
+ * @param others the latest known states of this cluster's epochs, or `null` if another copy may
+ * continue as this cluster or use the same epoch. In that case all counter-based spaces are held
+ * until an operator sets their start.
  */
 export function keysInNextEpoch(
   state: TreeState,
@@ -39,7 +41,7 @@ export function keysInNextEpoch(
   others: readonly KeysKnown[] | null,
 ): TreeState {
   const draft = new Draft(state);
-  // From before there were keys. It is in the way of every space.
+  // A file at this path predates key spaces and would block all of them.
   if (draft.files.has(keysFolder)) draft.delete(keysFolder);
   if (others === null) hold(draft);
   else beginKeysOf(epoch, draft, others);
@@ -48,7 +50,7 @@ export function keysInNextEpoch(
   return { ...state, directories, fileBytes, files, filesDigest, revision, lastEvent };
 }
 
-/** Where the epoch begins; 0 in a cluster's first. */
+/** Returns the log index at which the epoch starts, or 0 in a cluster's first epoch. */
 function firstIndex({ files }: Pick<View, 'files'>): LogIndex {
   const file = files.get(epochFile);
   const text = file === undefined ? '' : textOf(file.body);
@@ -56,8 +58,8 @@ function firstIndex({ files }: Pick<View, 'files'>): LogIndex {
 }
 
 /**
- * A lease that was granted in an earlier epoch: its holder may have given it up since, and would keep it alive without
- * knowing.
+ * Returns true if the lease was granted in an earlier epoch. Its holder may have revoked it since,
+ * and would then keep it alive unknowingly.
  */
 export const isOfEarlierEpoch = (view: Pick<View, 'files'>, lease: LeaseId): boolean =>
   lease < firstIndex(view);

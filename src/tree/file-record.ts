@@ -3,14 +3,14 @@ import type { AuthorReader } from './authors.ts';
 import type { ByteReader } from './bytes.ts';
 import type { Authorship } from './types.ts';
 
-/** What a snapshot says of a file between its path and its body. */
+/** The metadata that a snapshot stores between a file's path and its body. */
 export type FileRecord = Authorship & {
   readonly created: Revision;
   readonly changed: Revision;
   readonly lease: LeaseId;
 };
 
-/** @param authors  `null`: the snapshot is from before they were noted. */
+/** @param authors  `null` if the snapshot's behaviour version does not record authors. */
 export function readFile(reader: ByteReader, authors: AuthorReader | null): FileRecord {
   const created = revision(reader.number());
   const changed = revision(reader.number());

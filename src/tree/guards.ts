@@ -4,26 +4,32 @@ import type { Path } from '../paths/index.ts';
 import { isBelowFile, type Places } from './places.ts';
 import type { File, GuardRevision, TreeLimits } from './types.ts';
 
-/** Why a command has no effect. */
+/**
+ * The reason why a command was rejected.
+ *
+ * Never reword a `note` or `detail` anywhere in this module. Notes are written to /ctl/err and
+ * details are saved in sessions, so both are part of the state digest, and nodes of different
+ * releases would diverge.
+ */
 export type Refusal = {
   readonly code: ErrorCode;
-  /** What /ctl/err says, in doozerd's words where it has them. */
+  /** The text written to /ctl/err. It matches the legacy doozerd where an equivalent exists. */
   readonly note: string;
   readonly detail: string;
 };
 
-/** What stands for a directory where a file has its revision, as doozer's clients know it. */
+/** The pseudo-revision of a directory in the legacy protocol. */
 const directoryRevision = -2;
-/** The guard that always holds. */
+/** The guard that makes a write unconditional. */
 const always = -1;
 
 /**
- * The refusal of a set or delete as far as sizes, places and revisions are concerned, in doozerd's
- * order: an ancestor that is a file, then the guard, then a directory in the way.
+ * Checks the path and guard of a set or delete, in the legacy doozerd's order: an ancestor that is
+ * a file, then the guard, then a directory at the path.
  *
- * Departs from doozerd: a delete below a file is refused too; there it destroyed the file.
+ * Unlike the legacy doozerd, which destroyed the file, this also rejects a delete below a file.
  *
- * @param old  the file at `path`, or undefined.
+ * @param old  the file at `path`, if any.
  */
 export function checkWrite(
   places: Places,
@@ -40,7 +46,10 @@ export function checkWrite(
   return current === directoryRevision ? isDirectoryRefusal(path) : null;
 }
 
-/** The bound on a path and on a body, which are the cluster's and not this release's. */
+/**
+ * Checks the path and body against the cluster's replicated limits, which may differ from this
+ * release's defaults.
+ */
 export function checkSizes(
   { pathBytesMax, valueBytesMax }: TreeLimits,
   path: Path,

@@ -1,10 +1,12 @@
 import type { Path } from '../paths/index.ts';
 
-/** A write, or a step of a walk, looks for one path in several tables. */
+/**
+ * Caches the last hash, because a write or a walk step looks up the same path in several tables.
+ */
 let lastPath: Path | null = null;
 let lastHash = 0;
 
-/** FNV-1a of 32 bits. */
+/** 32-bit FNV-1a. */
 export function hashOf(path: Path): number {
   if (path === lastPath) return lastHash;
   let hash = 0x811c9dc5;
@@ -14,7 +16,7 @@ export function hashOf(path: Path): number {
   return lastHash;
 }
 
-/** The same for a path in bytes. */
+/** Like `hashPath`, for a path stored as bytes. */
 export function hashAt(bytes: Uint8Array, at: number, length: number): number {
   let hash = 0x811c9dc5;
   for (let i = at; i < at + length; i++) hash = Math.imul(hash ^ (bytes[i] ?? 0), 0x01000193);

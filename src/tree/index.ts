@@ -1,3 +1,12 @@
+// The replicated state machine: files, directories, leases, sessions and key spaces.
+//
+// Start at `apply`, which turns an immutable `TreeState` and a committed `Change` into the next
+// state, a reply and events. Reads use the `scan*` generators, and snapshots use `encodeSnapshot`
+// and `createSnapshotDecoder`. The module is deterministic and does no I/O. It maintains invariants
+// T1 to T5, T7, T8, S1, S2, K1 and K5; see `checkTree`.
+//
+// The `detail` and `note` of every refusal, and all text written to files, are frozen. They are
+// part of the state digest, so rewording them would make nodes of different releases diverge.
 export type { Applied } from './apply.ts';
 export { apply } from './apply.ts';
 export { authorOf, byNobody, operatorName } from './authors.ts';

@@ -7,7 +7,10 @@ import { slotsOf } from './slots.ts';
 import type { TreeState } from './state.ts';
 import { fileUsage, leaseUsage } from './usage.ts';
 
-/** Everything that must hold of a state. Reads all of it: for tests and the simulator. */
+/**
+ * Asserts all invariants of a state. It reads the whole tree, so it is meant for tests and the
+ * simulator.
+ */
 export function checkTree(state: TreeState): void {
   checkFiles(state);
   checkDirectories(state);
@@ -107,7 +110,9 @@ function checkSlots({ files, membership, membershipInForce }: TreeState): void {
   }
 }
 
-/** What must hold between a state and a later one. Cheap: it may run at every turn. */
+/**
+ * Asserts the invariants between a state and a later one. Cheap enough for every loop iteration.
+ */
 export function checkTreeStep(before: TreeState, after: TreeState): void {
   assert(before.appliedIndex <= after.appliedIndex, 'R1: the applied index never falls');
   assert(before.appliedTerm <= after.appliedTerm, 'R2: terms along the log never fall');

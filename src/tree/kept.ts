@@ -3,8 +3,9 @@ import type { Path } from '../paths/index.ts';
 import type { Author, Authorship, Digest, Event, File } from './types.ts';
 
 /**
- * A file as the tree keeps it: with the place of its body in a buffer, and no view of it. A view takes a hundred
- * bytes, is made in a tenth of a microsecond, and most files are not read before they are written over.
+ * A file as stored in the tree. It records the position of its body in a buffer instead of a view:
+ * a view takes about 100 bytes and only 0.1 microseconds to create, and most files are overwritten
+ * without being read.
  */
 export class KeptFile implements File {
   readonly created: Revision;
@@ -16,7 +17,7 @@ export class KeptFile implements File {
   readonly #at: number;
   readonly length: number;
 
-  /** Nobody may write into `body` afterwards. */
+  /** The caller must not modify `body` afterwards. */
   constructor(
     body: Uint8Array,
     created: Revision,
@@ -35,15 +36,15 @@ export class KeptFile implements File {
     this.length = body.length;
   }
 
-  /** A view of its own for whoever asks. */
+  /** Creates a new view on each access. */
   get body(): Uint8Array {
     return new Uint8Array(this.#buffer, this.#at, this.length);
   }
 }
 
 /**
- * A file that was written since this node began. It is its own digest, and knows its path: who writes over it need
- * not keep another copy of that.
+ * A file written since this node started. It doubles as its own digest, and stores its path so that
+ * an overwrite can reuse that string.
  */
 export class WrittenFile extends KeptFile implements Digest {
   readonly path: Path;
@@ -52,7 +53,7 @@ export class WrittenFile extends KeptFile implements Digest {
   readonly c: number;
   readonly d: number;
 
-  /** Nobody may write into `body` afterwards. */
+  /** The caller must not modify `body` afterwards. */
   constructor(
     path: Path,
     body: Uint8Array,
@@ -75,7 +76,9 @@ export class WrittenFile extends KeptFile implements Digest {
   }
 }
 
-/** An event as history keeps it: with the files that it led from and to, which have the bodies. */
+/**
+ * An event as stored in the history. It references the old and new files, which hold the bodies.
+ */
 export class KeptEvent implements Event {
   readonly kind: Event['kind'];
   readonly path: Path;
@@ -84,7 +87,7 @@ export class KeptEvent implements Event {
   readonly wallSeconds: number;
   readonly #file: File | null;
   readonly #before: File | null;
-  /** Once somebody asked: a thousand watchers share it. */
+  /** Cached on first access, so that all watchers share one view. */
   #body: Uint8Array | null = null;
 
   constructor(
@@ -117,12 +120,15 @@ export class KeptEvent implements Event {
     return this.#before?.body ?? null;
   }
 
-  /** Of both bodies, without a view of them. */
+  /** The combined length of both bodies, computed without allocating views. */
   get bytes(): number {
     return lengthOf(this.#file) + lengthOf(this.#before);
   }
 
-  /** The file that says all of this event but what was there before; `null` when there is none. */
+  /**
+   * The written file, which describes the whole event except the previous value, or `null` if there
+   * is none.
+   */
   get written(): WrittenFile | null {
     return this.#file instanceof WrittenFile ? this.#file : null;
   }
@@ -132,16 +138,16 @@ export class KeptEvent implements Event {
   }
 }
 
-/** What is to be kept of an event that is remembered for long. */
+/** The compact form of an event, for long-term retention. */
 export type Trace = WrittenFile | Event;
 
-/** The trace of an event, and the file that was there before unless the trace knows. */
+/** Returns an event's compact form, and the previous file if that form does not include it. */
 export const traceOf = (event: Event): { readonly trace: Trace; readonly before: File | null } =>
   event instanceof KeptEvent && event.written !== null
     ? { trace: event.written, before: event.before }
     : { trace: event, before: null };
 
-/** The event again. */
+/** The inverse of `compactEvent`. */
 export const eventOf = (trace: Trace, before: File | null): Event =>
   trace instanceof WrittenFile
     ? new KeptEvent('set', trace.path, trace.changed, trace, before, trace)
@@ -153,6 +159,6 @@ export const lengthOf = (file: File | null | undefined): number => {
   return file instanceof KeptFile ? file.length : file.body.length;
 };
 
-/** How many bytes its bodies have. */
+/** Returns the combined length of an event's new and previous bodies. */
 export const bytesOfEvent = (event: Event): number =>
   event instanceof KeptEvent ? event.bytes : event.body.length + (event.previous?.length ?? 0);

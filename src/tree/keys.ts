@@ -1,4 +1,4 @@
-// Spaces of keys: what was given of each, so that nothing is given twice.
+// Key spaces record which keys have been issued, so that no key is issued twice.
 import { decodeText, type KeyForm, keyForms, utf8 } from '../base/index.ts';
 import { heldKeysFile, isInKeys, keysFolder, nameOf, type Path } from '../paths/index.ts';
 import type { Draft } from './draft.ts';
@@ -7,17 +7,17 @@ import { emptyTree, type TreeState } from './state.ts';
 import { stringifyDeep } from './stringify-deep.ts';
 import { authorsVersion, type File } from './types.ts';
 
-/** What `/ctl/keys/SPACE` holds, as JSON. */
+/** The JSON contents of `/ctl/keys/SPACE`. */
 export type KeySpace =
   | { readonly form: 'uuid'; readonly sets: number }
-  /** A key is `epoch` x 10^12 and a count, of which `next` is the next. */
+  /** A key is `epoch` x 10^12 plus a counter. `next` is the next counter value. */
   | {
       readonly form: 'number';
       readonly sets: number;
       readonly epoch: number;
       readonly next: number;
     }
-  /** `next` is a key itself. After a restore so many more are passed over as `skip` says. */
+  /** `next` is the next key. After a restore it advances by `skip`. */
   | {
       readonly form: 'short';
       readonly sets: number;
@@ -34,7 +34,7 @@ const counts: { readonly [Form in KeyForm]: readonly string[] } = {
   short: ['sets', 'next', 'start', 'skip'],
 };
 
-/** The space in a file; `null`: it holds none. */
+/** Parses a key space file. Returns `null` if the body is not a valid key space. */
 export function parseKeySpace(body: Uint8Array): KeySpace | null {
   try {
     const space = JSON.parse(decodeText(body) ?? '');
@@ -47,23 +47,26 @@ export function parseKeySpace(body: Uint8Array): KeySpace | null {
   }
 }
 
-/** A file from before `/ctl/keys` was reserved may have other fields, nested to any depth. */
+/** A file written before `/ctl/keys` was reserved may have extra fields, nested to any depth. */
 export const bodyOf = (space: KeySpace): Uint8Array => utf8(stringifyDeep(space));
 
-/** Others may have been given keys of it: since a copy of the cluster began, nobody said where it goes on. */
+/**
+ * Returns true if the space is on hold: this cluster started from a copy, another cluster may have
+ * issued the next keys, and no operator has set a new start yet.
+ */
 export const isHeld = ({ files }: Pick<Draft, 'files'>, file: Path): boolean =>
   (files.get(file)?.changed ?? 0) < (files.get(heldKeysFile)?.changed ?? 0);
 
-/** The next key of a space; `null`: nobody knows it before it is given. */
+/** Returns the next key, or `null` for UUIDs, which are not known in advance. */
 export const nextKeyOf = (space: KeySpace): number | null =>
   space.form === 'uuid'
     ? null
     : space.next + (space.form === 'number' ? space.epoch * countsOfEpoch : 0);
 
-/** How many keys a space can still give; without end, as far as anybody can tell, for `uuid`. */
+/** Returns the number of keys that a space can still issue (infinite for `uuid`). */
 export function leftIn(space: KeySpace): number {
   if (space.form === 'uuid') return Number.POSITIVE_INFINITY;
-  // Above 2^53 numbers would be rounded: restores may have brought a space beyond the last epoch.
+  // Numbers above 2^53 would be rounded, and restores may have pushed a space past the last epoch.
   const end =
     space.form === 'number'
       ? Math.min(countsOfEpoch, 2 ** 53 - space.epoch * countsOfEpoch)
@@ -72,9 +75,10 @@ export function leftIn(space: KeySpace): number {
 }
 
 /**
- * K5: only requests for keys write here. What was there before there were any can be deleted.
+ * K5: rejects ordinary writes below `/ctl/keys`. Files that predate key spaces may still be
+ * deleted.
  *
- * @param old  the file that is to be deleted; absent: something is to be written.
+ * @param old  the file to delete; omitted for a write.
  */
 export function checkNoKeys(
   { behaviourVersion }: Pick<TreeState, 'behaviourVersion'>,
@@ -88,17 +92,17 @@ export function checkNoKeys(
   );
 }
 
-/** What a state tells of the keys that were given. */
+/** The part of a state that records issued keys. */
 export type KeysKnown = Pick<TreeState, 'files'>;
 
-/** Of a large state only what it tells of keys. */
+/** Returns a copy of the state that contains only the key space files. */
 export function onlyKeys(state: KeysKnown): KeysKnown {
   let { files } = emptyTree();
   for (const [path, file] of keyFiles(state)) files = files.with(path, file);
   return { files };
 }
 
-/** The spaces that give nothing until somebody says where they begin. */
+/** Returns the names of the spaces that issue no keys until an operator sets their start. */
 export function heldSpaces(state: KeysKnown): string[] {
   const held: string[] = [];
   for (const [path, { body }] of keyFiles(state)) {
@@ -116,8 +120,9 @@ function* keyFiles({ files }: KeysKnown): Generator<readonly [Path, File]> {
 }
 
 /**
- * In `epoch` each space goes on behind all that it gave, as far as the draft or any of `others` knows. What is held stays so.
- * Each epoch counts revisions on from beyond the last, so that the highest tells what was said last.
+ * Advances each space for `epoch`, past every key that the draft or any of `others` records as
+ * issued. Held spaces stay on hold. Revisions increase across epochs, so the highest revision
+ * identifies the latest write.
  */
 export function beginKeysOf(epoch: number, draft: Draft, others: readonly KeysKnown[]): void {
   const all = [draft, ...others];
@@ -138,12 +143,15 @@ export function beginKeysOf(epoch: number, draft: Draft, others: readonly KeysKn
     } else if (changedAt(path) < heldAt) draft.set(path, bodyOf(space));
     else goesOn.set(path, space);
   }
-  // Held is what was written before it.
+  // The marker holds exactly the spaces that were written before it.
   if (heldAt > 0) hold(draft);
   for (const [path, space] of goesOn) draft.set(path, bodyOf(inEpoch(epoch, space)));
 }
 
-/** All that counts gives nothing from here on, until somebody says where it begins. */
+/**
+ * Puts all counter-based spaces on hold until an operator sets their start. The marker's text is
+ * part of the digest and must not change.
+ */
 export const hold = (draft: Draft): void =>
   draft.set(heldKeysFile, utf8('docs/keys.md tells what this is\n'));
 

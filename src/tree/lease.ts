@@ -1,4 +1,4 @@
-// A lease: a promise with an end, the files that go with it, and for a session the answers it was given.
+// A lease has an expiry and attached files. A session is a lease that also caches replies.
 import { type ClusterTime, fileLeaseWindow, type LeaseId, noLease } from '../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import { operatorName } from './authors.ts';
@@ -12,30 +12,31 @@ import { undoBytesMax, type Weigh } from './undo.ts';
 
 export type Lease = {
   readonly id: LeaseId;
-  /** How long it lasts beyond each keep-alive. Only the leader knows exactly when it ends. */
+  /** The time to live after each keep-alive. Only the leader knows the exact expiry time. */
   readonly lengthMs: number;
   /**
-   * L5: no client was told that the lease lasts beyond this cluster time. `null`: none is recorded, so a new leader
-   * grants the full length.
+   * L5: no response has promised that the lease lasts beyond this cluster time. If `null`, no
+   * deadline is recorded and a new leader grants the full length.
    */
   readonly deadline: ClusterTime | null;
-  /** The name of who opened it; empty by rules before `authorsVersion`, too. */
+  /** The name of the client that opened the lease. Always empty before `authorsVersion`. */
   readonly owner: string;
-  /** T4: exactly the files whose `lease` this is. */
+  /** T4: exactly the files whose `lease` field is this lease's id. */
   readonly files: PathMap<true>;
-  /** `null`: a lease, and nothing more. */
+  /** `null` for a plain lease. */
   readonly session: Session | null;
 };
 
 /**
- * Answers that a client may ask for again. S1: `ackedBelow` never falls; every answer has a number in
- * [ackedBelow, ackedBelow + window); none in there is ever dropped while the session lives.
+ * Cached replies to requests that the client may retry. S1: `ackedBelow` never decreases, every
+ * reply has a sequence number in [ackedBelow, ackedBelow + window), and no reply in that range is
+ * dropped while the session exists.
  */
 export type Session = {
   readonly window: number;
   readonly ackedBelow: number;
   readonly replies: SavedReplies;
-  /** What the answers hold of files, together. */
+  /** The total size of the file values in the cached replies. */
   readonly replyBytes: number;
 };
 
@@ -45,21 +46,27 @@ export const weighLease: Weigh<Lease> = (lease) => lease?.session?.replyBytes ??
 /** Each of up to 100,000 leases has its own map of files, so each map retains only its last few changes. */
 export const weighLeasedFile: Weigh<true> = () => undoBytesMax / 8;
 
-/** For everybody else the lease is not there. */
+/**
+ * T8: returns true if `by` may use the lease. To all other clients the lease appears not to exist.
+ */
 export const mayUse = ({ owner }: Pick<Lease, 'owner'>, by: Author | null): boolean =>
   by === null || by.name === '' || by.name === operatorName || by.name === owner;
 
 /**
- * Granted for one file, as HTTP does it, and of no use without. Told by its window and that nothing was ever asked in it:
- * earlier releases read logs and snapshots that have no field for this.
+ * Returns true if the lease was granted for a single file, as the HTTP API does, and is useless
+ * without it. Such a lease is marked by a special window size and an unused session, because
+ * earlier releases must be able to read the log and snapshots, which have no field for it.
  */
 export const isForOneFile = ({ session }: Pick<Lease, 'session'>): boolean =>
   session?.window === fileLeaseWindow && session.ackedBelow === 1 && session.replies.length === 0;
 
-/** A write in a session looks its lease up four times, and a new text is hashed anew. */
+/**
+ * Caches the last key: a write in a session looks up its lease four times, and each new string must
+ * be hashed again.
+ */
 let last = { id: noLease, key: `/${noLease}` as Path };
 
-/** Where a lease stands in the map of leases. */
+/** Returns the key of a lease in the lease map. */
 export function leaseKey(id: LeaseId): Path {
   if (id !== last.id) last = { id, key: `/${id}` as Path };
   return last.key;
@@ -68,8 +75,8 @@ export function leaseKey(id: LeaseId): Path {
 const scratch = new ByteWriter();
 
 /**
- * What of a lease stands in the digest beside its answers; it is another one's with the next call. Its files carry its
- * id in their own.
+ * Returns the digest of a lease without its replies and files (file digests include the lease id).
+ * The result is a shared object that the next call overwrites.
  */
 export function leaseDigest({ id, lengthMs, deadline, owner, session }: Lease): Digest {
   scratch.clear();
@@ -82,7 +89,7 @@ export function leaseDigest({ id, lengthMs, deadline, owner, session }: Lease): 
   return scratch.lent(mixBytes);
 }
 
-/** An answer as the session `id` keeps it. */
+/** Creates the cache entry for a reply in session `id`. */
 export const savedReply = (id: LeaseId, seq: number, reply: Reply): SavedReply => ({
   seq,
   reply,

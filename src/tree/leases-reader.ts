@@ -21,7 +21,7 @@ import { leaseUsage, overheadBytes } from './usage.ts';
 
 type Read = { readonly lease: Lease; files: PathMapBuilder<true> | null };
 
-/** The leases of a snapshot, and after them the files that name them. */
+/** Decodes the leases of a snapshot, then attaches the files that refer to them. */
 export class LeasesReader {
   readonly #read = new Map<LeaseId, Read>();
   readonly #sum = new DigestSum(noDigest);
@@ -58,7 +58,10 @@ export class LeasesReader {
     this.#bytes += leaseUsage(lease);
   }
 
-  /** Paths come in walk order. False: there is no such lease. */
+  /**
+   * Attaches a file to its lease. Paths must arrive in walk order. Returns false if the lease does
+   * not exist.
+   */
   tie(path: Path, id: LeaseId): boolean {
     const read = this.#read.get(id);
     if (read === undefined) return false;

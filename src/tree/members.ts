@@ -5,9 +5,9 @@ import { settleSlots } from './slots.ts';
 import type { TreeState } from './state.ts';
 
 /**
- * Takes in a membership. A joint one changes no file. A final one settles the slots and deletes
- * what members that are gone said of themselves, each file at a revision of its own. Answers with
- * the state's new settings; its files are the draft's.
+ * Applies a membership entry. A joint membership changes no files. A final one updates the slots
+ * and deletes the status files of removed members, one revision per file. Returns the state with
+ * the new memberships; file changes go to the draft.
  */
 export function applyMembership(draft: Draft, state: TreeState, membership: Membership): TreeState {
   if (isJoint(membership)) {
@@ -22,7 +22,7 @@ export function applyMembership(draft: Draft, state: TreeState, membership: Memb
   return { ...state, membership, membershipInForce: membership };
 }
 
-/** Every file below `folder`, in walk order. */
+/** Returns every file below `directory`, in walk order. */
 function pathsBelow({ files }: Draft, folder: Path): Path[] {
   const paths: Path[] = [];
   for (const [path] of files.entries(folder)) {

@@ -1,4 +1,4 @@
-// What one write does to a draft, alone or in a transaction.
+// Applies a single write to a draft, either as a command or within a transaction.
 import {
   type LeaseId,
   noBytes,
@@ -16,10 +16,13 @@ import { checkSlot } from './slots.ts';
 import type { TreeState } from './state.ts';
 import type { File, GuardRevision, Write } from './types.ts';
 
-/** `value`: of a count. */
+/** `value` is the new value of a counter, and `null` for other writes. */
 export type Written = { readonly revision: Revision; readonly value: number | null };
 
-/** Does it, or changes nothing and says why. `state`: whose rules and members count. */
+/**
+ * Applies the write, or returns a refusal and leaves the draft unchanged. `state` supplies the
+ * limits and membership.
+ */
 export function write(draft: Draft, state: TreeState, command: Write): Written | Refusal {
   switch (command.kind) {
     case 'set': {
@@ -71,7 +74,7 @@ function remove(draft: Draft, state: TreeState, path: Path, guard: GuardRevision
   return refusal;
 }
 
-/** The lease must be there when the file is written, in one step with it (etcd#11456). */
+/** Checks atomically with the write that the lease exists (etcd#11456). */
 function checkLease(
   draft: Draft,
   { limits: { leaseFilesMax } }: TreeState,
@@ -98,7 +101,7 @@ function create(
 ): Written | Refusal {
   const path = parsePath(sequencePath(prefix, draft.revision + 1));
   if (path === null) return badMutation(`"${prefix}" is not the beginning of a path`);
-  // Absent: a file of this very name can only have been put there by hand.
+  // Guard 0 requires the file to be absent. It can only exist if a client wrote that exact name.
   return put(draft, state, path, body, 0, lease) ?? written(draft);
 }
 
@@ -112,7 +115,7 @@ function count(
   const old = draft.files.get(path);
   const text = old === undefined ? '0' : textOf(old.body);
   const before = wholeForm.test(text) ? Number(text) : Number.NaN;
-  // Before the number: what the guard says of the path is the better answer.
+  // Check the path and guard before the value, because their errors are more useful.
   const misplaced = checkWrite(draft, path, old, guard);
   if (misplaced !== null) return misplaced;
   if (!Number.isSafeInteger(before)) return badMutation(`"${path}" does not hold a whole number`);
@@ -120,7 +123,7 @@ function count(
   if (!Number.isSafeInteger(delta) || !Number.isSafeInteger(value)) {
     return badMutation(`"${path}" holds ${before}: with ${delta} more it would be beyond 2^53`);
   }
-  // Never "-0": one number has one form.
+  // Normalise -0, so that each number has one representation.
   const body = utf8(value === 0 ? '0' : String(value));
   const refusal = put(draft, state, path, body, guard, 'kept');
   return refusal ?? { revision: draft.revision, value: value === 0 ? 0 : value };

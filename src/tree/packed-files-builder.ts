@@ -9,16 +9,16 @@ import { ShardedMap } from './sharded-map.ts';
 import { SortedPaths } from './sorted-paths.ts';
 import type { Author, File } from './types.ts';
 
-/** Longer bodies are not packed: they would make blocks large, and save little. */
+/** Larger bodies are not packed, because they would bloat the blocks and save little. */
 const packedBytesMax = 4096;
 
-/** Builds a map from the records of files in walk order. */
+/** Builds a `PathMap` of packed files from snapshot records in walk order. */
 export class PackedFilesBuilder {
   readonly #blocks: Block[] = [];
   readonly #hashes: number[] = [];
   /** Files that are not packed. */
   readonly #large = new ShardedMap<File>();
-  /** Their numbers. */
+  /** The indexes of the files in `#large`. */
   readonly #gone: number[] = [];
   readonly #writer = new ByteWriter();
   #places: number[] = [];
@@ -29,8 +29,9 @@ export class PackedFilesBuilder {
   }
 
   /**
-   * @param path  later than all before. Behind it stands what `file` says.
-   * @param bodyAt  where its body begins, which goes on up to `end`.
+   * @param path must sort after all previous paths. The encoded form of `file` follows it in the
+   * buffer.
+   * @param bodyAt  the offset of the body, which ends at `end`.
    */
   add(path: PathPlace, file: FileRecord, bodyAt: number, end: number): void {
     const { bytes, at, length } = path;
@@ -49,7 +50,7 @@ export class PackedFilesBuilder {
     this.#hashes.push(hashAt(bytes, at, length));
   }
 
-  /** The map. Nothing may be added afterwards. */
+  /** Returns the map. No files may be added afterwards. */
   finish(hasAuthors: boolean): PathMap<File> {
     const { size } = this;
     if (size === 0) return PathMap.empty<File>(lengthOf);
@@ -73,7 +74,7 @@ export class PackedFilesBuilder {
     this.#blocks.push({
       bytes: this.#writer.bytes(),
       places: Uint32Array.from([...this.#places, this.#writer.length]),
-      // A copy has no room to grow, which an array that was pushed to keeps for ever.
+      // Copying drops the spare capacity that `push` leaves in an array.
       authors: this.#authors.slice(),
       left: this.#authors.length,
     });
@@ -83,8 +84,8 @@ export class PackedFilesBuilder {
   }
 
   /**
-   * A table of at least half free places: who looks for a path finds it, or a free one, after a few steps.
-   * `without`: files that have no place near enough.
+   * Builds an open-addressing hash table that is at most half full, so lookups take few probes.
+   * `without` lists the files that found no free slot within `probesMax`.
    */
   #numbered(): { numbers: Int32Array; without: number[] } {
     const mask = 2 ** Math.ceil(Math.log2(2 * this.size)) - 1;

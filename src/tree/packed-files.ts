@@ -10,20 +10,23 @@ import { Slabs } from './slabs.ts';
 import type { Run } from './sorted-paths.ts';
 import type { Author, File } from './types.ts';
 
-/** Files that are unpacked together: so many that a block costs little, and that unpacking one delays nobody. */
+/**
+ * Files per block: enough to amortise a block's overhead, and few enough to unpack without a
+ * noticeable pause.
+ */
 export const blockFiles = 256;
 
-/** How many places of the table are looked at for a path: clients choose paths, and may choose such as all have one hash. */
+/** Maximum probes per lookup. Clients choose the paths, so they could force hash collisions. */
 export const probesMax = 256;
 
-/** Some files in walk order, in the form of a snapshot. */
+/** Consecutive files in walk order, in snapshot encoding. */
 export type Block = {
   readonly bytes: Uint8Array;
-  /** Where each path begins and ends. Behind it stands the rest of the record, up to the next path. */
+  /** The start and end offset of each path. The rest of the record follows, up to the next path. */
   readonly places: Uint32Array;
-  /** Whose name a record may leave out. */
+  /** The author of each file, since a record may only refer to the previous author. */
   readonly authors: readonly (Author | null)[];
-  /** How many are still used. */
+  /** The number of files that are still packed in this block. */
   left: number;
 };
 
@@ -32,21 +35,24 @@ const reader = new ByteReader((what) => {
 });
 
 /**
- * The files that a snapshot brought: numbered bytes, of which a file is made for whoever asks. Most files of a large tree
- * are neither read nor written for a long time, and as objects they take twice the memory and time.
+ * The files loaded from a snapshot, kept encoded and decoded on demand. Most files of a large tree
+ * are rarely read or written, and objects would take twice the memory and time.
  */
 export class PackedFiles implements Packed<File> {
-  /** `null`: nothing of it is used any more. */
+  /** A block becomes `null` once it is unpacked. */
   readonly #blocks: (Block | null)[];
-  /** By the hash of its path, or up to `probesMax` places behind that: the number of each file, and one more. */
+  /**
+   * Hash table with linear probing (up to `probesMax`). Each slot holds a file's index plus 1, or 0
+   * if empty.
+   */
   readonly #numbers: Int32Array;
-  /** 1 for each file that was written over or deleted. */
+  /** 1 for each file that was overwritten or deleted. */
   readonly #gone: Uint8Array;
   readonly #hasAuthors: boolean;
   readonly #slabs = new Slabs();
   #size: number;
 
-  /** @param gone  1 for each file of which only the path is here. */
+  /** @param gone  1 for each file whose path is stored here but whose record is not. */
   constructor(blocks: Block[], numbers: Int32Array, gone: Uint8Array, hasAuthors: boolean) {
     this.#blocks = blocks;
     this.#numbers = numbers;
@@ -70,12 +76,12 @@ export class PackedFiles implements Packed<File> {
     return -1;
   }
 
-  /** Its body is a copy: whoever keeps it does not keep the block. */
+  /** Decodes a file. The body is copied, so that it does not keep the block alive. */
   value(nth: number): File {
     return this.#file(nth, this.#slabs);
   }
 
-  /** The same for a moment, without a copy. */
+  /** Like `value`, but without copying the body. For short-lived use only. */
   shared(nth: number): File {
     return this.#file(nth, null);
   }
@@ -113,7 +119,7 @@ export class PackedFiles implements Packed<File> {
     return asciiAt(bytes, from, (places[at + 1] ?? 0) - from) as Path;
   }
 
-  /** The path there to `path`, as `comparePaths` says it. */
+  /** Compares the path at this index with `path`, like `comparePaths`. */
   compare(nth: number, path: Path): number {
     const { bytes, places } = this.#block(nth);
     const at = 2 * (nth % blockFiles);
@@ -136,7 +142,7 @@ export class PackedFiles implements Packed<File> {
   }
 }
 
-/** Packed files with consecutive numbers, from `first` to before `end`. */
+/** The packed files with indexes from `first` (inclusive) to `end` (exclusive). */
 export class PackedRun implements Run<File> {
   readonly length: number;
   readonly #files: PackedFiles;

@@ -5,7 +5,9 @@ import { ShardedMap } from './sharded-map.ts';
 import { pieceMax, SortedPaths } from './sorted-paths.ts';
 import type { Weigh } from './undo.ts';
 
-/** Builds a map from paths that come in walk order, without searching for their places. */
+/**
+ * Builds a map from paths that arrive in walk order, which avoids searching for insertion points.
+ */
 export class PathMapBuilder<V> {
   readonly #values = new ShardedMap<V>();
   readonly #pieces: Path[][] = [];
@@ -32,20 +34,20 @@ export class PathMapBuilder<V> {
     this.#piece.push(path);
   }
 
-  /** The value of a path that was added becomes `value`. */
+  /** Replaces the value of a path that was already added. */
   replace(path: Path, value: V): void {
     assert(this.#values.has(path), 'what is replaced was added');
     this.#values.set(path, value);
   }
 
-  /** The map. Nothing may be added afterwards. */
+  /** Returns the map. No paths may be added afterwards. */
   finish(weigh?: Weigh<V>): PathMap<V> {
     if (this.#piece.length > 0) this.#endPiece();
     return PathMap.of(this.#values, new SortedPaths(this.#pieces), null, weigh);
   }
 
   #endPiece(): void {
-    // A copy has no room to grow, which an array that was pushed to keeps for ever.
+    // Copying drops the spare capacity that `push` leaves in an array.
     this.#pieces.push(this.#piece.slice());
     this.#piece = [];
   }

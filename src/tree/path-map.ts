@@ -3,44 +3,52 @@ import { ShardedMap } from './sharded-map.ts';
 import { SortedPaths } from './sorted-paths.ts';
 import { Undo, type Weigh } from './undo.ts';
 
-/** Who walks through a map gets its entries in batches: the first is small, since most look at a few only. */
+/**
+ * Iteration fetches entries in growing batches. The first is small because most callers read only a
+ * few entries.
+ */
 const firstBatch = 2;
 const batchMax = 256;
 
-/** Writes that a scan of an old map takes in as one step. */
+/** The number of writes that a scan of an old map processes per step. */
 const detachStepWrites = 32;
 /** Estimated memory of one entry of `Differences`, without its path and its value's own bytes. */
 const differenceBytes = 64;
-/** The same for the object of a value that only an old map references. */
+/** Estimated memory of a value object that only an old map references. */
 const oldValueBytes = 160;
 
 const weightless = (): number => 0;
 
-/** Values that were there from the start, each with a number, in a form that takes less room and can only become less. */
+/**
+ * Compact, indexed storage for the initial values of a map. Values can be removed but not added.
+ */
 export type Packed<V> = {
-  /** How many are left. */
+  /** The number of remaining values. */
   readonly size: number;
-  /** The number of the value at `path`; -1: there is none. */
+  /** Returns the index of the value at `path`, or -1. */
   readonly find: (path: Path) => number;
   readonly value: (nth: number) => V;
-  /** The value, which is here no longer. */
+  /** Removes and returns a value. */
   readonly take: (nth: number) => V;
-  /** So many around it were taken that the others should be, too. */
+  /** Returns true if so many neighbouring values were removed that the rest should be unpacked. */
   readonly isWorn: (nth: number) => boolean;
-  /** Takes them. */
+  /** Removes and returns the remaining neighbours. */
   readonly unpack: (nth: number) => Iterable<[Path, V]>;
 };
 
-/** What all maps of one line share: the paths and values of the newest, and how to come back to older ones. */
+/**
+ * The storage shared by all versions of a map: the latest paths and values, and the undo log for
+ * older versions.
+ */
 class Newest<V> {
-  /** All that are not in `packed`. */
+  /** The values that are not in `packed`. */
   readonly values: ShardedMap<V>;
   readonly order: SortedPaths<V>;
   readonly packed: Packed<V> | null;
   readonly weigh: Weigh<V>;
-  /** The last piece of the log. */
+  /** The last chunk of the undo log. */
   undo = new Undo<V>();
-  /** How many there were. */
+  /** The total number of writes. */
   writes = 0;
 
   constructor(
@@ -66,7 +74,7 @@ class Newest<V> {
     return nth < 0 ? undefined : this.packed.value(nth);
   }
 
-  /** `undefined`: nothing, from now on. */
+  /** Sets a value, or deletes it if `value` is `undefined`. */
   put(path: Path, value: V | undefined): void {
     const { values, order } = this;
     const old = values.get(path) ?? this.#taken(path);
@@ -94,17 +102,20 @@ class Newest<V> {
   }
 }
 
-/** How an old map differs from the newest. */
+/** The differences between an old version and the latest. */
 class Differences<V> {
-  /** What the old one has; `undefined`: nothing. */
+  /** The old version's values. `undefined` means that the path did not exist. */
   readonly values = new ShardedMap<V | undefined>();
-  /** Paths that the old one has and the newest lacked; some may have come back. */
+  /** Paths that exist in the old version and were deleted later. Some may have been recreated. */
   readonly lost = new SortedPaths<never>();
-  /** The number of writes that were noted. */
+  /** The number of writes recorded. */
   writes = 0;
   bytes = 0;
 
-  /** The next write on the way to the newest. What stood there before the first is what counts. */
+  /**
+   * Records the next write from the undo log. Only the first write to a path holds the old
+   * version's value.
+   */
   note(path: Path, was: V | undefined, newest: Newest<V>): void {
     this.writes++;
     if (!this.values.has(path)) {
@@ -118,22 +129,25 @@ class Differences<V> {
 }
 
 /**
- * Values by path, in walk order. Immutable: writing answers with another map.
+ * A persistent map from paths to values, in walk order. Each write returns a new version.
  *
- * The newest map of a line is a hash table that is written in place, and a log of what stood there before. An
- * old one is a place in that log: it has what the newest has where nothing was written since. So a write copies
- * nothing, an old map is small, and nobody has to say when it is not needed any more: with it goes what only it
- * could reach of the log. (As in "Shallow binding makes functional arrays fast", Baker 1991.)
+ * The latest version is a hash table that is updated in place, plus an undo log of the replaced
+ * values. An old version is a position in that log, and falls back to the table for paths that were
+ * not written since. Writes therefore copy nothing and old versions are small. They need no
+ * explicit release, because the garbage collector frees the part of the log that only they could
+ * reach. See "Shallow binding makes functional arrays fast" (Baker, 1991).
  */
 export class PathMap<V> {
   readonly size: number;
   readonly #newest: Newest<V>;
-  /** How many writes there had been when this map was the newest. */
+  /** The total number of writes when this version was the latest. */
   #writes: number;
-  /** Where the writes stand that were made after this map: from this place on. */
+  /** The undo log position of the first write after this version. */
   #undo: Undo<V>;
   #at: number;
-  /** What was written between this map and that place; for who walked through it. */
+  /**
+   * The writes between this version and its log position. Built when an old version is iterated.
+   */
   #differences: Differences<V> | null = null;
 
   private constructor(newest: Newest<V>, size: number, writes: number, undo: Undo<V>, at: number) {
@@ -148,7 +162,10 @@ export class PathMap<V> {
     return PathMap.of(new ShardedMap<V>(), new SortedPaths<V>(), null, weigh);
   }
 
-  /** The map of `values` and `packed`, whose paths are those of `order`; all are this map's from now on. */
+  /**
+   * Creates a map from `values` and `packed`, whose paths `order` lists. The map takes ownership of
+   * all three.
+   */
   static of<V>(
     values: ShardedMap<V>,
     order: SortedPaths<V>,
@@ -181,26 +198,29 @@ export class PathMap<V> {
     return this.get(path) !== undefined;
   }
 
-  /** The map in which `path` has `value`. */
+  /** Returns a version in which `path` has `value`. */
   with(path: Path, value: V & NonNullable<unknown>): PathMap<V> {
     return this.#written(path, value);
   }
 
-  /** The map without `path`. */
+  /** Returns a version without `path`. */
   without(path: Path): PathMap<V> {
     return this.has(path) ? this.#written(path, undefined) : this;
   }
 
-  /** Whether `before` became this map by so many writes, and can say so with `later`. */
+  /**
+   * Returns true if this version is `writes` writes after `before`, and `before.later` can recreate
+   * it.
+   */
   isLater(before: PathMap<V>, writes: number): boolean {
     const isOfLine = this.#newest === before.#newest && before.#differences === null;
-    // Within one piece of the log, so that `before` retains little that this map does not.
+    // Require the same log chunk, so that `before` retains little more than this version does.
     return isOfLine && this.#undo === before.#undo && this.#writes === before.#writes + writes;
   }
 
   /**
-   * What this map became by so many writes, each over a value that was there; or `null` when that cannot be told
-   * any more, since somebody walked through this one after it was written over.
+   * Returns the version after `writes` more writes, all of which must be overwrites. Returns `null`
+   * if this version has lost its log position because it was iterated after a later write.
    */
   later(writes: number): PathMap<V> | null {
     if (this.#differences !== null) return null;
@@ -209,13 +229,13 @@ export class PathMap<V> {
     return new PathMap(this.#newest, this.size, this.#writes + writes, undo, at);
   }
 
-  /** The first path after `place`, which need not be in the map. */
+  /** Returns the first path after `position`, which need not be in the map. */
   nextAfter(place: Path): Path | null {
     for (const path of this.scan(place, true)) if (path !== null && this.has(path)) return path;
     return null;
   }
 
-  /** The last path before `place`, which need not be in the map. */
+  /** Returns the last path before `position`, which need not be in the map. */
   lastBefore(place: Path): Path | null {
     const lost = this.#isNewest() ? null : this.#gathered().lost.before(place);
     const { order } = this.#newest;
@@ -226,7 +246,7 @@ export class PathMap<V> {
     return lost;
   }
 
-  /** All that stands at `from` or later, in walk order. Others may write before the reader goes on. */
+  /** Yields the entries at or after `from`, in walk order. Writes during the iteration are safe. */
   *entries(from: Path = '/' as Path): Generator<[Path, V], void> {
     let [place, isAfter] = [from, false];
     for (let count = firstBatch; ; count = Math.min(4 * count, batchMax)) {
@@ -242,9 +262,9 @@ export class PathMap<V> {
   }
 
   /**
-   * Yields the paths from `place` on, or after it, with bounded work between two steps. Paths that were
-   * created later may be among them, so the caller has to `get` those it wants. `null`: work that did not
-   * move the position.
+   * Yields the paths from `position` on (or after it, with `isAfter`), with bounded work per step.
+   * It may include paths that were created in later versions, so the caller must check each with
+   * `get`. Yields `null` for work that did not advance the position.
    */
   *scan(place: Path, isAfter: boolean): Generator<Path | null, void> {
     let [from, excludes] = [place, isAfter];
@@ -295,15 +315,15 @@ export class PathMap<V> {
   }
 
   /**
-   * The newest map gets what this old one has, by writes like any others. Meant for what was begun and refused a
-   * moment ago.
+   * Makes this old version the latest again by writing its values back as ordinary writes. Intended
+   * for rolling back a command that was just rejected.
    */
   #restore(): void {
     const differences = this.#gathered();
     for (const [path, value] of differences.values) {
       if (this.#newest.values.get(path) !== value) this.#newest.put(path, value);
     }
-    // It is the newest again, and need not be brought back once more from where it was.
+    // Mark this version as the latest, so that it is not restored a second time.
     const { undo, writes } = this.#newest;
     this.#undo = undo;
     this.#at = undo.paths.length;
@@ -311,7 +331,10 @@ export class PathMap<V> {
     this.#differences = null;
   }
 
-  /** Up to `count` paths from `place` on, or after it. Appends their values to `values`: none for one created later. */
+  /**
+   * Returns up to `count` paths from `position` on, or after it. Appends their values to `values`,
+   * with `undefined` for paths that were created later.
+   */
   #batch(place: Path, after: boolean, count: number, values: (V | undefined)[] | null): Path[] {
     const { order } = this.#newest;
     const differences = this.#isNewest() ? null : this.#gathered();
@@ -321,7 +344,7 @@ export class PathMap<V> {
     while (batch.length < count) {
       const path = lesser(theirs.path, lost?.path ?? null);
       if (path === null) break;
-      // What is still packed was never written.
+      // A value that is still packed was never overwritten, so it is valid in every version.
       values?.push(
         (theirs.path === path ? theirs.value : undefined) ??
           (differences?.values.has(path) ? differences.values.get(path) : this.#newest.get(path)),
@@ -333,7 +356,10 @@ export class PathMap<V> {
     return batch;
   }
 
-  /** All in which this old map differs from the newest, whichever that is by now. */
+  /**
+   * Returns the differences to the current latest version, after processing up to `writesMax` more
+   * writes.
+   */
   #gathered(writesMax = Number.POSITIVE_INFINITY): Differences<V> {
     this.#differences ??= new Differences<V>();
     const differences = this.#differences;
@@ -350,7 +376,7 @@ export class PathMap<V> {
   }
 }
 
-/** The one that comes first in walk order. */
+/** Returns whichever path comes first in walk order. */
 function lesser(a: Path | null, b: Path | null): Path | null {
   if (a === null || b === null) return a ?? b;
   return comparePaths(a, b) <= 0 ? a : b;

@@ -20,7 +20,7 @@ import type { Places } from './places.ts';
 /** A directory whose files are being added. */
 type OpenDirectory = { readonly path: Path; count: number };
 
-/** Builds files and the directories they stand in, from files in walk order. */
+/** Builds the file and directory maps from files in walk order. */
 export class PlacesBuilder {
   readonly #files = new PackedFilesBuilder();
   readonly #shallow = new PathMapBuilder<number>();
@@ -28,7 +28,7 @@ export class PlacesBuilder {
   #deep = PathMap.empty<number>();
   /** The directories with an entry, from the root to the parent of the last file. */
   readonly #open: OpenDirectory[] = [];
-  /** The last file's path, and where its name begins in it. */
+  /** The last file's path, and the offset of its final name. */
   #last: PathPlace | null = null;
   #nameAt = 0;
 
@@ -36,19 +36,23 @@ export class PlacesBuilder {
     this.#enter(rootPath);
   }
 
-  /** How many files there are. */
+  /** The number of files. */
   get size(): number {
     return this.#files.size;
   }
 
-  /** Takes the path of the next file. @returns why there can be no file, or `null`. */
+  /**
+   * Validates and records the path of the next file. @returns the reason if the path is invalid,
+   * otherwise `null`.
+   */
   next(place: PathPlace): string | null {
     if (this.#last === null || !isNextBeside(this.#last, this.#nameAt, place)) {
       const path = parsePath(asciiAt(place.bytes, place.at, place.length));
       if (path === null) return 'a path is malformed';
       const last = this.#last && pathAt(this.#last);
       if (last !== null && comparePaths(last, path) >= 0) return 'paths are out of order';
-      // What is below a file would follow it at once, and a directory comes before what is in it.
+      // In walk order, the descendants of a path follow it immediately, so checking the previous
+      // file is enough.
       if (path === rootPath || (last !== null && isBelow(path, last))) {
         return 'a file stands below a file';
       }
@@ -60,7 +64,7 @@ export class PlacesBuilder {
     return null;
   }
 
-  /** The file whose path was taken last, as `PackedFilesBuilder` takes it. */
+  /** Adds the file whose path was last passed to `next`. See `PackedFilesBuilder.add`. */
   add(path: PathPlace, file: FileRecord, bodyAt: number, end: number): void {
     this.#files.add(path, file, bodyAt, end);
   }

@@ -3,7 +3,7 @@ import type { Directories } from './directories.ts';
 import type { PathMap } from './path-map.ts';
 import type { File } from './types.ts';
 
-/** The part of a state that says what stands where. */
+/** The files and directories of a state. */
 export type Places = {
   readonly files: PathMap<File>;
   readonly directories: Directories;
@@ -21,6 +21,6 @@ export function fileAbove({ files, directories }: Places, path: Path): Path | nu
 export const isBelowFile = (places: Places, path: Path): boolean =>
   fileAbove(places, path) !== null;
 
-/** Whether a file may be written at `path` as far as other files are concerned. */
+/** Returns true if no directory or ancestor file prevents writing a file at `path`. */
 export const canHoldFile = (places: Places, path: Path): boolean =>
   places.files.has(path) || !(places.directories.has(path) || isBelowFile(places, path));

@@ -1,4 +1,4 @@
-// Answers as a snapshot and the digest carry them.
+// The encoding of replies in snapshots and digests.
 import {
   ClusterError,
   type ErrorCode,
@@ -12,27 +12,28 @@ import { ByteReader, ByteWriter } from './bytes.ts';
 import type { File, OperationResult, Reply } from './types.ts';
 
 /*
- * A reply: its kind (0 applied, 1 counted, 2 granted, 3 decided, 4 refused, 5 keys), the revision, then
+ * A reply is its kind (0 applied, 1 counted, 2 granted, 3 decided, 4 refused, 5 keys) and revision,
+ * followed by:
  *
- *    counted   the value
- *    granted   the lease
- *    decided   0 or 1, how many results, each: 0 and the revision; 1, the revision and the value; 2 for
- *              a missing file; or 3, created, changed, lease, length of the body and the body
- *    refused   code, detail
- *    keys      the form's place in `keyForms`, first, random, count
+ * - counted: the value
+ * - granted: the lease
+ * - decided: 0 or 1, the number of results, then each result: 0 and the revision; 1, the revision
+ *   and the value; 2 for a missing file; or 3, created, changed, lease, body length and body
+ * - refused: code, detail
+ * - keys: the form's index in `keyForms`, first, random, count
  *
- * A value is 0 or 1 for its sign, and its size.
+ * A value is a sign byte (1 if negative) followed by its magnitude.
  */
 const kinds = ['applied', 'counted', 'granted', 'decided', 'refused', 'keys'] as const;
 
-/** A reply alone, for who hands it on. */
+/** Encodes a single reply, for forwarding. */
 export function encodeReply(reply: Reply): Uint8Array {
   const writer = new ByteWriter();
   writeReply(writer, reply);
   return writer.bytes();
 }
 
-/** @throws ERR_BAD_FRAME when `bytes` are not exactly one. */
+/** @throws ERR_BAD_FRAME unless `bytes` contains exactly one reply. */
 export function decodeReply(bytes: Uint8Array): Reply {
   const reader = new ByteReader((what, at) => {
     throw new ClusterError('ERR_BAD_FRAME', `An answer cannot be read at byte ${at}: ${what}`);
@@ -140,7 +141,7 @@ function readResult(reader: ByteReader): OperationResult {
       const changed = revision(reader.number());
       const lease = leaseId(reader.number());
       const body = reader.raw(reader.number());
-      // What a transaction reads is told without its author.
+      // Files read by a transaction are returned without their author.
       const file: File = { body, created, changed, lease, ...byNobody };
       return { kind: 'read', file };
     }

@@ -1,12 +1,12 @@
 import type { Digest, Reply } from './types.ts';
 
-/** An answer under the number of its request. */
+/** A cached reply and the sequence number of its request. */
 export type SavedReply = {
   readonly seq: number;
   readonly reply: Reply;
-  /** What it adds to the digest of all leases. */
+  /** Its contribution to the digest of all leases. */
   readonly digest: Digest;
-  /** How much it holds of files. */
+  /** The total size of the file values in the reply. */
   readonly bytes: number;
 };
 
@@ -31,13 +31,16 @@ function detailBytesOfAll(replies: readonly SavedReply[]): number {
   return bytes;
 }
 
-/** So many that are acknowledged may stay in the array beside as many as are kept. */
+/**
+ * The shared array may retain this many more acknowledged replies than live ones before it is
+ * copied.
+ */
 const spare = 64;
 
 /**
- * Answers by number, rising. Immutable: taking one in gives another. Those that follow each other share an array, of which
- * each has a part: an answer mostly comes at the end, and a client with many requests under way would else have all its
- * answers copied with each.
+ * An immutable list of replies, sorted by sequence number. Successive versions are ranges of one
+ * shared array. Replies are usually appended, so sharing avoids copying the whole list on every
+ * request of a client with many requests in flight.
  */
 export class SavedReplies {
   readonly #shared: SavedReply[];
@@ -53,7 +56,7 @@ export class SavedReplies {
     this.#to = to;
   }
 
-  /** `replies` rise by number, and are this one's from now on. */
+  /** Takes ownership of `replies`, which must be sorted by sequence number. */
   static of(replies: SavedReply[] = []): SavedReplies {
     return new SavedReplies(replies, 0, replies.length, detailBytesOfAll(replies));
   }
@@ -72,17 +75,20 @@ export class SavedReplies {
     return found?.seq === seq ? found : null;
   }
 
-  /** Those below `seq`. */
+  /** Returns the replies with a sequence number below `seq`. */
   below(seq: number): readonly SavedReply[] {
     return this.#shared.slice(this.#from, this.#place(seq));
   }
 
-  /** These with `added`, whose number none has, and without those that are `gone`: what `below` gave. */
+  /**
+   * Returns a list with `added`, whose sequence number must be new, and without `evicted`, which
+   * must be a result of `below`.
+   */
   with(added: SavedReply, gone: readonly SavedReply[]): SavedReplies {
     const from = this.#from + gone.length;
     const at = this.#place(added.seq);
     const to = this.#to;
-    // Who asks one thing at a time.
+    // Fast path for a client that sends one request at a time.
     if (from === to) return SavedReplies.of([added]);
     const detailBytes = this.detailBytes + detailBytesOf(added.reply) - detailBytesOfAll(gone);
     const isLean = from <= to - from + spare && gone.every(holdsNothing);
@@ -95,10 +101,10 @@ export class SavedReplies {
     return new SavedReplies(own, 0, own.length, detailBytes);
   }
 
-  /** Where the first stands whose number is `seq` or above. */
+  /** Returns the index of the first reply whose sequence number is at least `seq`. */
   #place(seq: number): number {
     let [low, high] = [this.#from, this.#to];
-    // Mostly the next one, or the first that is left.
+    // Fast path: `seq` is usually higher than all saved ones.
     if (high > low && (this.#shared[high - 1] as SavedReply).seq < seq) return high;
     while (low < high) {
       const middle = (low + high) >>> 1;

@@ -23,9 +23,9 @@ type Step<T> = { readonly after: Path; readonly item: T | null } | null;
 /** The items of a listing, in walk order. */
 export type Source<T> = {
   readonly view: View;
-  /** Tells the listings of one view apart. */
+  /** Distinguishes the listings of one view. */
   readonly key: string;
-  /** `null`: from the start. */
+  /** Iterates from just after `after`, or from the start if it is `null`. */
   readonly steps: (after: Path | null) => Iterable<Step<T>>;
   /** Returns the position just after an item. */
   readonly positionOf: (item: T) => Path;
@@ -100,7 +100,7 @@ export type PageReader<T> = {
   readonly after?: Path | null;
   /** Returns false if the page has no room for `item`. */
   readonly take: (item: T) => boolean;
-  /** Checked after every step. True ends the page without looking for another item. */
+  /** Checked after every step. Returning true ends the page without searching for another item. */
   readonly isComplete?: () => boolean;
 };
 
@@ -115,7 +115,7 @@ export function* scanPage<T>(
   const cursor = cursors.open(source.view.files, source.key);
   const from = cursor.before(offset);
   let { offset: passed, after: position } = from;
-  // A reader may ask for the next page by path.
+  // Tracked because the reader may request the next page by path.
   let last: T | null = null;
   let steps = 0;
   try {
@@ -191,7 +191,7 @@ export function* scanEach<T>(
   }
 }
 
-/** The cost of indexing one piece of an undo log. */
+/** The cost of indexing one chunk of an undo log. */
 const indexSteps = 256;
 
 /** Prepares an old view for lookups. Otherwise the first lookup would index every write since. */

@@ -1,4 +1,4 @@
-// A request of a session takes effect once, however often it comes.
+// Deduplicates the requests of a session, so that a retried request takes effect only once.
 import { assert, type LeaseId, noSession } from '../base/index.ts';
 import type { Draft } from './draft.ts';
 import { savedReply } from './lease.ts';
@@ -6,8 +6,9 @@ import type { TreeState } from './state.ts';
 import type { CommandEnvelope, Reply } from './types.ts';
 
 /**
- * What a request of a session is answered without being run, if it is; `null`: it is to run. S2: it runs at most once, and
- * never when it cannot be told apart from an old one.
+ * Returns the cached reply or a refusal if the request must not run, and `null` if it should run.
+ * S2: a request runs at most once, and never if it cannot be distinguished from an old one. The
+ * refusal texts are frozen (see `Refusal`).
  */
 export function knownAnswer(
   draft: Draft,
@@ -30,7 +31,8 @@ export function knownAnswer(
 }
 
 /**
- * Keeps the answer, and forgets those that the client has acknowledged. False: the session has no room for what it holds.
+ * Caches the reply and evicts those that the client has acknowledged. Returns false if the reply
+ * would exceed the session's size limit.
  */
 export function remember(
   draft: Draft,
@@ -54,7 +56,7 @@ export function remember(
   assert(seq >= ackedBelow && replies.length <= window, 'S1: answers are in the window');
   const { deadline, files, lengthMs, owner } = lease;
   const next = { window, ackedBelow, replies, replyBytes };
-  // Spelled out: to spread it took a tenth of a write.
+  // Fields are listed explicitly because spreading took a tenth of the time of a write.
   draft.updateSession(
     { id: lease.id, lengthMs, deadline, owner, files, session: next },
     gone,

@@ -1,17 +1,18 @@
 import type { Path } from '../paths/index.ts';
 import { hashOf } from './hash.ts';
 
-/** So many entries are kept in one `Map`, and no path is hashed. */
+/** Up to this size, all entries are in one `Map` and paths are not hashed. */
 export const unshardedMax = 60_000;
 const shardCount = 256;
 
 /**
- * A `Map` that never copies much at once. V8 copies all of one that is full, if only of deleted entries, and every node
- * would do so at the same write: a cluster with millions of files would stand still for as long as an election timeout.
+ * A `Map` that never rehashes many entries at once. V8 copies a whole `Map` when it fills up, even
+ * with deleted entries, and every node would do so on the same write. With millions of files the
+ * cluster would stall for as long as an election timeout.
  */
 export class ShardedMap<V> {
   readonly #first = new Map<Path, V>();
-  /** Once the first was full: each write moves one of its entries into a shard. */
+  /** Set once the first map is full. Each write then moves one of its entries into a shard. */
   #divided: { readonly shards: Map<Path, V>[]; readonly rest: Iterator<[Path, V]> } | null = null;
   #size = 0;
 
@@ -38,7 +39,7 @@ export class ShardedMap<V> {
     if (this.#mapOf(path).delete(path)) this.#size--;
   }
 
-  /** In no particular order. */
+  /** Iterates in no particular order. */
   *[Symbol.iterator](): Generator<[Path, V], void> {
     yield* this.#first;
     for (const shard of this.#divided?.shards ?? []) yield* shard;

@@ -1,26 +1,29 @@
 import { copyBytes, noBytes } from '../base/index.ts';
 
 /**
- * One slab. Small on purpose: as long as one value in it is in use, all of it stays in memory, so a
- * single survivor costs 4 KiB at most; and with forty values of 100 bytes to a slab, what a buffer
- * of their own would have cost them (some 250 bytes each) is spread thin enough already.
+ * Slabs are small because one live value keeps its whole slab in memory. At 4 KiB, a slab still
+ * holds forty 100-byte values, which amortises the overhead of a buffer (about 250 bytes) well
+ * enough.
  */
 const slabBytes = 4 * 1024;
-/** What would waste too much of a slab's end has a buffer of its own. */
+/**
+ * Values of at least this size get a separate buffer, because they could waste too much at the end
+ * of a slab.
+ */
 const ownBytesMin = slabBytes / 8;
 
 /**
- * Keeps values that came together, many to a buffer: a million values of 100 bytes take half of the
- * memory that a million buffers would. For what a snapshot brings, which is there all at once; not
- * for values that come one by one, since neighbours in time live for different lengths of time.
+ * Allocates many values from one buffer, which halves the memory of a million 100-byte values. Use
+ * it for values that are loaded together from a snapshot. Values that arrive one by one have
+ * unrelated lifetimes and would fragment the slabs.
  *
- * Bound: all slabs together are at most a seventh larger than the values that filled them.
+ * The slabs are at most one seventh larger than the values allocated from them.
  */
 export class Slabs {
   #slab = noBytes.buffer;
   #at = 0;
 
-  /** A copy of `bytes` from `from` to `to`. Nobody may write into it. */
+  /** Returns a read-only copy of `bytes` from `from` to `to`. */
   copy(bytes: Uint8Array, from: number, to: number): Uint8Array {
     const length = to - from;
     if (length === 0) return noBytes;

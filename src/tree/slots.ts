@@ -13,10 +13,10 @@ import type { PathMap } from './path-map.ts';
 import type { TreeState } from './state.ts';
 import type { File } from './types.ts';
 
-/** A place for a voter: /ctl/cal/NAME. `holder` is its body; empty: a voter is wanted. */
+/** A voter position, /ctl/cal/NAME. `holder` is the file's body; an empty slot requests a voter. */
 export type Slot = { readonly path: Path; readonly holder: string };
 
-/** All slots, in walk order. */
+/** Returns all slots, in walk order. */
 export function slotsOf(files: PathMap<File>): Slot[] {
   const slots: Slot[] = [];
   for (const [path, { body }] of files.entries(slotsFolder)) {
@@ -27,10 +27,11 @@ export function slotsOf(files: PathMap<File>): Slot[] {
 }
 
 /**
- * The refusal of a body for `path`, which may be a slot. A slot is empty or holds the id of a
- * member that stands in no other slot (T7), and some voter keeps standing in one.
+ * Validates a write that may target a slot. A slot must be empty or contain the id of a member that
+ * has no other slot (T7), and at least one voter must keep a slot. The refusal texts are frozen
+ * (see `Refusal`).
  *
- * @param body  `null`: the file is to be deleted.
+ * @param body  `null` for a delete.
  */
 export function checkSlot(
   { files }: Draft,
@@ -41,7 +42,7 @@ export function checkSlot(
   return isInSlots(path) ? checkInSlots(files, state, path, body) : null;
 }
 
-/** Apart, since the engine makes room for a function's closures at each call. */
+/** A separate function, because V8 allocates a function's closure context on every call. */
 function checkInSlots(
   files: PathMap<File>,
   state: TreeState,
@@ -54,7 +55,8 @@ function checkInSlots(
   if (!isSlot(path)) return badSlot(path, 'slots are files directly in /ctl/cal');
   const id = body.length === 16 ? parseNodeId(textOf(body)) : null;
   if (id === null) return badSlot(path, 'a slot is empty or holds the id of a member');
-  // Before the first membership there is nobody to ask; only the founding files come that early.
+  // Before the first membership entry there are no members to check. Only bootstrap files are
+  // written that early.
   if (state.lineage !== null || state.membershipInForce.addresses.size > 0) {
     if (!isMember(state.membership, id) && !isMember(state.membershipInForce, id)) {
       return badSlot(path, `${id} is no member`);
@@ -66,9 +68,9 @@ function checkInSlots(
 }
 
 /**
- * Emptying or deleting a slot that holds an id demotes its voter or makes the cluster smaller. A
- * voter is one that the membership in force goes on with: an outgoing one is about to lose its
- * slot.
+ * Emptying or deleting an occupied slot demotes its voter or shrinks the cluster, so another slot
+ * must still contain a voter. Outgoing voters do not count, because they are about to lose their
+ * slots.
  */
 function checkVacating(files: PathMap<File>, inForce: Membership, path: Path): Refusal | null {
   const body = files.get(path)?.body;
@@ -85,10 +87,10 @@ const badSlot = (path: Path, reason: string): Refusal => ({
 });
 
 /**
- * Makes the slots agree with a final membership that follows `before`. Who lost its vote or left
- * loses its slot, and a learner that an operator named keeps it. Voters that are new and stand in
- * no slot take the places of those that lost theirs, directly, then the empty ones, both in walk
- * order. Whoever finds none goes without.
+ * Updates the slots to match the final membership `after`. A member that was demoted or removed
+ * loses its slot, while a learner that an operator assigned keeps it. New voters without a slot
+ * first take the vacated slots, then the empty ones, both in walk order. Any remaining voters get
+ * no slot.
  */
 export function settleSlots(draft: Draft, before: Membership, after: Membership): void {
   const slots = slotsOf(draft.files);

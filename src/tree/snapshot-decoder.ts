@@ -40,11 +40,11 @@ import {
 } from './types.ts';
 import { overheadBytes } from './usage.ts';
 
-/** A length beyond this is taken for damage. */
+/** A longer record is treated as corruption. */
 const recordBytesMax = 64 * 1024 * 1024;
 const digestBytes = 16;
 
-/** What the header says, and how many records of each kind follow it. */
+/** The decoded header, including the number of records of each kind that follow. */
 type Header = {
   readonly state: Omit<
     TreeState,
@@ -55,19 +55,19 @@ type Header = {
   readonly files: number;
 };
 
-/** Reads a snapshot from pieces that may be cut anywhere. */
+/** Decodes a snapshot incrementally, from chunks that may be split at any byte. */
 export type SnapshotDecoder = {
   /**
-   * Takes the next piece, in time proportional to its size. Until `finish` nobody may write into
-   * it.
+   * Decodes the next chunk, in time proportional to its size. The caller must not modify the chunk
+   * before `finish`.
    *
-   * @throws ERR_DISK_CORRUPT when the bytes are no snapshot; what is wrong, and at which byte.
+   * @throws ERR_DISK_CORRUPT with the reason and byte offset if the data is not a valid snapshot.
    */
   readonly push: (bytes: Uint8Array) => void;
   /**
-   * The state, once everything has been pushed.
+   * Returns the state after the last chunk has been pushed.
    *
-   * @throws ERR_DISK_CORRUPT when something is missing, or the digest is not that of the state.
+   * @throws ERR_DISK_CORRUPT if the snapshot is incomplete or its digest does not match.
    */
   readonly finish: () => TreeState;
   /** Estimated memory of the files and leases decoded so far. */
@@ -88,15 +88,17 @@ export const snapshotDecoder = (): SnapshotDecoder => {
 
 class Decoder {
   readonly #window = new Window();
-  /** Reads one record after the other: a reader each would cost as much as the reading. */
+  /**
+   * Reused for all records, because allocating a reader would cost as much as decoding the record.
+   */
   readonly #reader = new ByteReader((what, at) => this.#fail(what, at - this.#window.at));
   #version: number | null = null;
-  /** Length of the record that comes next; `null` before its length is read. */
+  /** The length of the next record, or `null` until its prefix has been read. */
   #length: number | null = null;
-  /** Where the bytes that are being read begin, for messages. */
+  /** The offset of the current record in the snapshot, for error messages. */
   #offset = 0;
   #header: Header | null = null;
-  /** What the last event's file held before; `undefined` until its record is read. */
+  /** The previous value of the last event's file, or `undefined` until that record is read. */
   #previous: Uint8Array | null | undefined;
   readonly #authors = new AuthorReader();
   readonly #leases = new LeasesReader();
@@ -211,7 +213,10 @@ class Decoder {
     };
   }
 
-  /** A file still has what its last event wrote; the other kinds have no body. */
+  /**
+   * Rebuilds the last event. The body of a `set` is still in the file, and other kinds have no
+   * body.
+   */
   #lastEvent({ lastEvent, state }: Header, files: TreeState['files']): Event | null {
     if (lastEvent === null) return null;
     const { kind, path } = lastEvent;
@@ -315,12 +320,12 @@ function readMembership(reader: ByteReader): Membership {
   return { voters, outgoing, learners, learnersNext, parked, addresses };
 }
 
-/** Looks at bytes that came in pieces. What is read lies in one piece, or is joined once. */
+/** Provides contiguous ranges of chunked input. A range that spans chunks is copied once. */
 class Window {
-  /** The piece that is looked at, and how much of it was passed. */
+  /** The current chunk, and the read offset in it. */
   bytes: Uint8Array = noBytes;
   at = 0;
-  /** Bytes in this piece and all after it. */
+  /** Unread bytes in this chunk and all later ones. */
   length = 0;
   #next: Uint8Array[] = [];
 
@@ -330,7 +335,10 @@ class Window {
     this.length += bytes.length;
   }
 
-  /** Whether the next `length` bytes are there; if so they stand in `bytes` from `at` on. */
+  /**
+   * Returns true if the next `length` bytes have arrived. They are then contiguous in `bytes`,
+   * starting at `at`.
+   */
   holds(length: number): boolean {
     if (this.bytes.length - this.at >= length) return true;
     if (this.length < length) return false;
@@ -343,7 +351,10 @@ class Window {
     this.length -= length;
   }
 
-  /** `bytes` begins with the next `length` bytes. Called when it has fewer and all have enough. */
+  /**
+   * Makes `bytes` start with the next `length` bytes. Called when they have arrived but are not all
+   * in the current chunk.
+   */
   #join(length: number): void {
     const pieces = [this.bytes.subarray(this.at), ...this.#next];
     this.at = 0;

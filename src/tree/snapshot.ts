@@ -15,42 +15,44 @@ import {
 } from './types.ts';
 
 /**
- * The format of snapshots, by version:
+ * Snapshot formats.
  *
- * 1: one byte with the version, then records, each after its length (4 bytes, little-endian): the
- *    header, from behaviour version 2 on what the last event's file held before, each lease, each file in walk order, and 16 bytes of digest. Numbers
- *    are seven bits a byte, the lowest first; texts are UTF-8 after their length.
+ * Format 1 is a version byte followed by records, each with a 4-byte little-endian length prefix.
+ * Numbers are unsigned LEB128, and strings are length-prefixed UTF-8. The records, in order:
  *
- *    header       behaviour version, applied index and term, cluster time, revision; 0, or 1 and
- *                 cluster id, epoch, epoch id; name; limits of values and paths, from behaviour
- *                 version 2 on also the other limits; the last final membership and the one in
- *                 force; kind and path of the last event, from behaviour version 3 on its author; 0, how many
- *                 leases, files
- *    before       only if there is a last event: 0, or 1 and the body. The state's digest knows nothing
- *                 of it; the one at the end is that plus the digest of this body
- *    membership   ids after their count: voters, then 0, or 1 and outgoing, then learners,
- *                 learners next, parked; count, then id and address, by id
- *    lease        id, length, from behaviour version 3 on its owner; window of its session, or 0, and then nothing more; the number below
- *                 which answers are acknowledged; how many answers, each with its number, by number
- *                 (`replies.ts`). By id as text. Its files are those that name it
- *    file         path, created, changed, lease, from behaviour version 3 on its author (`authors.ts`), then its body
+ * - Header: behaviour version, applied index, applied term, cluster time, revision; 0, or 1
+ *   followed by cluster id, epoch and epoch id; name; value and path limits, and from behaviour
+ *   version 2 the other limits; the last final membership and the membership in force; kind and
+ *   path of the last event, and from behaviour version 3 its author; 0; lease count; file count.
+ * - Previous value of the last event's file (from behaviour version 2, if there is a last event):
+ *   0, or 1 followed by the body.
+ * - One per lease, sorted by id as a string: id, length, and from behaviour version 3 the owner;
+ *   the session window, or 0 to end the record; `ackedBelow`; the reply count, then each sequence
+ *   number and reply in order (`replies.ts`). A lease's files are those that refer to it.
+ * - One per file, in walk order: path, created, changed, lease, from behaviour version 3 the author
+ *   (`authors.ts`), then the body.
+ * - Digest (16 bytes): the state's digest plus the digest of the previous value, which the state's
+ *   digest does not cover.
  *
- * 2: from behaviour version 4 on, so that earlier releases reject it by its first byte. As 1, but after its owner a
- *    lease has 0, or its deadline plus 1.
+ * A membership consists of count-prefixed id lists: voters; 0, or 1 followed by outgoing; learners;
+ * learnersNext; parked. A count and the (id, address) pairs follow, sorted by id.
+ *
+ * Format 2 is used from behaviour version 4, so that earlier releases reject the snapshot by its
+ * first byte. It adds one field after a lease's owner: 0, or the deadline plus 1.
  */
 export const newestSnapshotFormat = 2;
 
 export const snapshotFormatFor = (behaviourVersion: number): number =>
   behaviourVersion < deadlinesVersion ? 1 : 2;
 
-/** The event kinds by their number in a snapshot; 0 is "none yet". */
+/** Event kinds, indexed by their code in a snapshot. 0 means that there is no event yet. */
 export const eventKinds: readonly (Event['kind'] | null)[] = [null, 'set', 'delete', 'nop'];
 
 const chunkBytes = 64 * 1024;
 
 /**
- * Writes a state down, in pieces of at most 64 KiB, so that the caller can do other things in
- * between. Equal states give equal bytes, however they came about and on whichever node.
+ * Encodes a state in chunks of at most 64 KiB, so that the caller can interleave other work. Equal
+ * states produce identical bytes, regardless of their history and of the node.
  */
 export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
   const writer = new ByteWriter();
@@ -79,7 +81,7 @@ export function* encodeSnapshot(state: TreeState): Generator<Uint8Array, void> {
   if (writer.length > 0) yield writer.bytes();
 }
 
-/** Whether a record with the last event's previous body follows the header. */
+/** Returns true if a record with the last event's previous value follows the header. */
 export const hasBefore = (
   state: Pick<TreeState, 'behaviourVersion'> & { readonly lastEvent: object | null },
 ): boolean => state.behaviourVersion >= sessionsVersion && state.lastEvent !== null;
@@ -120,7 +122,7 @@ function writeRecord(writer: ByteWriter, bytes: Uint8Array): void {
   writer.end(from);
 }
 
-/** All pieces that are full. */
+/** Removes and yields all full chunks. */
 function* chunksOf(writer: ByteWriter): Generator<Uint8Array, void> {
   const whole = Math.floor(writer.length / chunkBytes) * chunkBytes;
   if (whole === 0) return;
@@ -129,22 +131,22 @@ function* chunksOf(writer: ByteWriter): Generator<Uint8Array, void> {
 }
 
 /**
- * The digest of all that a state holds. Equal on every node at an equal index and behaviour
- * version, also on one that began with a snapshot (T2).
+ * Returns the digest of the whole state. It is equal on all nodes at the same index and behaviour
+ * version, including nodes that started from a snapshot (T2).
  */
 export function digestOf(state: TreeState): Digest {
   const sum = addDigests(state.filesDigest, state.leasesDigest);
   return addDigests(sum, digestOfBytes(headerOf(state)));
 }
 
-/** What stands at the end of a snapshot. */
+/** Returns the digest that ends a snapshot. */
 export function snapshotDigest(state: TreeState): Digest {
   const previous = hasBefore(state) ? (state.lastEvent?.previous ?? null) : null;
   const digest = digestOf(state);
   return previous === null ? digest : addDigests(digest, digestOfBytes(previous));
 }
 
-/** `digestOf` as 32 hexadecimal digits. */
+/** Returns the state's digest as 32 hexadecimal digits. */
 export const digestText = (state: TreeState): string => digestHex(digestOf(state));
 
 export const bytesOfDigest = (digest: Digest): Uint8Array => {
@@ -183,7 +185,7 @@ function headerOf(state: TreeState): Uint8Array {
   if (state.behaviourVersion >= authorsVersion) {
     new AuthorWriter().write(writer, lastEvent ?? byNobody);
   }
-  // Where behaviour version 1 counted sessions apart.
+  // Unused field: behaviour version 1 reserved it for a separate session count.
   writer.number(0);
   writer.number(state.leases.size);
   writer.number(state.files.size);
@@ -197,7 +199,7 @@ function writeMembership(writer: ByteWriter, membership: Membership): void {
   writeTexts(writer, membership.learners);
   writeTexts(writer, membership.learnersNext);
   writeTexts(writer, membership.parked);
-  // A map's order depends on how it came about; the bytes must not.
+  // Sort, because the encoding must not depend on the map's insertion order.
   const addresses = [...membership.addresses].sort(([a], [b]) => compareText(a, b));
   writer.number(addresses.length);
   for (const [id, address] of addresses) {

@@ -1,37 +1,46 @@
 import { assert } from '../base/index.ts';
 import { comparePaths, type Path } from '../paths/index.ts';
 
-/** A full piece is cut in two. Large enough for a million paths to have few pieces, and small enough to be moved along. */
+/**
+ * A chunk that exceeds this size is split. The size keeps the chunk count low for a million paths,
+ * and insertions cheap.
+ */
 export const pieceMax = 256;
 
-/** Paths in walk order that are kept in another form, most with their values. */
+/** A range of paths in walk order that is stored in packed form, mostly with the values. */
 export type Run<V> = {
   readonly length: number;
   readonly path: (nth: number) => Path;
-  /** The path there to `path`, as `comparePaths` says it. */
+  /** Compares the path at this index with `path`, like `comparePaths`. */
   readonly compare: (nth: number, path: Path) => number;
-  /** `undefined`: it is not kept here. */
+  /** Returns `undefined` if the value is stored elsewhere. */
   readonly value: (nth: number) => V | undefined;
-  /** What comes before some paths around the nth, these, and what comes after them. */
+  /**
+   * Unpacks the paths around this index. Returns the run before them, the paths, and the run after
+   * them.
+   */
   readonly open: (nth: number) => [Run<V>, Path[], Run<V>];
 };
 
 type Piece<V> = Path[] | Run<V>;
 
 /**
- * Paths in walk order, each once, changed in place: a list of short lists. Writing over a file does not come
- * here, so nothing has to be better than simple.
+ * A mutable set of paths in walk order, stored as a list of short chunks. Overwriting a file does
+ * not touch it, so a simple structure is fast enough.
  */
 export class SortedPaths<V> {
-  /** None is empty. */
+  /** No chunk is empty. */
   readonly #pieces: Piece<V>[];
 
-  /** @param pieces  in order, none empty and no list longer than `pieceMax`; they are this one's from now on. */
+  /**
+   * @param chunks sorted and non-empty, with arrays of at most `chunkPathsMax` paths. The set takes
+   * ownership.
+   */
   constructor(pieces: Piece<V>[] = []) {
     this.#pieces = pieces;
   }
 
-  /** Does nothing if the path is there. */
+  /** Does nothing if the path is already present. */
   add(path: Path): void {
     const pieces = this.#pieces;
     const [nth, piece] = this.open(path);
@@ -39,12 +48,12 @@ export class SortedPaths<V> {
     if (piece[at] === path) return;
     piece.splice(at, 0, path);
     if (piece.length <= pieceMax) return;
-    // Paths that come in order leave full pieces behind.
+    // When appending, keep the chunk full, so that sorted input produces full chunks.
     const half = at === pieceMax && nth === pieces.length - 1 ? pieceMax : pieceMax >>> 1;
     pieces.splice(nth + 1, 0, piece.splice(half));
   }
 
-  /** The path is there. */
+  /** The path must be present. */
   delete(path: Path): void {
     const [nth, piece] = this.open(path);
     const at = firstFrom(piece, path);
@@ -53,7 +62,10 @@ export class SortedPaths<V> {
     else this.#pieces.splice(nth, 1);
   }
 
-  /** Goes through all paths at `place` or later, or only later ones. Of no use after a change. */
+  /**
+   * Returns a cursor at `position`, or just after it if `after` is true. Any modification
+   * invalidates the cursor.
+   */
   from(place: Path, after: boolean): PathCursor<V> {
     const nth = this.#pieceOf(place);
     const piece = this.#pieces[nth] ?? [];
@@ -61,7 +73,7 @@ export class SortedPaths<V> {
     return new PathCursor(this.#pieces, nth, after && isAt(piece, at, place) ? at + 1 : at);
   }
 
-  /** Returns the last path before `place`. */
+  /** Returns the last path before `position`. */
   before(place: Path): Path | null {
     const nth = this.#pieceOf(place);
     const at = firstFrom(this.#pieces[nth] ?? [], place);
@@ -72,7 +84,10 @@ export class SortedPaths<V> {
       : new PathCursor(this.#pieces, nth - 1, previous.length - 1).path;
   }
 
-  /** The list in which `path` stands, or would, and its place. It is made where there is none yet. */
+  /**
+   * Returns the index and array of the chunk where `path` belongs, creating or unpacking the array
+   * if needed.
+   */
   open(path: Path): [number, Path[]] {
     const pieces = this.#pieces;
     const nth = this.#pieceOf(path);
@@ -90,7 +105,9 @@ export class SortedPaths<V> {
     return [nth + opened.indexOf(paths), paths];
   }
 
-  /** The piece in which `path` stands, or would: the last one that does not begin after it. */
+  /**
+   * Returns the index of the chunk where `path` belongs: the last one that does not start after it.
+   */
   #pieceOf(path: Path): number {
     const pieces = this.#pieces;
     let low = 0;
@@ -110,7 +127,7 @@ const compareAt = <V>(piece: Piece<V>, nth: number, path: Path): number =>
 const isAt = <V>(piece: Piece<V>, nth: number, path: Path): boolean =>
   nth < piece.length && compareAt(piece, nth, path) === 0;
 
-/** Where the first path stands that does not come before `path`. */
+/** Returns the index of the first path that is not before `path`. */
 function firstFrom<V>(piece: Piece<V>, path: Path): number {
   let low = 0;
   let high = piece.length;
@@ -122,12 +139,12 @@ function firstFrom<V>(piece: Piece<V>, path: Path): number {
   return low;
 }
 
-/** Stands on a path, or behind the last one. */
+/** Points at a path, or past the end. */
 export class PathCursor<V> {
   readonly #pieces: readonly Piece<V>[];
   #nth: number;
   #at: number;
-  /** `null` behind the last one. */
+  /** `null` past the end. */
   path: Path | null = null;
 
   constructor(pieces: readonly Piece<V>[], nth: number, at: number) {
@@ -137,7 +154,7 @@ export class PathCursor<V> {
     this.#settle();
   }
 
-  /** What stands there, if it is kept with the path. */
+  /** The current path's value, if it is stored in a packed run. */
   get value(): V | undefined {
     const piece = this.#pieces[this.#nth];
     return piece === undefined || Array.isArray(piece) ? undefined : piece.value(this.#at);

@@ -21,39 +21,42 @@ import { PathMap } from './path-map.ts';
 import type { Digest, Event, File, TreeLimits } from './types.ts';
 
 /**
- * Everything that all nodes share at one applied index. Immutable and free to keep: `apply` answers
- * with another one that shares most of it.
+ * The replicated state at one applied index. It is immutable and cheap to retain: `apply` returns a
+ * new state that shares most of its data.
  */
 export type TreeState = {
-  /** How many operations the tree has taken. T1: no file was changed later. */
+  /** The number of operations applied to the tree. T1: no file has a higher revision. */
   readonly revision: Revision;
-  /** The last entry taken in; grows by exactly one with each change. */
+  /** The index of the last applied entry. Each change increases it by exactly 1. */
   readonly appliedIndex: LogIndex;
   readonly appliedTerm: Term;
-  /** The highest stamp so far. T5: never falls. */
+  /** The highest entry timestamp so far. T5: it never decreases. */
   readonly clusterTime: ClusterTime;
   readonly files: PathMap<File>;
   readonly directories: Directories;
   /** The sum of the digests of all files. */
   readonly filesDigest: Digest;
   /**
-   * What happened at `revision`; `null` while that is 0. Kept with the state, so that a node that
-   * begins with a snapshot can answer a watch that asks from the current revision on.
+   * The event at `revision`, or `null` at revision 0. It is part of the state so that a node that
+   * starts from a snapshot can serve a watch from the current revision.
    */
   readonly lastEvent: Event | null;
-  /** Which cluster this is; `null` until its `found` command. */
+  /** The cluster's identity, or `null` until the `found` command bootstraps it. */
   readonly lineage: Lineage | null;
   readonly name: string;
   readonly limits: TreeLimits;
-  /** Which rules `apply` follows. 0 until the `found` command. */
+  /** Selects the rules that `apply` follows. 0 until the `found` command. */
   readonly behaviourVersion: number;
   /** The last final membership. */
   readonly membership: Membership;
-  /** The last one applied, joint or final. */
+  /** The last applied membership, joint or final. */
   readonly membershipInForce: Membership;
-  /** By `leaseKey`; sessions are among them. T4: every file's lease is here, and knows it. */
+  /**
+   * Leases and sessions, keyed by `leaseKey`. T4: every file's lease is in this map and lists the
+   * file.
+   */
   readonly leases: PathMap<Lease>;
-  /** The sum of the digests of all leases and of all answers in them. */
+  /** The sum of the digests of all leases and their saved replies. */
   readonly leasesDigest: Digest;
   /** The sums of `fileUsage` and `leaseUsage`. */
   readonly fileBytes: number;
@@ -63,12 +66,12 @@ export type TreeState = {
 /** The tree at one revision. */
 export type WholeView = Pick<TreeState, 'revision' | 'files' | 'directories'>;
 
-/** The tree at one revision, as far as a reader may see it. */
+/** The part of the tree at one revision that a reader has permission to see. */
 export type View = {
   readonly revision: Revision;
   readonly files: SeenFiles;
   readonly directories: SeenDirectories;
-  /** They have no revisions: a view of the past has the newest. */
+  /** Leases have no history, so a view of a past revision contains the current leases. */
   readonly leases: Pick<PathMap<SeenLease>, 'get'>;
 };
 
@@ -92,7 +95,7 @@ export type SeenLease = Omit<Lease, 'files'> & {
   readonly files: { readonly size: number; readonly entries: () => Iterable<[Path, true]> };
 };
 
-/** The bounds of a new cluster, unless its founder says otherwise. */
+/** The default limits of a new cluster. */
 export const usualLimits: TreeLimits = {
   valueBytesMax: limits.valueBytesMax,
   pathBytesMax: limits.pathBytesMax,

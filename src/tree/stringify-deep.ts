@@ -1,7 +1,7 @@
 /** `JSON.stringify` without recursion, for values that came from `JSON.parse` at any depth. */
 export function stringifyDeep(root: unknown): string {
   let text = '';
-  // Strings are output that is ready; the last item is next.
+  // A string on the stack is finished output. Items are processed from the end.
   const stack: (string | { readonly value: unknown })[] = [{ value: root }];
   for (let item = stack.pop(); item !== undefined; item = stack.pop()) {
     if (typeof item === 'string') text += item;

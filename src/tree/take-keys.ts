@@ -1,4 +1,4 @@
-// The command that takes keys.
+// The `takeKeys` command, which issues unique keys. The refusal texts are frozen (see `Refusal`).
 import { type KeyForm, limits, shown } from '../base/index.ts';
 import { keySpaceFile, keysFolder } from '../paths/index.ts';
 import type { Draft } from './draft.ts';
@@ -9,14 +9,20 @@ import type { Command, File, Reply } from './types.ts';
 
 type TakeKeys = Extract<Command, { kind: 'takeKeys' }>;
 
-/* Rules, as the limits are that `checkKeysAsked` goes by: what a behaviour version had stays as it is. */
+/*
+ * These constants and the limits in `checkKeysRequest` affect `apply`, so they must not change
+ * within a behaviour version.
+ */
 
-/** The last whose keys are all below 2^53. */
+/** The last epoch whose keys are all below 2^53. */
 const epochMax = 9006;
 const usualSkip = 10_000;
 const nameForm = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 
-/** What of a request can be judged without the tree; `null`: it is well. */
+/**
+ * Validates the parts of a request that do not depend on the tree. Returns `null` if they are
+ * valid.
+ */
 export function checkKeysAsked({
   begin,
   count,
@@ -49,7 +55,8 @@ function wrongName(space: string): string {
 }
 
 /**
- * K1: what was given is never given again: each set begins behind the last one, in the file that is written in the same step.
+ * K1: no key is issued twice. Each set starts after the previous one, and the space's file is
+ * updated in the same step.
  */
 export function takeKeys(draft: Draft, state: TreeState, command: TakeKeys): Reply | Refusal {
   const { begin, count, random } = command;
@@ -124,7 +131,7 @@ function oldSpace({ body }: File, command: TakeKeys): KeySpace | Refusal {
   return badMutation(`${why}: an operator can change it, with ${least} or higher`);
 }
 
-/** The options with which an operator makes the space the one that a program asks for. */
+/** Formats the flags with which an operator can give the space the requested start and skip. */
 const firstAsked = ({ skip, start }: TakeKeys): string =>
   `${start === null ? '' : `-start ${start} `}${skip === null ? '' : `-skip ${skip} `}`;
 

@@ -1,4 +1,5 @@
-// Compares, and then one of two lists of operations, whole or not at all.
+// Evaluates a transaction's comparisons, then applies one of its two branches atomically. The
+// refusal texts are frozen (see `Refusal`).
 import { unreachable } from '../base/index.ts';
 import type { Draft } from './draft.ts';
 import type { Refusal } from './guards.ts';
@@ -9,7 +10,7 @@ import type { Command, Compare, Operation, OperationResult, Relation, Reply } fr
 type Transaction = Extract<Command, { kind: 'transaction' }>;
 type Decided = Extract<Reply, { kind: 'decided' }>;
 
-/** On a refusal the draft may hold a part of it, and is of no use any more. */
+/** After a refusal the draft may contain partial changes and must be discarded. */
 export function transact(draft: Draft, state: TreeState, command: Transaction): Decided | Refusal {
   const tooLarge = checkTransaction(state, command);
   if (tooLarge !== null) return tooLarge;

@@ -16,26 +16,29 @@ import type {
 import type { Path } from '../paths/index.ts';
 
 /**
- * What must hold of a path for a command to take effect, as doozer's clients give it:
- * -1 always; 0 only if it is absent; r only if its revision is r or less. Any whole number
- * within 2^53 is legal: -2 and lower never hold on a file or a missing path.
+ * The precondition of a write, as in the legacy protocol: -1 is unconditional, 0 requires the file
+ * to be absent, and r requires a revision of at most r. Any safe integer is valid, but -2 and lower
+ * never match a file or a missing path.
  */
 export type GuardRevision = number;
 
-/** What a transaction does, or one command alone. Each that changes a file takes a revision of its own. */
+/**
+ * A write, either as a command or within a transaction. Each write that changes a file takes one
+ * revision.
+ */
 export type Write =
   | {
       readonly kind: 'set';
       readonly path: Path;
       readonly body: Uint8Array;
       readonly guard: GuardRevision;
-      /** The lease that the file goes with from now on. Default: none, it stays. */
+      /** The lease to attach the file to. By default the file has no lease and does not expire. */
       readonly lease?: LeaseId;
     }
   | { readonly kind: 'delete'; readonly path: Path; readonly guard: GuardRevision }
   /**
-   * A new file whose name is `prefix` and the revision that made it, in 16 digits: never the same
-   * twice, and rising in the order of creation, in walk order too. A prefix may end with a slash.
+   * Creates a file named `prefix` plus its creation revision in 16 digits. Names are therefore
+   * unique, and walk order matches creation order. The prefix may end with a slash.
    */
   | {
       readonly kind: 'create';
@@ -44,8 +47,8 @@ export type Write =
       readonly lease?: LeaseId;
     }
   /**
-   * Adds to a file that holds a whole number in decimal digits; a missing one counts as 0. Within
-   * 2^53 on either side, or refused. The file keeps its lease.
+   * Adds `delta` to a file that contains a decimal integer. A missing file counts as 0. The write
+   * is rejected unless the result is a safe integer. The file keeps its lease.
    */
   | {
       readonly kind: 'count';
@@ -54,10 +57,13 @@ export type Write =
       readonly guard: GuardRevision;
     };
 
-/** How what is there compares to what is given. */
+/** How the stored value must compare to the given one. */
 export type Relation = 'equal' | 'unequal' | 'less' | 'greater';
 
-/** What must hold for the first branch. A missing file has revisions 0, no lease and no bytes. */
+/**
+ * A condition for a transaction's `ifTrue` branch. A missing file has revisions of 0, no lease and
+ * no value.
+ */
 export type Compare =
   | {
       readonly kind: 'changed' | 'created';
@@ -68,7 +74,7 @@ export type Compare =
   | {
       readonly kind: 'value';
       readonly path: Path;
-      /** Byte by byte, the shorter of two that begin alike first. A missing file is only ever `unequal`. */
+      /** Values are compared lexicographically by byte. A missing file only satisfies `unequal`. */
       readonly relation: Relation;
       readonly body: Uint8Array;
     }
@@ -84,11 +90,12 @@ export type Operation = Write | { readonly kind: 'get'; readonly path: Path };
 
 export type Command =
   | Write
-  /** Takes a revision, changes nothing (doozer's NOP). */
+  /** Takes a revision without changing anything (NOP in the legacy protocol). */
   | { readonly kind: 'nop' }
   /**
-   * One branch, whole or not at all: if one of its writes is refused, the transaction is. Each sees
-   * what those before it did. Changes take consecutive revisions; without one it takes none.
+   * Applies one branch atomically: if any write is rejected, the whole transaction is. Each
+   * operation sees the effects of earlier ones. Writes take consecutive revisions, and a branch
+   * without writes takes none.
    */
   | {
       readonly kind: 'transaction';
@@ -96,25 +103,29 @@ export type Command =
       readonly ifTrue: readonly Operation[];
       readonly ifFalse: readonly Operation[];
     }
-  /** A lease whose id is the index of this entry. `window`: with a table of answers; 0: none. */
+  /**
+   * Grants a lease whose id is this entry's index. A nonzero `window` makes it a session that
+   * caches replies.
+   */
   | { readonly kind: 'grant'; readonly lengthMs: number; readonly window: number }
-  /** Ends a lease, and with it its files, in walk order, a revision each. */
+  /** Ends a lease and deletes its files in walk order, one revision each. */
   | { readonly kind: 'revoke'; readonly lease: LeaseId }
   /**
-   * Ends leases whose time is up, as the leader of `term` saw it. Void in an entry of another term:
-   * the next leader may have renewed them.
+   * Ends the leases that the leader of `term` found expired. It has no effect in an entry of
+   * another term, because a later leader may have renewed them.
    */
   | { readonly kind: 'expire'; readonly leases: readonly LeaseId[]; readonly term: Term }
   /**
-   * Raises the deadline of each lease to at least `leftMs` after this entry's cluster time. With no leases it only
-   * records that time. Void in an entry of another term, like `expire`. Takes no revision.
+   * Raises the deadline of each lease to at least `leftMs` after this entry's cluster time. With no
+   * leases it only records that time. Like `expire`, it has no effect in an entry of another term.
+   * Takes no revision.
    */
   | {
       readonly kind: 'checkpoint';
       readonly term: Term;
       readonly leases: readonly { readonly lease: LeaseId; readonly leftMs: number }[];
     }
-  /** The first command of a cluster: who it is, by which rules, and its first files. */
+  /** Bootstraps a cluster: sets its identity, behaviour version, limits and initial files. */
   | {
       readonly kind: 'found';
       readonly lineage: Lineage;
@@ -124,43 +135,51 @@ export type Command =
       /** Written in order, one revision each. */
       readonly files: readonly { readonly path: Path; readonly body: Uint8Array }[];
     }
-  /** A member's own files, /ctl/node/<node>/<name>. No effect, no revision if it is none any more. */
+  /**
+   * Writes a member's status files, /ctl/node/<node>/<name>. It has no effect and takes no revision
+   * if the node is no longer a member.
+   */
   | {
       readonly kind: 'publish';
       readonly node: NodeId;
       readonly files: readonly { readonly name: string; readonly body: Uint8Array }[];
     }
-  /** From here on the tree follows these rules. Takes no revision. Only once all members know them. */
+  /** Switches to a newer behaviour version, which all members must support. Takes no revision. */
   | { readonly kind: 'raiseVersion'; readonly behaviourVersion: number }
-  /** The next keys of a space; the first request makes it. */
+  /** Issues the next keys of a space. The first request creates the space. */
   | {
       readonly kind: 'takeKeys';
       readonly space: string;
-      /** `null`: the one that the space has; `uuid` for a new one. */
+      /** `null` uses the space's existing form, or `uuid` for a new space. */
       readonly form: KeyForm | null;
-      /** 0 only with `begin`. */
+      /** May be 0 only if `begin` is set. */
       readonly count: number;
-      /** Bits that only UUIDs need. */
+      /** Random bits, used only for UUIDs. */
       readonly random: number;
-      /** Of a new space of the form `short`: its first number, and how many are passed over after a restore. */
+      /**
+       * For a new `short` space: its first number, and how many numbers to skip after a restore.
+       */
       readonly start: number | null;
       readonly skip: number | null;
-      /** Where the space goes on, whatever was known of it: the epoch of `number`, the next number of `short`. */
+      /** Sets where the space continues: the epoch for `number`, or the next number for `short`. */
       readonly begin: number | null;
     }
-  /** A command this version cannot read: refused alike on every node. */
+  /** A command that this release cannot decode. Every node rejects it in the same way. */
   | { readonly kind: 'unreadable' };
 
-/** From this behaviour version on there are sessions, leases, transactions, sequences and counters. */
+/** The behaviour version that added sessions, leases, transactions, sequences and counters. */
 export const sessionsVersion = 2;
-/** From this one on the tree knows who wrote what, and whose a lease is, and gives keys. */
+/** The behaviour version that added authors, lease owners and key spaces. */
 export const authorsVersion = 3;
-/** From this one on a lease can have a deadline. */
+/** The behaviour version that added lease deadlines. */
 export const deadlinesVersion = 4;
-/** The last that this release knows. */
+/** The highest behaviour version that this release supports. */
 export const newestVersion = 4;
 
-/** Bounds that `apply` uses. Replicated state, never a flag or a constant of a release. */
+/**
+ * The limits that `apply` enforces. They are replicated state, so they never depend on a node's
+ * flags or release.
+ */
 export type TreeLimits = {
   readonly valueBytesMax: number;
   readonly pathBytesMax: number;
@@ -175,8 +194,8 @@ export type TreeLimits = {
 };
 
 /**
- * The limits that came with behaviour version 2, in the order in which snapshots and the `found` command
- * hold them. Later ones are appended.
+ * The limits added in behaviour version 2, in the order in which snapshots and the `found` command
+ * store them. Append new limits at the end.
  */
 export const laterLimits = [
   'transactionOperationsMax',
@@ -189,38 +208,44 @@ export const laterLimits = [
   'sessionReplyBytesMax',
 ] as const satisfies readonly (keyof TreeLimits)[];
 
-/** The client that asked for a command. */
+/** The client that sent a command. */
 export type Author = {
-  /** Of the secret that it showed: `operator`, or a name of /ctl/access. Empty: it showed none. */
+  /**
+   * The name under which the client authenticated: `operator`, or a name in /ctl/access. Empty if
+   * it presented no secret.
+   */
   readonly name: string;
-  /** Without its port; empty where nobody knows it. */
+  /** The client's address without the port, or empty if unknown. */
   readonly address: string;
 };
 
 export type Authorship = {
-  /** `null`: the cluster by itself, or somebody whom rules before `authorsVersion` did not name. */
+  /** `null` for changes made by the cluster itself, or before `authorsVersion`. */
   readonly by: Author | null;
-  /** When, since 1970, by the clock of the node that was asked; 0 with `null`. Whole, as such a number takes no memory of its own. */
+  /**
+   * Unix time on the node that received the request, or 0 if `by` is `null`. Whole seconds, because
+   * V8 stores small integers without an allocation.
+   */
   readonly wallSeconds: number;
 };
 
-/** Who proposed an entry, so that the node that was asked knows its own when it applies it. */
+/** Identifies a proposal, so that the proposing node recognises the entry when it applies it. */
 export type Origin = { readonly node: NodeId; readonly boot: BootNumber; readonly n: number };
 
-/** A command as it stands in an entry. */
+/** A command and its metadata, as stored in a log entry. */
 export type CommandEnvelope = Authorship & {
   readonly origin: Origin;
-  /** 0: no session. `seq` and `ackedBelow` mean something only within one. */
+  /** 0 if the request has no session, in which case `seq` and `ackedBelow` are unused. */
   readonly session: SessionId;
   readonly seq: number;
   readonly ackedBelow: number;
   readonly command: Command;
 };
 
-/** A request of a session: see `CommandEnvelope`. */
+/** The session fields of a request. See `CommandEnvelope`. */
 export type InSession = Pick<CommandEnvelope, 'session' | 'seq' | 'ackedBelow'>;
 
-/** A committed entry as the tree takes it in. */
+/** A committed entry, decoded for `apply`. */
 export type Change = {
   readonly index: LogIndex;
   readonly term: Term;
@@ -228,23 +253,26 @@ export type Change = {
   readonly body:
     | { readonly kind: 'command'; readonly envelope: CommandEnvelope }
     | { readonly kind: 'membership'; readonly membership: Membership }
-    /** A leader's no-op: the tree notes index and time only. */
+    /** A leader's no-op entry. The tree records only its index, term and time. */
     | { readonly kind: 'nothing' };
 };
 
-/** What one operation of a transaction came to. */
+/** The result of one operation in a transaction. */
 export type OperationResult =
   | { readonly kind: 'written'; readonly revision: Revision }
   | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
   | { readonly kind: 'read'; readonly file: File | null };
 
-/** What the tree answers to a command. `revision` is the tree's afterwards. */
+/** The result of a command. `revision` is the tree's revision after the command. */
 export type Reply =
   | { readonly kind: 'applied'; readonly revision: Revision }
   | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
   | { readonly kind: 'granted'; readonly revision: Revision; readonly lease: LeaseId }
   | ({ readonly kind: 'keys'; readonly revision: Revision } & KeySet)
-  /** `succeeded`: all compares held. One result for each operation of the branch, in order. */
+  /**
+   * `succeeded` is true if all comparisons matched. There is one result per operation of the
+   * branch, in order.
+   */
   | {
       readonly kind: 'decided';
       readonly revision: Revision;
@@ -252,8 +280,8 @@ export type Reply =
       readonly results: readonly OperationResult[];
     }
   /**
-   * Committed, and nothing changed but /ctl/err, which took `revision`. What concerns only leases or
-   * the session leaves no note and takes none.
+   * The command was committed but changed only /ctl/err, at `revision`. Refusals that concern only
+   * leases or the session write no note and take no revision.
    */
   | {
       readonly kind: 'refused';
@@ -263,9 +291,10 @@ export type Reply =
     };
 
 /**
- * One change that took effect, or a NOP. One event, one revision.
+ * An applied change or a NOP. Each event has exactly one revision.
  *
- * To be read field by field, as files are: those that the tree keeps make some on demand, and `...event` would lose them.
+ * Do not spread events or files: the stored classes compute some fields in getters, which
+ * `...event` would drop.
  */
 export type Event = Authorship & {
   readonly kind: 'set' | 'delete' | 'nop';
@@ -275,17 +304,18 @@ export type Event = Authorship & {
   readonly body: Uint8Array;
   readonly revision: Revision;
   /**
-   * What the file held before; `null`: there was none. Also where nobody knows it: in the last event of
-   * a snapshot of behaviour version 1. In no digest, since some nodes may know it and others not.
+   * The file's previous value, or `null` if it did not exist. Also `null` when unknown, which is
+   * the case for the last event of a behaviour version 1 snapshot. It is excluded from the state
+   * digest because only some nodes may know it.
    */
   readonly previous: Uint8Array | null;
-  /** Of a `set`: that of the file. In no digest: the file's own has it. */
+  /** For a `set`, the file's lease. It is covered by the file's digest, not the event's. */
   readonly lease: LeaseId;
 };
 
 /**
- * 128 bits as four 32-bit numbers. Digests are added and subtracted lane by lane, so the digest of
- * a set does not depend on the order in which it came about.
+ * A 128-bit digest in four 32-bit lanes. Digests are added and subtracted per lane, so the digest
+ * of a set does not depend on insertion order.
  */
 export type Digest = {
   readonly a: number;
@@ -294,17 +324,21 @@ export type Digest = {
   readonly d: number;
 };
 
-/** With who wrote it last. */
+/** A file, with the author of its last write. */
 export type File = Authorship & {
   readonly body: Uint8Array;
-  /** The revision that made it; a later one after delete and create. The fencing token. */
+  /**
+   * The revision that created the file. It increases if the file is deleted and recreated, so it
+   * serves as a fencing token.
+   */
   readonly created: Revision;
   /** The revision of its last write. */
   readonly changed: Revision;
   readonly lease: LeaseId;
   /**
-   * What it adds to the tree's digest, kept so that who writes over it need not read the old value:
-   * it is in no cache any more. Files that came with a snapshot go without, which saves memory.
+   * The file's contribution to the tree's digest. Storing it saves an overwrite from reading the
+   * old value, which is unlikely to be in the CPU cache. Files loaded from a snapshot omit it to
+   * save memory.
    */
   readonly digest?: Digest | undefined;
 };

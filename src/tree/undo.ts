@@ -1,10 +1,10 @@
 import type { Path } from '../paths/index.ts';
 
-/** How many writes one piece of a log remembers. */
+/** Maximum writes per chunk of the undo log. */
 export const undoMax = 1024;
 /**
- * A piece also ends when its replaced values add up to this. The newest map always references the last piece, so
- * without this bound it would retain `undoMax` values of any size.
+ * A chunk also ends when its replaced values reach this size. The latest map always references the
+ * last chunk, so without this bound it would retain `undoWritesMax` values of any size.
  */
 export const undoBytesMax = 256 * 1024;
 
@@ -12,19 +12,19 @@ export const undoBytesMax = 256 * 1024;
 export type Weigh<V> = (was: V | undefined) => number;
 
 /**
- * What stood at some paths before each of some writes, in order: a piece of a log that begins with the oldest
- * map anybody holds and ends with the newest. Pieces, and not a list of writes, since the collector would have
- * to follow such a list one by one.
+ * One chunk of the undo log: the path and previous value of each write, in order. The log runs from
+ * the oldest map still referenced to the latest. It uses chunks because the garbage collector would
+ * have to traverse a linked list of writes one node at a time.
  */
 export class Undo<V> {
   readonly paths: Path[] = [];
   readonly was: (V | undefined)[] = [];
-  /** What came after; `null`: this is the last piece, and is written to. */
+  /** The next chunk, or `null` if this chunk is still being appended to. */
   next: Undo<V> | null = null;
   #bytes = 0;
   #first: Map<Path, V | undefined> | null = null;
 
-  /** The piece in which the next write is to be noted. */
+  /** Records a write and returns the chunk for the next one. */
   note(path: Path, was: V | undefined, bytes: number): Undo<V> {
     this.paths.push(path);
     this.was.push(was);
@@ -41,7 +41,7 @@ export class Undo<V> {
     return true;
   }
 
-  /** What stood at each path before all of this full piece. */
+  /** The value of each path before its first write in this chunk. The chunk must be full. */
   get first(): ReadonlyMap<Path, V | undefined> {
     this.#first ??= firstOf(this.paths, this.was);
     return this.#first;

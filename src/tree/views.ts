@@ -3,14 +3,13 @@ import { endOfSubtree, type Glob, type Path, rootPath } from '../paths/index.ts'
 import type { View, WholeView } from './state.ts';
 import type { File } from './types.ts';
 
-/** What stands at a path. */
+/** Describes the file or directory at a path. */
 export type Stat =
   | { readonly kind: 'file'; readonly length: number; readonly revision: Revision }
-  /** `count`: how many names it holds. */
+  /** `count` is the number of direct children. */
   | { readonly kind: 'directory'; readonly count: number }
   | { readonly kind: 'missing' };
 
-/** A file and where it stands. */
 export type Found = { readonly path: Path; readonly file: File };
 
 export const fileAt = (view: Pick<View, 'files'>, path: Path): File | null =>
@@ -28,8 +27,8 @@ export function stat(view: WholeView, path: Path): Stat {
 }
 
 /**
- * Every file that `glob` matches, in walk order. It reads no more than the files that begin with
- * the text before the first wildcard. Requests of clients use `matchesOf`, which can pause.
+ * Yields every file that `glob` matches, in walk order. It examines only the paths that start with
+ * the glob's literal prefix. Client requests use `listMatches` instead, which can pause.
  */
 export function* walk(view: WholeView, glob: Glob): Generator<Found, void> {
   if (glob.exact !== null) {
@@ -37,7 +36,7 @@ export function* walk(view: WholeView, glob: Glob): Generator<Found, void> {
     if (file !== undefined) yield { path: glob.exact, file };
     return;
   }
-  // Under walk order the paths that begin with the same text stand together.
+  // In walk order, paths with a common prefix are contiguous.
   for (const [path, file] of view.files.entries(glob.head as Path)) {
     if (!path.startsWith(glob.head)) return;
     if (glob.matches(path)) yield { path, file };
@@ -46,7 +45,7 @@ export function* walk(view: WholeView, glob: Glob): Generator<Found, void> {
 
 type Names = Pick<WholeView, 'files'>;
 
-/** The names in a directory, in the order of their bytes; none if it is missing or a file. */
+/** Yields the names in a directory in byte order, or nothing if it is missing or a file. */
 export function* children(view: Names, directory: Path): Generator<string, void> {
   for (let name = firstChild(view, directory); name !== null; ) {
     yield name;
@@ -64,7 +63,10 @@ const childAfter = (view: Names, directory: Path, name: string): string | null =
 
 const folder = (directory: Path): string => (directory === rootPath ? '/' : `${directory}/`);
 
-/** The name in `directory` under which the first file after `place` stands, or `null`. */
+/**
+ * Returns the child of `directory` that is, or contains, the first file after `position`, or
+ * `null`.
+ */
 function childFrom({ files }: Names, directory: Path, place: Path): string | null {
   const above = folder(directory);
   const next = files.nextAfter(place);

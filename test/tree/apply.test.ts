@@ -9,8 +9,8 @@ const noteOf = (driver: Driver): string | null => {
   return file === null ? null : textOf(file.body);
 };
 
-describe('what is too large', () => {
-  test('is refused by the limits of the cluster, not of the release', () => {
+describe('size limits', () => {
+  test("enforces the cluster's limits rather than the release's defaults", () => {
     const driver = new Driver();
     driver.found({}, { valueBytesMax: 4, pathBytesMax: 5 });
     expect(driver.set('/abcd', '1234').reply?.kind).toBe('applied');
@@ -22,8 +22,8 @@ describe('what is too large', () => {
   });
 });
 
-describe('founding', () => {
-  test('writes its files in order, one revision each, once', () => {
+describe('bootstrap', () => {
+  test('writes the initial files once, in order, one revision each', () => {
     const driver = new Driver();
     driver.members({ voters: 'A' });
     const { reply, events } = driver.found({ '/ctl/name': 'local', '/ctl/cal/0': idOf('A') });
@@ -39,14 +39,14 @@ describe('founding', () => {
     expect(pathsOf(driver.state)).toEqual(['/ctl/cal/0', '/ctl/err', '/ctl/name']);
   });
 
-  test('may come before the first membership', () => {
+  test('may precede the first membership entry', () => {
     const driver = new Driver();
     driver.found({ '/ctl/cal/0': idOf('A'), '/ctl/cal/1': '' });
     expect(driver.members({ voters: 'A' }).events).toEqual([]);
     expect(driver.set('/ctl/cal/1', idOf('B')).reply).toMatchObject({ code: 'ERR_BAD_SLOT' });
   });
 
-  test('with files that cannot stand together does nothing', () => {
+  test('has no effect if the initial files conflict', () => {
     const driver = new Driver();
     const { reply } = driver.found({ '/a': '', '/a/b': '' });
     expect(reply).toMatchObject({ kind: 'refused', code: 'ERR_NOT_DIRECTORY', revision: 1 });
@@ -57,8 +57,8 @@ describe('founding', () => {
   });
 });
 
-describe('publishing', () => {
-  test('writes below the folder of a member, one revision each', () => {
+describe('publish', () => {
+  test("writes files in the member's directory, one revision each", () => {
     const driver = new Driver();
     driver.members({ voters: 'A', learners: 'B' });
     const { events, reply } = driver.publish('B', { addr: 'b:1', state: 'ready' });
@@ -69,7 +69,7 @@ describe('publishing', () => {
     ]);
   });
 
-  test('says nothing for a node that is no member any more', () => {
+  test('ignores a node that is no longer a member', () => {
     const driver = new Driver();
     driver.members({ voters: 'AB' });
     driver.members({ voters: 'A', outgoing: 'AB' });
@@ -80,7 +80,7 @@ describe('publishing', () => {
     expect(reply).toEqual({ kind: 'applied', revision: 2 });
   });
 
-  test('passes over files that have no place, no valid name, or are too large', () => {
+  test('skips files that are blocked, have an invalid name or are too large', () => {
     const driver = new Driver();
     driver.found();
     driver.members({ voters: 'A' });
@@ -96,7 +96,7 @@ describe('publishing', () => {
   });
 });
 
-test('an unreadable command is refused, with a note', () => {
+test('rejects an unreadable command and writes a note', () => {
   const driver = new Driver();
   expect(driver.command({ kind: 'unreadable' }).reply).toMatchObject({
     kind: 'refused',
@@ -106,7 +106,7 @@ test('an unreadable command is refused, with a note', () => {
   expect(noteOf(driver)).toBe('bad mutation');
 });
 
-test('where no note can be written a refusal takes its revision by a nop', () => {
+test('a refusal takes its revision with a nop if /ctl/err cannot be written', () => {
   for (const blocker of ['/ctl', '/ctl/err/x']) {
     const driver = new Driver();
     driver.set(blocker, 'mine');
@@ -127,21 +127,21 @@ test('a file keeps its created revision until it is deleted', () => {
   expect(fileAt(driver.state, path('/a'))).toMatchObject({ created: 4, changed: 4 });
 });
 
-test('an entry without a command notes index, term and time, and takes no revision', () => {
+test('an entry without a command records index, term and time, and takes no revision', () => {
   const driver = new Driver();
   const { state, reply, events } = driver.take({ kind: 'nothing' }, 50);
   expect([state.appliedIndex, state.appliedTerm, state.clusterTime]).toEqual([1, 1, 50]);
   expect([state.revision, reply, events]).toEqual([0, null, []]);
 });
 
-test('cluster time never falls (T5)', () => {
+test('cluster time never decreases (T5)', () => {
   const driver = new Driver();
   driver.command({ kind: 'nop' }, 50);
   driver.command({ kind: 'nop' }, 40);
   expect(driver.state.clusterTime).toBe(50);
 });
 
-test('entries are applied in order, each once', () => {
+test('asserts that entries are applied in order, exactly once', () => {
   const { state } = new Driver();
   const nothing = { kind: 'nothing' as const };
   for (const index of [0, 2]) {

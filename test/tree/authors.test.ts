@@ -17,7 +17,10 @@ const founded = (behaviourVersion = newestVersion): Driver => {
   return driver;
 };
 
-/** What `name` is answered; `null`: the cluster asks itself. */
+/**
+ * Applies a command as client `name`, or as the cluster itself if `name` is `null`, and returns the
+ * reply.
+ */
 function ask(driver: Driver, name: string | null, command: Command, inSession?: number[]): Reply {
   const by = name === null ? null : authorOf(name, '10.0.0.7');
   driver.authorship = { by, wallSeconds: by === null ? 0 : 1_798_034_707 };
@@ -40,7 +43,7 @@ function granted(driver: Driver, name: string): number {
   return reply.lease;
 }
 
-test('a file and each event say who it was, and when', () => {
+test('files and events record their author and time', () => {
   const driver = founded();
   ask(driver, 'deploy', set('/a'));
   const deploy = { by: { name: 'deploy', address: '10.0.0.7' }, wallSeconds: 1_798_034_707 };
@@ -52,17 +55,17 @@ test('a file and each event say who it was, and when', () => {
   expect(fileAt(driver.state, path('/a'))).toMatchObject({ by: null, wallSeconds: 0 });
 });
 
-test.each(['web', 'Deploy'])('a lease of another name is not there for %s', (other) => {
+test.each(['web', 'Deploy'])("another client's lease appears not to exist to %s", (other) => {
   const driver = founded();
   const lease = granted(driver, 'deploy');
   ask(driver, 'deploy', set('/of-deploy', lease), [lease, 1]);
-  /** Answers to the same about `id`, which was never granted if it is 999. */
+  /** Returns the replies to a fixed set of requests for lease `id`. Lease 999 was never granted. */
   const answersAbout = (id: number) =>
     [
       ask(driver, other, set('/a', id)),
       ask(driver, other, set('/of-deploy', id)),
       ask(driver, other, revoke(id)),
-      // The answer that is kept there is for its owner alone.
+      // Only the owner may receive the reply cached under this number.
       ask(driver, other, set('/a'), [id, 1]),
       ask(driver, other, set('/a'), [id, 2]),
     ].map((reply) => JSON.stringify({ ...reply, revision: 0 }).replaceAll(`${id}`, 'ID'));
@@ -73,7 +76,7 @@ test.each(['web', 'Deploy'])('a lease of another name is not there for %s', (oth
 });
 
 test.each(['deploy', 'operator', '', null])(
-  'its owner, an operator or %s may use a lease',
+  'allows the owner, operators and unnamed authors to use a lease: %s',
   (name) => {
     const driver = founded();
     const lease = granted(driver, 'deploy');
@@ -83,7 +86,7 @@ test.each(['deploy', 'operator', '', null])(
   },
 );
 
-test('who counts in a file of another name leaves its lease alone', () => {
+test("incrementing another client's counter keeps its lease", () => {
   const driver = founded();
   const lease = granted(driver, 'deploy');
   ask(driver, 'deploy', { ...set('/n', lease), body: utf8('1') } as Command);
@@ -92,7 +95,7 @@ test('who counts in a file of another name leaves its lease alone', () => {
   expect(fileAt(driver.state, path('/n'))).toMatchObject({ lease });
 });
 
-test('by the rules of version 2 an author is unreadable, until the version is raised', () => {
+test('behaviour version 2 rejects a command with an author until the version is raised', () => {
   const driver = founded(2);
   ask(driver, null, set('/a'));
   expect(ask(driver, 'deploy', set('/a'))).toMatchObject({ code: 'ERR_BAD_ARGUMENT' });

@@ -22,7 +22,7 @@ function withLease(behaviourVersion: number) {
   return { driver, lease, checkpoint, deadline };
 }
 
-test('only raises a deadline, takes no revision, and is void in another term', () => {
+test('never lowers a deadline, takes no revision, and has no effect in another term', () => {
   const { driver, checkpoint, deadline } = withLease(4);
   const { revision } = driver.state;
   expect(checkpoint(5000, 2)).toMatchObject({ kind: 'refused', revision });
@@ -34,7 +34,7 @@ test('only raises a deadline, takes no revision, and is void in another term', (
   checkTree(driver.state);
 });
 
-test('a deadline is part of the digest and of a snapshot, which has format 2', () => {
+test('includes deadlines in the digest and in format 2 snapshots', () => {
   const [one, other] = [withLease(4), withLease(4)];
   one.checkpoint(0);
   other.checkpoint(1);
@@ -46,7 +46,7 @@ test('a deadline is part of the digest and of a snapshot, which has format 2', (
   expect(decoder.finish().leases.get(leaseKey(one.lease))?.deadline).toBe(one.deadline());
 });
 
-test('under behaviour version 3 it does what an unreadable command does in 0.2.0', () => {
+test('under behaviour version 3, has the same effect as an unreadable command in 0.2.0', () => {
   const [current, released] = [withLease(3), withLease(3)];
   current.checkpoint(5000);
   released.driver.command({ kind: 'unreadable' });

@@ -10,7 +10,10 @@ import { Driver } from './driver.ts';
 
 const glob = (text: string) => must(compileGlob(text), 'a glob');
 
-/** As many names in /d, every third a directory. Not written but built: that takes less time than what is tested. */
+/**
+ * Returns a tree with `count` names in /d, every third a directory. It uses builders, because
+ * applying writes would dominate the test's run time.
+ */
 function treeOf(count: number): View {
   const driver = new Driver();
   driver.set('/d/x');
@@ -26,7 +29,7 @@ function treeOf(count: number): View {
   return { ...driver.state, files: files.finish(), directories: directories.finish() };
 }
 
-/** A view that counts how many steps are taken through its files. */
+/** Wraps a view to count the steps of its scans. */
 function counted(view: View): { view: View; steps: () => number } {
   let steps = 0;
   const { files } = view;
@@ -47,7 +50,7 @@ function counted(view: View): { view: View; steps: () => number } {
 const directory = path('/d');
 
 describe('listing and walking by offset', () => {
-  test('answers as a whole listing and walk do, whatever offsets are asked in whatever order', () => {
+  test('matches a full listing or walk for any offsets in any order', () => {
     const view = treeOf(500);
     const names = [...children(view, directory)];
     const patterns = ['/**', '/d/*', '/d/**/x', '/d/00001*', '/c', '/none/**'].map(glob);
@@ -73,7 +76,7 @@ describe('listing and walking by offset', () => {
     );
   });
 
-  test('tells names that look like answers from answers', () => {
+  test('does not confuse a file named like a result kind with that result', () => {
     const driver = new Driver();
     driver.set('/range');
     const cursors = new Cursors(10);
@@ -90,7 +93,7 @@ describe('listing and walking by offset', () => {
         ? childAt(view, directory, offset, cursors).kind === 'name'
         : matchAt(view, glob('/d/**'), offset, cursors) !== null;
 
-    test(`one step each through ${what} of 100,000 names`, () => {
+    test(`takes constant steps per item through ${what} of 100,000 names`, () => {
       const count = 100_000;
       const { view, steps } = counted(treeOf(count));
       const cursors = new Cursors(10_000);
@@ -99,12 +102,12 @@ describe('listing and walking by offset', () => {
       }
       expect(ask(view, count, cursors)).toBe(false);
       expect(ask(view, count, cursors)).toBe(false);
-      // The place before, and the step itself.
+      // Allow two steps per item: the previous position and the item itself.
       expect(steps()).toBeLessThan(2.1 * count);
       expect(cursors.size).toBeLessThanOrEqual(10_000);
     });
 
-    test(`one step each through ${what} for several readers in turns, and near known places`, () => {
+    test(`takes constant steps per item through ${what} with interleaved readers and near cached positions`, () => {
       const count = 3000;
       const { view, steps } = counted(treeOf(count));
       const cursors = new Cursors(10_000);
@@ -113,7 +116,7 @@ describe('listing and walking by offset', () => {
       const before = steps();
       for (let i = 1; i < 100; i++) for (const start of starts) ask(view, start + i, cursors);
       expect(steps() - before).toBeLessThan(2.1 * 100 * starts.length);
-      // Back by one, and the same again: never further than the distance between kept places.
+      // Going back or repeating an offset costs at most the distance between checkpoints.
       for (const offset of [2998, 2997, 2997, 1234, 17]) {
         const before = steps();
         expect(ask(view, offset, cursors)).toBe(true);
@@ -122,7 +125,7 @@ describe('listing and walking by offset', () => {
     });
   }
 
-  test('places are bounded in all: many listings, and empty ones', () => {
+  test('bounds the total cached positions across many listings, including empty ones', () => {
     const view = treeOf(1000);
     const cursors = new Cursors(100);
     for (let i = 0; i < 500; i++) {
@@ -134,7 +137,7 @@ describe('listing and walking by offset', () => {
     expect(cursors.size).toBeLessThanOrEqual(100);
   });
 
-  test('one listing is bounded too, and stays right when it keeps fewer places', () => {
+  test('bounds the positions of one listing and stays correct after dropping checkpoints', () => {
     const view = treeOf(140_000);
     const cursors = new Cursors(1_000_000);
     const names = [...children(view, directory)];
@@ -151,7 +154,7 @@ describe('listing and walking by offset', () => {
     }
   });
 
-  test('a cursor of one view is not taken for that of another', () => {
+  test('does not share cursors between views', () => {
     const driver = new Driver();
     for (const name of 'abc') driver.set(`/${name}`);
     const [cursors, before] = [new Cursors(100), driver.state];

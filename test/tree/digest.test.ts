@@ -19,7 +19,7 @@ const digestOf = (at: string, file: File): string => {
   return digestHex(sum.sum);
 };
 
-test('the digest of a sum does not depend on the order, and what is subtracted is gone', () => {
+test('a digest sum is independent of order, and subtraction undoes addition', () => {
   const some = fc.record({ n: fc.nat({ max: 99 }), body: fc.uint8Array({ maxLength: 70 }) });
   fc.assert(
     fc.property(fc.array(some), fc.array(some), (kept, passing) => {
@@ -34,7 +34,7 @@ test('the digest of a sum does not depend on the order, and what is subtracted i
   );
 });
 
-test('any difference shows, also of zeros at the end, and of numbers beyond 32 bits', () => {
+test('detects every difference, including trailing zeros and numbers above 32 bits', () => {
   const seen = new Set<string>();
   let count = 0;
   const note = (digest: string) => {
@@ -73,7 +73,7 @@ test('any difference shows, also of zeros at the end, and of numbers beyond 32 b
   expect(seen.size).toBe(count);
 });
 
-test('bits of a digest are as often set as not', () => {
+test('each digest bit is set about half of the time', () => {
   const counts = new Array<number>(128).fill(0);
   const rounds = 4000;
   for (let n = 0; n < rounds; n++) {
@@ -86,7 +86,7 @@ test('bits of a digest are as often set as not', () => {
   for (const count of counts) expect(Math.abs(count - rounds / 2)).toBeLessThan(margin);
 });
 
-test('digests stay what they are: they are compared between releases', () => {
+test('digests match fixed values, because nodes of different releases compare them', () => {
   expect(digestHex(digestOfBytes(new Uint8Array()))).toBe('bd09a6414b269bb7618ff58ea5f6d9c8');
   expect(digestHex(digestOfBytes(new Uint8Array(33).map((_, i) => i)))).toBe(
     '558e8af127be9e6306261eedd3bcb801',
@@ -96,7 +96,7 @@ test('digests stay what they are: they are compared between releases', () => {
   );
 });
 
-test('a body counts by its bytes, wherever in memory they stand', () => {
+test('the digest of a body does not depend on its offset in the buffer', () => {
   const memory = new Uint8Array(100).map((_, i) => i);
   for (const from of [0, 1, 2, 3, 5]) {
     const body = memory.subarray(from, from + 50);
