@@ -1,4 +1,4 @@
-import { type Process, processesOf, sendSignal } from './processes.ts';
+import { type Process, processesOf, sendSignal, withEnvironment } from './processes.ts';
 
 /**
  * A program that was started in its own session with `mark` in its environment, and all processes that it started. A process
@@ -27,8 +27,29 @@ export class Descendants {
   signal(name: NodeJS.Signals): void {
     // Scan first: the signal may end a parent, which is the only link to some of its children.
     const found = this.#scan() ?? [];
+    const others = found.filter(({ group }) => group !== this.#leader);
+    const isForwarded = others.length > 0 && name !== 'SIGKILL' && name !== 'SIGCONT';
+    const nested = isForwarded ? this.#nested(found) : new Set();
     sendSignal(-this.#leader, name);
-    for (const { group, pid } of found) if (group !== this.#leader) sendSignal(pid, name);
+    for (const { pid } of others) if (!nested.has(pid)) sendSignal(pid, name);
+  }
+
+  /**
+   * Returns the members that run under a nested `doozer lock` or `elect`, which appends its own mark to ours and forwards
+   * signals itself. Many programs abort their clean shutdown at a second signal.
+   */
+  #nested(members: readonly Process[]): ReadonlySet<number> {
+    let marked: readonly Process[];
+    try {
+      marked = withEnvironment(members, `${this.#mark} doozer-hold-`);
+    } catch {
+      return new Set();
+    }
+    const outer = new Set(members.filter((one) => !marked.includes(one)).map(({ pid }) => pid));
+    const nested = new Set(marked.filter(({ parent }) => outer.has(parent)).map(({ pid }) => pid));
+    for (const id of nested)
+      for (const { parent, pid } of members) if (parent === id) nested.add(pid);
+    return nested;
   }
 
   /** Returns `null` if the system cannot list processes. Only the process group is reachable then. */

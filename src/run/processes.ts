@@ -90,6 +90,13 @@ export function processesOf(
   return all.filter(({ pid }) => own.has(pid));
 }
 
+/** Returns those of `processes` that have `text` in their environment. */
+export function withEnvironment(processes: readonly Process[], text: string): readonly Process[] {
+  if (hasProc) return processes.filter(({ pid }) => textAt(`/proc/${pid}/environ`).includes(text));
+  const pids = new Set(pidsWithEnvironment(text));
+  return processes.filter(({ pid }) => pids.has(pid));
+}
+
 /** Those that hold the abstract socket `name`, whatever they did to their environment. */
 export function holdersOf(name: string): readonly Process[] {
   const line = textAt('/proc/net/unix')

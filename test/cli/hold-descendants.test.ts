@@ -61,6 +61,18 @@ for (const { isAvailable, launch, name } of systems) {
       expect([await client.stat(path), terms(), said.errors]).toEqual([null, 3, '']);
     });
 
+    it('signals the program of a nested lock only through the inner doozer', async () => {
+      // This stand-in for the inner doozer forwards nothing. Its second child is an ordinary descendant.
+      const inner = `DOOZER_HOLD_ID="$DOOZER_HOLD_ID doozer-hold-inner" setsid sh -c 'trap "echo TERM nested" TERM; ${loop}'`;
+      const script = `trap : TERM; ${inner} & setsid sh -c "$0" & while :; do wait; sleep 0.05; done 2>/dev/null`;
+      const options = ['lock', '-length', '60s', '-grace', '1s'];
+      const { child, pids, said } = await start(options, script, stubborn, 2);
+      child.kill('SIGTERM');
+      await once(child, 'close');
+      expect(said.output.match(/TERM.*/g)).toEqual(['TERM']);
+      expect(pids.filter(isThere)).toEqual([]);
+    });
+
     it('kills the program and its descendants after -grace', async () => {
       const script = `trap '' TERM; ${family}`;
       const { child, pids, said } = await start(['lock', '-grace', '100ms'], script, loop, 3);
