@@ -5,7 +5,7 @@ import { formatHostPort } from './host-port.ts';
 export type HostPort = { readonly host: string; readonly port: number };
 
 /**
- * "host:port" in its parts. An empty host means every interface, as in Go; an IPv6 host stands in
+ * Parses "host:port". An empty host means all interfaces, as in Go. An IPv6 host must be in
  * brackets.
  *
  * @throws ERR_BAD_ARGUMENT naming `text`.
@@ -22,7 +22,10 @@ export function parseHostPort(text: string): HostPort {
   return { host: found[1] ?? found[2] ?? '', port };
 }
 
-/** The resolved, numeric address of a server that listens: what a node publishes of itself. */
+/**
+ * Returns the numeric address that a server is bound to, which is the address that a node
+ * publishes.
+ */
 export function addressOf(server: NetServer): string {
   const bound = server.address();
   assert(
@@ -41,10 +44,10 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 /**
- * Opens `server` on `address`; resolves when it listens.
+ * Starts listening on `address`.
  *
- * @throws ERR_ADDRESS_IN_USE when somebody else has it; ERR_BAD_ARGUMENT with the reason for every
- *   other address that cannot be had. Both name the address as it was given.
+ * @throws ERR_ADDRESS_IN_USE if the address is taken, or ERR_BAD_ARGUMENT for any other failure.
+ * Both quote the address as given.
  */
 export function listenOn(server: NetServer, address: string): Promise<void> {
   const { host, port } = parseHostPort(address);

@@ -5,13 +5,16 @@ import type { Clock } from '../ports/index.ts';
 
 const steadyMs = () => performance.now();
 
-/** Only on Linux does Node's own clock stand still while the machine sleeps. */
+/** Linux is the only platform on which Node's monotonic clock stops while the machine sleeps. */
 const now =
   process.platform === 'linux'
     ? wakefulNow({ steadyMs, wallMs: Date.now, bootSeconds: uptime })
     : steadyMs;
 
-/** The process's monotonic clock. Its timers keep nothing alive: a daemon lives by its socket. */
+/**
+ * Returns the process's monotonic clock. Its timers are unref'd, because a daemon is kept alive by
+ * its sockets.
+ */
 export function systemClock(): Clock {
   return {
     now,

@@ -8,7 +8,11 @@ import { freeSpaceAt } from './free-space.ts';
 import { type FolderLock, lockFile } from './lock.ts';
 import { whenOneIsFree } from './open-files.ts';
 
-/** The folder `folder`, made if it is not there. @throws ERR_DISK_FAILED */
+/**
+ * Opens a directory as a `Disk`, creating it if necessary.
+ *
+ * @throws ERR_DISK_FAILED
+ */
 export async function openDisk(folder: string): Promise<Disk> {
   const root = resolve(folder);
   const at = (path: string): string => {
@@ -19,7 +23,7 @@ export async function openDisk(folder: string): Promise<Disk> {
   await refuseFile(root);
   const freeBytes = freeSpaceAt(root);
   let lock: FolderLock | null = null;
-  // Whatever changes the folder passes here, so that a process that lost it changes nothing more.
+  // Every modification checks the lock first, so that a process that has lost it stops writing.
   const assertHeld = () => lock?.assertHeld();
   const change = async (operation: string, path: string, run: () => Promise<void>) => {
     assertHeld();
@@ -36,7 +40,7 @@ export async function openDisk(folder: string): Promise<Disk> {
       change('remove', at(path), () => rm(at(path), { recursive: true, force: true })),
     syncFolder: (path) => syncFolder(at(path)),
     free: async () => {
-      // Asked every second: a node with nothing to write learns here that it lost the folder.
+      // This is polled every second, so an idle node also notices that it has lost the lock.
       assertHeld();
       return guarded('ask for the room on', root, freeBytes);
     },
@@ -80,7 +84,7 @@ async function refuseFile(path: string): Promise<void> {
   throw new ClusterError('ERR_DISK_FAILED', `Cannot use "${path}" as a folder: it is a file`);
 }
 
-/** A folder's name is durable once the folder it stands in was synced. */
+/** Creates missing directories and syncs the parent of each, which makes its name durable. */
 async function makeDurably(path: string): Promise<void> {
   const missing: string[] = [];
   for (let folder = path; !(await isThere(folder)); folder = dirname(folder))
@@ -91,12 +95,12 @@ async function makeDurably(path: string): Promise<void> {
   }
 }
 
-/** Not `recursive`: where nothing can be made, as in /proc, that tries for ever. */
+/** Avoids `recursive`, which retries forever where directories cannot be created, as in /proc. */
 async function makeFolder(path: string): Promise<void> {
   try {
     await mkdir(path);
   } catch (error) {
-    // Somebody else makes the same way at this moment.
+    // Another caller may be creating the same path concurrently.
     if (codeOf(error) !== 'EEXIST') throw error;
   }
 }

@@ -1,7 +1,10 @@
 import { constants } from 'node:os';
 import { ClusterError, errorCodeOf, errorMessage } from '../base/index.ts';
 
-/** The `code` of a system error, or an empty text. Node has no name for a quota that is reached. */
+/**
+ * Returns the `code` of a system error, or an empty string. Also recognises EDQUOT, for which Node
+ * has no name.
+ */
 export function codeOf(error: unknown): string {
   const isQuota =
     error instanceof Error && 'errno' in error && error.errno === -constants.errno.EDQUOT;
@@ -11,7 +14,8 @@ export function codeOf(error: unknown): string {
 const foreign = 'the whole data folder has to belong to the user that runs doozerd';
 
 const advice: Readonly<Record<string, string>> = {
-  // What a folder says that another user made, or doozerd when it was started by hand as root.
+  // Typical for a directory created by another user, or by doozerd when it was run manually as
+  // root.
   EACCES: foreign,
   EPERM: foreign,
   EISDIR: 'it is a folder, where a node keeps a file; name another data folder',
@@ -22,10 +26,10 @@ const advice: Readonly<Record<string, string>> = {
   EROFS: 'the file system is read-only, maybe since its disk has a fault: see "dmesg"',
 };
 
-/** What the disk refused, as the error that ends the node. */
+/** Wraps a file system error in the fatal ERR_DISK_FAILED. */
 export function diskFailed(operation: string, path: string, cause: unknown): ClusterError {
   if (cause instanceof ClusterError) return cause;
-  // Who asks whether the disk is full knows no numbers.
+  // `isDiskFull` checks `code`, not `errno`.
   if (codeOf(cause) === 'EDQUOT') Object.assign(cause as Error, { code: 'EDQUOT' });
   const code = codeOf(cause);
   const next = advice[code];

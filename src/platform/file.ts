@@ -1,5 +1,5 @@
-// One open file. Callbacks, each wrapped once: the promises of `node:fs/promises` cost a FileHandle and
-// several turns of the event loop for every write of the log.
+// An open file. Uses the callback API, because `node:fs/promises` costs a FileHandle and several
+// event loop iterations for every log write.
 import {
   close,
   constants,
@@ -21,14 +21,17 @@ import { whenOneIsFree } from './open-files.ts';
 import { SyncPace } from './sync-pace.ts';
 
 /**
- * So many bytes are handed to the page cache at once, on the spot: 2 microseconds, where a trip through
- * the thread pool costs 23 and more under load. Whether they are durable is `sync`'s business.
+ * Writes up to this size go to the page cache synchronously. That takes 2 microseconds, compared
+ * with 23 through the thread pool, or more under load. Durability still requires `sync`.
  */
 const onTheSpotBytesMax = 64 * 1024;
-/** The same where the file has room already, as a segment of the log has: what 256 clients write at once is less. */
+/**
+ * The same limit for writes into preallocated space, such as a log segment. It covers a batch from
+ * 256 concurrent clients.
+ */
 const inPlaceBytesMax = 256 * 1024;
 
-/** Linux takes 1024 pieces in one `writev` (IOV_MAX). */
+/** The most buffers that Linux accepts in one `writev` (IOV_MAX). */
 const partsMax = 1024;
 
 const flags = {
@@ -44,7 +47,10 @@ const openNow = (path: string, how: number): Promise<number> =>
     open(path, how, 0o644, (error, opened) => (error ? reject(error) : resolve(opened)));
   });
 
-/** Opens `path`; `null` when an existing file was asked for and there is none. `mayWrite` throws where nothing may be changed. */
+/**
+ * Opens `path`. Returns `null` if an existing file was requested and is missing. `assertWritable`
+ * is called before every modification and throws to prevent it.
+ */
 export async function openFile(
   path: string,
   how: 'create' | 'write' | 'read',
@@ -68,7 +74,7 @@ class RealFile implements DiskFile {
   readonly #path: string;
   readonly #mayWrite: () => void;
   #size = 0;
-  /** The size changed since the last sync, so that the inode has to be durable too. */
+  /** True if the size changed since the last sync, in which case the inode must be synced too. */
   #resized = true;
   #unsynced = 0;
   #open = true;
@@ -82,7 +88,8 @@ class RealFile implements DiskFile {
 
   async measure(): Promise<void> {
     this.#size = await this.size();
-    // A new file's inode has never been synced; an old one's size was, or is not relied upon.
+    // A new file's inode has never been synced. An existing file's size either has been, or is not
+    // relied on.
     this.#resized = this.#size === 0;
   }
 
@@ -155,7 +162,7 @@ class RealFile implements DiskFile {
     }
   }
 
-  /** A preallocated file has nothing but data to make durable, and `fdatasync` spares the journal. */
+  /** A preallocated file only needs its data synced, and `fdatasync` avoids a journal commit. */
   async #syncLater(): Promise<void> {
     const how = this.#resized ? fsync : fdatasync;
     await this.#call('sync', (done: Done<undefined>) =>
@@ -204,7 +211,7 @@ function bytesOf(parts: readonly Uint8Array[]): number {
   return bytes;
 }
 
-/** What is left of `parts` after `written` bytes of them. */
+/** Returns the buffers that remain after the first `written` bytes. */
 function withoutFirst(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
   let left = written;
   for (const [i, part] of parts.entries()) {

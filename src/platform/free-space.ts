@@ -10,14 +10,15 @@ type Ask = (path: string) => Promise<{
 }>;
 
 /**
- * Asks how many bytes this process may still write where `path` is, without what the system keeps for itself.
- * `null`: not known. Blocks are counted in fragments (statvfs(3)), which Node tells from 24.24 on; before, `stat` is asked once.
+ * Returns a function that reports the free bytes available to this process at `path`, excluding
+ * reserved blocks, or `null` if unknown. Blocks are counted in fragments (statvfs(3)). Node reports
+ * the fragment size from 24.24 on. Earlier versions run `stat` once to get it.
  */
 export function freeSpaceAt(path: string, ask: Ask = statfs): () => Promise<number | null> {
   let asked: Promise<number | null> | null = null;
   return async () => {
     const found = await ask(path);
-    // So file systems say it that do not know, or have no bound.
+    // File systems with an unknown or unlimited size report zero blocks.
     if (found.blocks === 0) return null;
     if (found.frsize !== undefined) return found.bavail * found.frsize;
     asked ??= fragmentAt(path);
@@ -25,9 +26,9 @@ export function freeSpaceAt(path: string, ask: Ask = statfs): () => Promise<numb
   };
 }
 
-/** `null`: not known. Nearly everywhere a fragment is as large as a block. */
+/** Returns the fragment size, or `null` if unknown. It nearly always equals the block size. */
 async function fragmentAt(path: string): Promise<number | null> {
-  // Elsewhere Node's block is what blocks are counted in.
+  // On other platforms, Node's `bsize` is already the unit of the block counts.
   if (process.platform !== 'linux') return null;
   try {
     const { stdout } = await promisify(execFile)('stat', ['-f', '-c', '%S', path], {

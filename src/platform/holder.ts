@@ -1,12 +1,12 @@
-// What a lock file says of the process that holds a folder. Older builds know a holder by `pid`, `started`
-// and `boot` alone, and do not touch the file.
+// The contents of a lock file, which describe the process that holds a directory. Older releases
+// identify the holder only by `pid`, `started` and `boot`, and do not renew the file.
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { ClusterError } from '../base/index.ts';
 import { codeOf } from './failure.ts';
 
-/** `lock` makes each file differ from every other. */
+/** Returns the lock file contents for this process. `lock` is a token that makes them unique. */
 export async function describeSelf(lock: string, place: string): Promise<string> {
   const fields = {
     pid: process.pid,
@@ -24,7 +24,10 @@ export async function describeSelf(lock: string, place: string): Promise<string>
 
 export const placeOf = (holder: string): string => fieldOf(holder, 'place');
 
-/** `null`: the file is gone. */
+/**
+ * Creates the ERR_LOCKED error from a lock file's contents. `holder` is `null` if the file is
+ * missing.
+ */
 export function lockedBy(path: string, holder: string | null): ClusterError {
   const folder = dirname(path);
   if (holder === null) {
@@ -35,7 +38,7 @@ export function lockedBy(path: string, holder: string | null): ClusterError {
   const [host, since] = [fieldOf(holder, 'host'), fieldOf(holder, 'since')];
   const where = host && `, on host "${host}" since ${since}`;
   const isThis = pid === String(process.pid) && host === hostname();
-  // The file is empty while it is made.
+  // The lock file is empty while it is being created.
   const who = pid === '' ? 'another process' : `process ${pid}`;
   const whom = isThis ? 'the other node in this process' : 'that process';
   return new ClusterError(
@@ -44,7 +47,10 @@ export function lockedBy(path: string, holder: string | null): ClusterError {
   );
 }
 
-/** Whether an older build wrote it, which can only be judged by the processes seen from here. */
+/**
+ * Returns true if an older release wrote the lock file. Its holder can only be checked against the
+ * locally visible processes.
+ */
 export const isOld = (holder: string): boolean =>
   fieldOf(holder, 'pid') !== '' && fieldOf(holder, 'since') === '';
 
@@ -55,7 +61,7 @@ export async function isAlive(holder: string): Promise<boolean> {
   try {
     process.kill(pid, 0);
   } catch (error) {
-    // EPERM: alive, and somebody else's.
+    // EPERM means that the process exists but belongs to another user.
     if (codeOf(error) !== 'EPERM') return false;
   }
   return fieldOf(holder, 'started') === (await startOf(pid));
@@ -68,13 +74,13 @@ const fieldOf = (text: string, name: string): string =>
     ?.slice(name.length + 1) ?? '';
 
 /**
- * When the process started, in ticks since the machine did; empty where there is no /proc. A process
- * that ended and was not collected by its parent yet is said to have started never.
+ * Returns the process's start time in ticks since boot, an empty string without /proc, or `never`
+ * for a zombie.
  */
 async function startOf(pid: number): Promise<string> {
   const stat = (await readOrNull(`/proc/${pid}/stat`)) ?? '';
-  // The second field is the command in parentheses and may hold anything; `state` is the third,
-  // `starttime` the 22nd.
+  // The second field is the command in parentheses and may contain any character. `state` is the
+  // third field and `starttime` the 22nd.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return fields[0] === 'Z' || fields[0] === 'X' ? 'never' : (fields[19] ?? '');
 }

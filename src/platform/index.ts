@@ -1,3 +1,9 @@
+// Node.js implementations of the I/O interfaces: `openDisk`, `systemClock`, `systemRandom` and
+// `pinoLogger`, plus helpers for network addresses and process limits.
+//
+// A locked disk checks its lock before every modification, so a process that has lost the lock
+// stops writing. File system failures are thrown as ERR_DISK_FAILED, but running out of file
+// descriptors only delays an operation.
 export type { HostPort } from './address.ts';
 export { addressOf, listenOn, parseHostPort } from './address.ts';
 export { systemClock } from './clock.ts';

@@ -1,14 +1,15 @@
-// A folder that one process holds, whatever lies between those who want it: namespaces, users, machines.
-// The lock is a file that names its holder; times are taken from each process' own clocks.
+// An exclusive directory lock that works across namespaces, users and machines. The lock is a file
+// that names its holder. Each process measures time only with its own clocks.
 //
-// - The holder reads the file every `renewMs` and touches it. For `validMs` after a read that found its own
-//   name it may write to the folder; later it reads again first. A process that stood still therefore learns
-//   that it was replaced before it writes.
-// - Who wants the folder watches the file: a touch means that it is held. After `silentMs` without one it puts
-//   its own file in that place and waits `settleMs`. Whoever held the folder has stopped writing by then, and of
-//   several who did this the last one finds its name there and has the folder.
-// - On Linux a holder also listens on an abstract socket named after the folder, which the kernel takes back when
-//   the process dies. Who gets the same name in the same network namespace need not wait.
+// - The holder reads and touches the file every `renewMs`. It may write to the directory for
+//   `validMs` after a read that found its own name, and must reread the file after that. A paused
+//   process therefore detects a takeover before it writes.
+// - A contender watches the file, and a touch means that the lock is held. After `silentMs` without
+//   one, it replaces the file and waits `settleMs`. The previous holder has stopped writing by
+//   then. If several contenders did this, the last one finds its name in the file and wins.
+// - On Linux the holder also listens on an abstract socket named after the directory, which the
+//   kernel releases when the process dies. A contender that gets the same name in the same network
+//   namespace does not need to wait.
 import { randomBytes } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { link, open, readlink, rename, rm, stat, writeFile } from 'node:fs/promises';
@@ -35,15 +36,23 @@ const usualTimes: LockTimes = {
   settleMs: limits.lockSettleMs,
 };
 
-/** A lock that changes hands this often in a row is not free. */
+/** A lock that changes holders this many times in a row is treated as held. */
 const attemptsMax = 10;
 
 export type FolderLock = DiskLock & {
-  /** Called before each write. @throws ERR_LOCKED when the folder is somebody else's by now. */
+  /**
+   * Called before each write.
+   *
+   * @throws ERR_LOCKED if this process has lost the lock.
+   */
   readonly assertHeld: () => void;
 };
 
-/** @throws ERR_LOCKED naming the process that holds the folder, before anything is written. */
+/**
+ * Acquires the lock.
+ *
+ * @throws ERR_LOCKED naming the process that holds the directory, before anything is written.
+ */
 export async function lockFile(path: string, times = usualTimes): Promise<FolderLock> {
   const name = await claimName(path);
   try {
@@ -64,7 +73,7 @@ async function take(path: string, name: Name | null, times: LockTimes): Promise<
     if (!(await putInPlace(path, mine, found !== null))) continue;
     const { ino } = await stat(path);
     const lock = new HeldFolder(path, { text: mine, ino }, name, times);
-    // Nobody else can have taken over from a dead holder in less time.
+    // No other contender can have taken over from the dead holder in less than `settleMs`.
     const atOnce = diedHere && performance.now() - lookedAtMs < times.settleMs;
     if (found !== null && !atOnce) await pause(times.settleMs);
     try {
@@ -83,7 +92,7 @@ class HeldFolder implements FolderLock {
   readonly #mine: { readonly text: string; readonly ino: number };
   readonly #name: Name | null;
   readonly #times: LockTimes;
-  /** When the last look began that found this process' name; never, at first. */
+  /** The start time of the last read that found this process's name in the file. */
   #seenAt = { sinceStartMs: Number.NEGATIVE_INFINITY, wallMs: 0 };
   #timer: NodeJS.Timeout;
   #state: 'held' | 'lost' | 'released' = 'held';
@@ -104,7 +113,8 @@ class HeldFolder implements FolderLock {
   readonly assertHeld = (): void => {
     const { sinceStartMs, wallMs } = this.#seenAt;
     const { validMs } = this.#times;
-    // The wall clock also runs while the machine sleeps. If it was set, there is one look too many.
+    // The wall clock also advances while the machine sleeps. A clock change only causes an extra
+    // read.
     const isFresh =
       performance.now() - sinceStartMs < validMs && Math.abs(Date.now() - wallMs) < validMs;
     if (isFresh && this.#state === 'held') return;
@@ -120,7 +130,8 @@ class HeldFolder implements FolderLock {
     } catch (error) {
       if (isGone(error)) return null;
       if (!isOutOfFiles(error)) throw diskFailed('read', this.#path, error);
-      // This needs no file descriptor, and a network file system may answer from memory.
+      // `stat` needs no file descriptor. It is only a fallback, because a network file system may
+      // serve it from its cache.
       const ino = statSync(this.#path, { throwIfNoEntry: false })?.ino;
       return ino === this.#mine.ino ? this.#mine.text : null;
     }
@@ -134,11 +145,12 @@ class HeldFolder implements FolderLock {
       await rm(this.#path, { force: true });
     }
     const server = this.#name?.server;
-    // The name is free for the next holder when the kernel has it back, not before.
+    // Wait for the close, because the next holder cannot bind the name until the kernel has
+    // released it.
     if (server?.listening === true) await new Promise((resolve) => server.close(resolve));
   };
 
-  /** Without a word to those who wait: they find the file untouched. */
+  /** Stops renewing without removing the file. Contenders take over after the timeout. */
   abandon(): void {
     clearTimeout(this.#timer);
     this.#state = 'released';
@@ -153,7 +165,7 @@ class HeldFolder implements FolderLock {
     try {
       this.#saw(await touch(this.#path, this.#mine.text), began);
     } catch {
-      // The next write looks for itself, and fails if that does.
+      // The next write rereads the file and reports any error.
     }
     if (this.#state === 'held') this.#timer = this.#renewSoon();
   }
@@ -167,10 +179,13 @@ class HeldFolder implements FolderLock {
 
 const moment = () => ({ sinceStartMs: performance.now(), wallMs: Date.now() });
 
-/** `signs` changes with each touch. */
+/** `signs` changes whenever the file is touched or replaced. */
 type Found = { readonly text: string; readonly signs: string };
 
-/** Opened anew each time: that is when a network file system asks its server. */
+/**
+ * Reads the lock file. It is reopened each time, because that makes a network file system query its
+ * server.
+ */
 async function look(path: string): Promise<Found | null> {
   try {
     const file = await open(path, 'r');
@@ -186,7 +201,10 @@ async function look(path: string): Promise<Found | null> {
   }
 }
 
-/** What stands in the file, which is touched if that is `mine`; `null`: there is none. */
+/**
+ * Returns the file's contents, or `null` if it is missing. Touches the file if the contents equal
+ * `mine`.
+ */
 async function touch(path: string, mine: string): Promise<string | null> {
   try {
     const file = await open(path, 'r+');
@@ -206,7 +224,12 @@ async function touch(path: string, mine: string): Promise<string | null> {
 
 const isGone = (error: unknown): boolean => ['ENOENT', 'ESTALE'].includes(codeOf(error));
 
-/** Watches until it is clear. `false`: it was released. @throws ERR_LOCKED after a sign of life. */
+/**
+ * Watches the lock file. Returns true if the holder is unresponsive, and false if it released the
+ * lock.
+ *
+ * @throws ERR_LOCKED if the holder renews the lock.
+ */
 async function isSilent(path: string, found: Found, times: LockTimes): Promise<boolean> {
   if (isOld(found.text)) {
     if (await isAlive(found.text)) throw lockedBy(path, found.text);
@@ -222,7 +245,7 @@ async function isSilent(path: string, found: Found, times: LockTimes): Promise<b
   return true;
 }
 
-/** The file is never seen half written. `false`: somebody was faster where there was none. */
+/** Writes the lock file atomically. Returns false if another process created it first. */
 async function putInPlace(path: string, mine: string, replaces: boolean): Promise<boolean> {
   const draft = `${path}.${process.pid}.${unique()}`;
   try {
@@ -234,21 +257,30 @@ async function putInPlace(path: string, mine: string, replaces: boolean): Promis
     if (!replaces && codeOf(error) === 'EEXIST') return false;
     throw error;
   } finally {
-    // A draft that cannot be removed does no harm, and must not hide what went wrong before.
+    // A leftover temporary file is harmless, and failing to remove it must not hide an earlier
+    // error.
     await rm(draft, { force: true }).catch(() => undefined);
   }
 }
 
 type Name = {
   readonly server: Server;
-  /** The name and where it is one: the same again only for the same folder, namespace and boot. */
+  /**
+   * The socket name and its scope. Equal only for the same directory, network namespace and machine
+   * boot.
+   */
   readonly place: string;
 };
 
-/** `null` where there are no such names. @throws ERR_LOCKED when a process here has the folder's. */
+/**
+ * Binds the directory's abstract socket. Returns `null` if abstract sockets are unavailable.
+ *
+ * @throws ERR_LOCKED if a local process has already bound it.
+ */
 async function claimName(path: string): Promise<Name | null> {
   if (process.platform !== 'linux') return null;
-  // The number of a folder that was removed goes to the next one, and who holds the first may still run.
+  // Include the birth time, because the inode number of a removed directory is reused while its
+  // holder may still be running.
   const { dev, ino, birthtimeNs } = await stat(dirname(path), { bigint: true });
   const name = `doozer folder ${dev}:${ino}:${birthtimeNs} ${path.slice(dirname(path).length)}`;
   const server = createServer((socket) => socket.destroy());

@@ -1,21 +1,26 @@
 import { writeSync } from 'node:fs';
 import { codeOf } from './failure.ts';
 
-/** So long a full pipe may keep the process from its work; afterwards its reader has to catch up first. */
+/**
+ * The longest that a full pipe may block the process. After that, lines are dropped without waiting
+ * until the reader catches up.
+ */
 const waitMsMax = 200;
 const waitMs = 10;
 const never = new Int32Array(new SharedArrayBuffer(4));
 
 /**
- * Lines written before the call returns: the last one of a process that dies is the one that is wanted. A
- * line that cannot be written is counted and given up, whatever the reason; the next one is tried again.
+ * Writes log lines synchronously, because the last line of a dying process matters most. A line
+ * that fails for any reason is counted and dropped, and the next line is attempted as usual.
  */
 export class LogOutput {
   #lost = 0;
   #cause: string | null = null;
   #isCut = false;
   readonly #write: (bytes: Buffer) => number;
-  /** Told why lines are lost, each time the reason is another; `null`: they are written again. */
+  /**
+   * Called whenever the reason for losing lines changes, and with `null` when writing works again.
+   */
   changed: (cause: string | null) => void = () => undefined;
 
   constructor(write = (bytes: Buffer) => writeSync(2, bytes)) {

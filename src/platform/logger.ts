@@ -4,7 +4,9 @@ import type { LogFields, Logger } from '../ports/index.ts';
 import { LogOutput } from './log-output.ts';
 import { prettyLine } from './pretty-line.ts';
 
-/** The log of a process: its level can be changed while it runs, for all its children too. */
+/**
+ * The root logger of a process. Its level can change at runtime and applies to all child loggers.
+ */
 export type ProcessLogger = Logger & {
   readonly level: LogLevel;
   readonly setLevel: (level: LogLevel) => void;
@@ -13,7 +15,10 @@ export type ProcessLogger = Logger & {
 
 export type LogForm = 'json' | 'pretty';
 
-/** One JSON object a line, with a level, a time and the glossary's names; or the same for eyes. */
+/**
+ * Creates a logger that writes one line per message, with level, time and fields, as JSON or in a
+ * human-readable format.
+ */
 export function pinoLogger(
   level: LogLevel,
   fields: LogFields,
@@ -22,13 +27,15 @@ export function pinoLogger(
 ): ProcessLogger {
   const base = pino(
     {
-      // Children have a level of their own, fixed when they are made: what is too quiet is dropped by us.
+      // A pino child's level is fixed at creation, so pino passes everything and `wrap` does the
+      // filtering.
       level: 'debug',
       base: { ...fields },
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
     },
-    // No destination of pino's: those let nothing but EPIPE pass, and are silent ever after.
+    // Avoid pino's own destinations. They tolerate no error but EPIPE, and never write again after
+    // that.
     { write: (line: string) => output.line(form === 'json' ? line : prettyLine(line)) },
   );
   const valve: Valve = { level };
@@ -43,13 +50,13 @@ export function pinoLogger(
       if (next === valve.level) return;
       const before = valve.level;
       valve.level = next;
-      // Said whatever the level is: who reads the log must know what is missing from here on.
+      // Always log this, so that readers know which messages are omitted from here on.
       base.info({ before, now: next }, 'log level changed');
     },
   };
 }
 
-/** How much is let through, for a logger and all its children. */
+/** The level shared by a logger and all its children. */
 type Valve = { level: LogLevel };
 
 function wrap(log: pino.Logger, valve: Valve): Logger {

@@ -6,7 +6,10 @@ import type { MemoryLimits } from '../base/index.ts';
 
 const mib = 1024 * 1024;
 
-/** Returns the memory limits of this process: V8's heap, and the least of machine, container and `ulimit`. */
+/**
+ * Returns the memory limits of this process: V8's heap limit, and the lowest of the machine,
+ * container and `ulimit` limits.
+ */
 export function memoryLimits(): MemoryLimits {
   const options = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ');
   // Without a container limit this is 0, undefined or 2^64, depending on the version of Node.

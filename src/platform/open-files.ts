@@ -4,8 +4,8 @@ import type { Alarms } from '../base/index.ts';
 import { codeOf } from './failure.ts';
 
 /**
- * How many files this process may have open; `null`: it is not known, or there is no bound. Node has raised the soft limit
- * to the hard one by the time it runs any script.
+ * Returns this process's limit on open files, or `null` if it is unknown or unlimited. Node raises
+ * the soft limit to the hard limit before it runs any script.
  */
 export function openFilesMax(): number | null {
   try {
@@ -19,10 +19,10 @@ export function openFilesMax(): number | null {
 const alarmName = 'open-files';
 const againMs = 50;
 
-/** One for a process, as its file descriptors are. */
+/** Process-wide, because file descriptors are. */
 let alarms: Pick<Alarms, 'raise' | 'clear'> | null = null;
 
-/** Where an alarm is raised while the data folder waits for a file descriptor. */
+/** Sets the alarms to raise while a disk operation waits for a file descriptor. */
 export const setOpenFilesAlarms = (to: typeof alarms): void => {
   alarms = to;
 };
@@ -31,8 +31,8 @@ export const isOutOfFiles = (error: unknown): boolean =>
   ['EMFILE', 'ENFILE'].includes(codeOf(error));
 
 /**
- * Runs `open`, and again for as long as this process or this machine has no file descriptor left: nothing was
- * done then, and no disk has failed.
+ * Calls `open`, retrying while the process or the system is out of file descriptors. Such a failure
+ * has no side effects and is not a disk error.
  */
 export async function whenOneIsFree<T>(open: () => Promise<T>): Promise<T> {
   for (let waited = false; ; waited = true) {

@@ -2,7 +2,10 @@ import { isIPv4 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { formatHostPort, hostOf, isWildcard, portOf } from './host-port.ts';
 
-/** This machine's addresses that others may know; a link-local one means nothing without its link. */
+/**
+ * Returns this machine's external IP addresses. Link-local ones are excluded, because they are only
+ * valid on their own link.
+ */
 export const ownHosts = (): string[] =>
   Object.values(networkInterfaces())
     .flatMap((each) => each ?? [])
@@ -10,8 +13,9 @@ export const ownHosts = (): string[] =>
     .map(({ address }) => address);
 
 /**
- * Where others reach what listens on `address`: there, or, if that is a wildcard, at this machine's own address, if it
- * has one only or `known` names one of them; at the loopback address, if it has none. Several: somebody has to choose.
+ * Returns the addresses at which other machines can reach a listener on `address`. A wildcard
+ * resolves to this machine's only address, to the one listed in `known`, or to loopback if the
+ * machine has none. If several remain, the operator must choose.
  */
 export function addressesForOthers(
   address: string,
@@ -21,7 +25,7 @@ export function addressesForOthers(
   const host = hostOf(address);
   if (!isWildcard(host)) return [address];
   const fours = own.filter((each) => isIPv4(each));
-  // An IPv6 wildcard takes IPv4 connections as well.
+  // An IPv6 wildcard also accepts IPv4 connections.
   const hosts = fours.length === 0 && host === '[::]' ? own : fours;
   const addresses = hosts.map((each) => formatHostPort(each, portOf(address)));
   const named = addresses.filter((each) => known.includes(each));

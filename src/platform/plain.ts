@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 
-/** Answers with a text, whole. */
+/** Sends a complete, uncacheable text response. */
 export function plain(
   response: ServerResponse,
   status: number,

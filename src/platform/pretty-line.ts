@@ -8,8 +8,9 @@ const colours: Readonly<Record<string, string>> = {
 const plain = '\u001b[0m';
 
 /**
- * A line of the log for eyes: time of day (UTC), level, message, then the fields as `name=value`. What is no
- * such line is shown as it came. The node's id stands last; it is the same on every line.
+ * Formats a JSON log line for humans: time of day (UTC), level, message, then the fields as
+ * `name=value`. Other input is returned unchanged. The node id comes last, because it is the same
+ * on every line.
  */
 export function prettyLine(json: string): string {
   const line = parsed(json);

@@ -2,7 +2,7 @@ import { randomFillSync } from 'node:crypto';
 import { assert } from '../base/index.ts';
 import type { Random } from '../ports/index.ts';
 
-/** The kernel's generator. */
+/** Returns the system's cryptographically secure random source. */
 export function systemRandom(): Random {
   return {
     bytes: (count) => {

@@ -1,18 +1,19 @@
 /**
- * Whether the next sync of a file is done on the spot. A trip through the thread pool costs a sync of 100 microseconds
- * 20 to 60 more, and two changes of context where processors are scarce; done on the spot it keeps the event loop from
- * everything else for as long as the disk takes. So a file is synced on the spot while its disk is quick.
- * When it is not, the file goes back to the pool for a while, each time for longer: a disk that is slow, or now and then
- * stands still, does so on the loop once in thousands of syncs.
+ * Decides whether a file's next sync runs inline on the event loop or in the thread pool. The pool
+ * adds 20 to 60 microseconds to a 100-microsecond sync, plus two context switches when CPUs are
+ * scarce. An inline sync blocks the event loop for as long as the disk takes. Syncs therefore run
+ * inline while the disk is fast, and otherwise move to the pool with exponential backoff. A slow or
+ * stalling disk then blocks the loop only once in thousands of syncs.
  *
- * How quick the disk is tells the shortest of several syncs. The others also waited for a processor, which the pool
- * would not have spared them: on average a sync takes 2 ms where three nodes share two processors and the disk takes 0.1.
+ * Disk speed is measured as the minimum of several syncs, because the others include waiting for a
+ * CPU, which the pool would not avoid. With three nodes on two CPUs, the mean is 2 ms on a disk
+ * that takes 0.1 ms.
  */
 export class SyncPace {
-  /** Syncs that the pool does before the next is tried on the spot. */
+  /** The number of pooled syncs before the next inline attempt. */
   #left = 0;
   #rest = shortestRest;
-  /** Of the syncs since the last look. */
+  /** The shortest sync in the current sample. */
   #leastMs = Number.POSITIVE_INFINITY;
   #count = 0;
   #inRow = 0;
@@ -21,12 +22,12 @@ export class SyncPace {
     return this.#left === 0;
   }
 
-  /** The pool did one. */
+  /** Records a sync that ran in the thread pool. */
   pooled(): void {
     if (this.#left > 0) this.#left--;
   }
 
-  /** One was done on the spot. */
+  /** Records the duration of an inline sync. */
   took(ms: number): void {
     this.#count++;
     if (ms < this.#leastMs) this.#leastMs = ms;
@@ -57,12 +58,12 @@ export class SyncPace {
   }
 }
 
-/** The shortest of `lookEvery` syncs takes no longer on a quick disk. */
+/** A disk is fast if the shortest of `sampleSize` syncs takes at most this long. */
 const quickMs = 1;
 const lookEvery = 16;
-/** Beyond what waiting for a processor explains. */
+/** Waiting for a CPU cannot explain a sync that takes longer than this. */
 const standstillMs = 50;
 const shortestRest = 32;
 const longestRest = 8192;
-/** After so many syncs in a row on a quick disk earlier rests are forgotten. */
+/** This many consecutive fast syncs reset the backoff. */
 const forgetAfter = 8192;

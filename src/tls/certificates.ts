@@ -7,15 +7,18 @@ import { nodeTexts, serverOptions } from './options.ts';
 
 export type CertificatesParts = {
   readonly files: TlsFiles & { readonly certFile: string; readonly keyFile: string };
-  /** Where others dial its owner by an address that the certificate has to be for; `null`: by names that nobody knows here. */
+  /**
+   * The address that the certificate must be valid for, or `null` if the names that clients use are
+   * unknown.
+   */
   readonly address: string | null;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Where it tells what somebody has to do. */
+  /** Receives alarms about expiring or rejected certificates. */
   readonly alarms: Pick<Alarms, 'raise' | 'clear'>;
-  /** The calendar; other than the usual for tests. */
+  /** The wall clock. Overridden in tests. */
   readonly today?: () => number;
-  /** `limits.tlsLookMs` unless given. */
+  /** The polling interval. Defaults to `limits.tlsLookMs`. */
   readonly lookMs?: number;
 };
 
@@ -24,24 +27,27 @@ const notTaken = 'certificate-not-taken';
 const dayMs = 86_400_000;
 
 /**
- * A node's certificate, key and CA, and their replacement while it runs. Files are looked at in steps of time, since no
- * system tells of every way to replace one; new ones count for connections from then on, and those there are stay as
- * they are. What does not fit together stays out, and is told once.
+ * A node's certificate, key and CA, reloaded while it runs. The files are polled, because no
+ * notification mechanism covers every way of replacing a file. New files apply to new connections
+ * only. Invalid files are ignored and reported once.
  */
 export class Certificates {
   readonly #parts: CertificatesParts;
   readonly #demands: Demands;
   readonly #listeners = new Set<() => void>();
   #material: Material;
-  /** Of what was looked at last, whether it was taken or not. */
+  /** The file signature at the last check, whether or not those files were accepted. */
   #sign: string;
   #lastWasBad = false;
-  /** Of what was not good when it was looked at: told if it stays so, since two files cannot be replaced at once. */
+  /**
+   * The signature of files that were invalid at the last poll. They are only reported if they stay
+   * invalid, because two files cannot be replaced atomically.
+   */
   #doubtful: string | null = null;
   #timer: Timer | null = null;
   #stopped = false;
 
-  /** @throws ERR_BAD_ARGUMENT with the file, what was expected in it and what to do. */
+  /** @throws ERR_BAD_ARGUMENT naming the file, the problem and the remedy. */
   constructor(parts: CertificatesParts) {
     this.#parts = parts;
     this.#demands = { address: parts.address, mutual: parts.files.caFile !== undefined };
@@ -50,7 +56,7 @@ export class Certificates {
     this.#sign = read.sign;
   }
 
-  /** Looks at the files from now on, until `stop`. */
+  /** Polls the files until `stop`. */
   start(): void {
     this.#tell('certificate');
     this.#watchEnd();
@@ -63,7 +69,7 @@ export class Certificates {
     this.#listeners.clear();
   }
 
-  /** Peers must show a certificate. */
+  /** True if peers must present a certificate. */
   get mutual(): boolean {
     return this.#demands.mutual;
   }
@@ -77,24 +83,24 @@ export class Certificates {
     );
   }
 
-  /** For whoever listens, until `onChange`. */
+  /** Returns the options for a TLS server. Call it again after `onChange` fires. */
   serverOptions(): TlsOptions {
     return serverOptions(this.#material);
   }
 
-  /** For one connection to another node. */
+  /** Returns the TLS settings for one connection to another node. */
   readonly dialTexts = (): TlsTexts => nodeTexts(this.#material);
 
-  /** Calls `then` after each replacement. @returns what ends that. */
+  /** Calls `then` after each replacement. Returns a function that unsubscribes. */
   onChange(then: () => void): () => void {
     this.#listeners.add(then);
     return () => this.#listeners.delete(then);
   }
 
-  /** Looks at the files at once, because somebody says that they have changed. */
+  /** Checks the files immediately, without waiting for the next poll. */
   reload(): void {
     if (this.#stopped) return;
-    // Somebody wants to hear again what is wrong.
+    // An explicit reload reports the error again, even if the files are unchanged.
     if (this.#lastWasBad) this.#sign = '';
     this.#look(true);
   }

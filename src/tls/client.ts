@@ -4,10 +4,10 @@ import { checkMaterial } from './material.ts';
 import { textsOf } from './options.ts';
 
 /**
- * What a client connects with, from files that are read anew for each connection, so that what was replaced counts from
- * the next one on. A file that became bad leaves what was there before.
+ * Returns a function that rereads the client's TLS files for each connection, so that replaced
+ * files apply to the next one. If the files become invalid, it returns the last valid contents.
  *
- * @throws ERR_BAD_ARGUMENT at the first reading.
+ * @throws ERR_BAD_ARGUMENT if the files are invalid on the first read.
  */
 export function clientTls(files: TlsFiles): () => TlsTexts {
   const read = () =>
@@ -17,7 +17,8 @@ export function clientTls(files: TlsFiles): () => TlsTexts {
     try {
       last = read();
     } catch {
-      // Half written, perhaps: whoever is asked will say whether the old one still does.
+      // The files may be half written. Use the previous contents and let the server decide whether
+      // they are still valid.
     }
     return last;
   };

@@ -2,10 +2,10 @@ import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import { ClusterError, decodeText, errorCodeOf, limits } from '../base/index.ts';
 import type { TlsFiles } from '../ports/index.ts';
 
-/** A file with its text, both for messages about it. */
+/** A file's contents, with its path for error messages. */
 export type TextFile = { readonly path: string; readonly text: string };
 
-/** What is in the files, as of one moment. */
+/** The contents of the TLS files at one point in time. */
 export type ReadFiles = {
   readonly ca: TextFile | null;
   readonly cert: TextFile | null;
@@ -25,22 +25,27 @@ const reasons: Readonly<Record<string, string>> = {
   EISDIR: 'it is a directory',
 };
 
-/** Which state of a file was read: another one after each change, however the file was changed. */
+/** Returns a signature that changes whenever the file is modified or replaced. */
 const signOf = (fd: number): string => {
   const { ino, mtimeNs, size } = fstatSync(fd, { bigint: true });
   return `${ino} ${mtimeNs} ${size}`;
 };
 
 /**
- * What surrounds the PEM blocks may be in any encoding. OpenSSL knows a block only at the beginning of a line, where byte
- * order marks stand, one for each file that was put together, and blanks.
+ * Normalises a PEM file. The text around the blocks may be in any encoding. OpenSSL only recognises
+ * a block at the start of a line, so this strips whitespace and byte order marks, of which
+ * concatenated files can have several.
  */
 const pemText = (bytes: Buffer): string =>
   (decodeText(bytes) ?? bytes.toString('latin1'))
     .replaceAll(/\ufeff|\u00ef\u00bb\u00bf/g, '')
     .replaceAll(/^[^\S\r\n]+|[^\S\r\n]+$/gm, '');
 
-/** The text of a small file, and a sign that changes with it. @throws ERR_BAD_ARGUMENT with the path and why. */
+/**
+ * Reads a small file and its signature.
+ *
+ * @throws ERR_BAD_ARGUMENT with the path and the reason.
+ */
 function readSigned(path: string): { readonly file: TextFile; readonly sign: string } {
   let fd: number;
   try {
@@ -67,7 +72,11 @@ function unreadable(path: string, error: unknown): ClusterError {
   return cannotUse(path, reasons[code] ?? message, error);
 }
 
-/** Reads the files that are named; small, and rarely, so that it may block. @throws ERR_BAD_ARGUMENT */
+/**
+ * Reads the given files synchronously, which is acceptable because they are small and rarely read.
+ *
+ * @throws ERR_BAD_ARGUMENT
+ */
 export function readTexts(files: TlsFiles): ReadFiles & { readonly sign: string } {
   const read = (path: string | undefined) => (path === undefined ? null : readSigned(path));
   const [ca, cert, key] = [read(files.caFile), read(files.certFile), read(files.keyFile)];
@@ -75,7 +84,10 @@ export function readTexts(files: TlsFiles): ReadFiles & { readonly sign: string 
   return { ca: ca?.file ?? null, cert: cert?.file ?? null, key: key?.file ?? null, sign };
 }
 
-/** The sign of what `readTexts` would read now, without reading it; errors are a sign as well. */
+/**
+ * Returns the current signature of the files without reading them. An error code also serves as a
+ * signature.
+ */
 export function signOfFiles(files: TlsFiles): string {
   return [files.caFile, files.certFile, files.keyFile]
     .map((path) => {

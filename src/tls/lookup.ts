@@ -1,13 +1,13 @@
 import { lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 
-/** How often a name was looked up. Names remembered; beyond, all are forgotten. */
+/** The number of lookups of each name. The map is cleared when it reaches `namesMax`. */
 const turns = new Map<string, number>();
 const remembered = 1024;
 
 /**
- * The addresses of a name, each time from another one on: who accepts a connection and never answers, or is no
- * use, would else be met again with every try.
+ * Resolves a name and rotates its addresses on each call. Otherwise every retry would reach the
+ * same server, even one that accepts connections but never responds.
  */
 export const lookupInTurn: LookupFunction = (name, options, done) => {
   lookup(name, { ...options, all: true }, (error, found) => {

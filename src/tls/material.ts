@@ -4,26 +4,32 @@ import { createSecureContext } from 'node:tls';
 import { errorMessage } from '../base/index.ts';
 import { cannotUse, type ReadFiles, type TextFile } from './files.ts';
 
-/** Checked PEM texts: what they hold is whole and fits together. */
+/** PEM strings that have been validated individually and against each other. */
 export type Material = {
   readonly ca: string | null;
   readonly cert: string | null;
   readonly key: string | null;
-  /** The certificate that is shown; `null` when none is. */
+  /** The certificate to present, or `null` if there is none. */
   readonly leaf: X509Certificate | null;
-  /** When the first of the shown certificates ends, in milliseconds of the calendar; `null` when none is shown. */
+  /**
+   * The earliest expiry in the presented chain, in Unix milliseconds, or `null` without a
+   * certificate.
+   */
   readonly endsAtMs: number | null;
 };
 
-/** What a certificate must be good for, beyond being one. */
+/** Requirements that a certificate must meet in addition to being valid. */
 export type Demands = {
-  /** host:port where others dial its owner; `null`: it is never dialled. */
+  /** The host:port that the certificate must match, or `null` to skip the check. */
   readonly address: string | null;
-  /** Its owner dials others who check it, and the CA given must have signed it. */
+  /**
+   * If true, the certificate is also used as a client certificate and must be signed by the given
+   * CA.
+   */
   readonly mutual: boolean;
 };
 
-/** What ends up in the extension "extended key usage". */
+/** Object identifiers for the extended key usage extension. */
 export const usage = {
   server: '1.3.6.1.5.5.7.3.1',
   client: '1.3.6.1.5.5.7.3.2',
@@ -32,7 +38,7 @@ export const usage = {
 const chainLengthMax = 8;
 
 /**
- * Checks what was read. Each complaint names the file, what was expected there and what to do.
+ * Validates the contents of the TLS files. Each error names the file, the problem and the remedy.
  *
  * @throws ERR_BAD_ARGUMENT
  */
@@ -106,21 +112,27 @@ function privateKeyIn({ path, text }: TextFile): KeyObject {
   }
 }
 
-/** host of host:port, without the brackets of IPv6. */
+/** Returns the host of host:port, without IPv6 brackets. */
 export const hostOf = (address: string): string =>
   address.slice(0, address.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1');
 
-/** Whether who shows `leaf` may be the one at `address`. Only alternative names count, as everywhere today. */
+/**
+ * Returns true if `leaf` is valid for the host of `address`. As is current practice, only subject
+ * alternative names count.
+ */
 export function isFor(leaf: X509Certificate, address: string): boolean {
   const host = hostOf(address);
   if (isIP(host) !== 0) return leaf.checkIP(host) !== undefined;
   return leaf.checkHost(host, { subject: 'never' }) !== undefined;
 }
 
-/** The names a certificate is for, for people. */
+/** Returns a certificate's alternative names for use in messages. */
 export const namesOf = (leaf: X509Certificate): string => leaf.subjectAltName ?? 'no name at all';
 
-/** Whether `leaf` may be used so; one that says nothing may be used for everything. */
+/**
+ * Returns true if `leaf` allows the given extended key usage. A certificate without the extension
+ * allows all.
+ */
 export const isGoodFor = (leaf: X509Certificate, wanted: string): boolean =>
   (leaf.keyUsage as readonly string[] | undefined)?.includes(wanted) ?? true;
 

@@ -11,12 +11,12 @@ import { publicAuthorities } from './authorities.ts';
 import { lookupInTurn } from './lookup.ts';
 import type { Material } from './material.ts';
 
-/** The oldest version spoken, at either end. */
+/** The minimum TLS version for both servers and clients. */
 const minVersion = 'TLSv1.2';
 
 /**
- * How a node takes connections. Certificates are asked for where there is a CA to check them by, and whoever has
- * none is not sent away: who needs one is decided when it is known what the other side wants.
+ * Returns a node's TLS server options. With a CA, client certificates are requested but not
+ * required, because the requirement depends on the request that follows the handshake.
  */
 export function serverOptions({ ca, cert, key }: Material): TlsOptions {
   return {
@@ -30,7 +30,10 @@ export function serverOptions({ ca, cert, key }: Material): TlsOptions {
   };
 }
 
-/** What a client shows and trusts; without a CA given, those that Node trusts. */
+/**
+ * Returns the certificate that a client presents and the CAs that it trusts. Without a CA, Node's
+ * defaults apply.
+ */
 export const textsOf = ({ ca, cert, key }: Material): TlsTexts => ({
   ...(cert !== null && { cert }),
   ...(key !== null && { key }),
@@ -38,9 +41,9 @@ export const textsOf = ({ ca, cert, key }: Material): TlsTexts => ({
 });
 
 /**
- * What a node shows and trusts when it connects to another. Without a CA it trusts the public ones, and what its own
- * certificate file holds: all nodes may then share one certificate that signed itself, or have the CA's at the end of
- * their files.
+ * Returns the settings for a node's connections to other nodes. Without a CA, it trusts the public
+ * CAs and the contents of its own certificate file. All nodes can then share one self-signed
+ * certificate, or append the CA's certificate to their own.
  */
 export function nodeTexts(material: Material): TlsTexts {
   const texts = textsOf(material);
@@ -48,10 +51,13 @@ export function nodeTexts(material: Material): TlsTexts {
   return { ...texts, ca: [...publicAuthorities(), material.cert] };
 }
 
-/** After so long without an answer the next address of a name is tried. */
+/** The delay before trying the next address of a host name. */
 const nextAddressMs = 250;
 
-/** How a connection to a node is opened. With TLS, who is there is always checked. */
+/**
+ * Returns the options for connecting to a node. With TLS, the server's certificate is always
+ * verified.
+ */
 export function connectionOptions(texts: TlsTexts | null): ConnectionOptions & ClientRequestArgs {
   const opened = {
     lookup: lookupInTurn,

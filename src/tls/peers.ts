@@ -3,11 +3,14 @@ import { TLSSocket } from 'node:tls';
 import { isFor, isGoodFor, namesOf, usage } from './material.ts';
 import { certificateReason } from './reasons.ts';
 
-/** Whether the other side has shown a certificate that the CA here has signed. */
+/** Returns true if the remote side presented a certificate signed by the configured CA. */
 export const isCertified = (socket: Duplex): boolean =>
   socket instanceof TLSSocket && socket.authorized && socket.getPeerX509Certificate() !== undefined;
 
-/** Why who opened `socket` cannot be a peer, or `null`: a certificate signed by the CA here, and not only a client's. */
+/**
+ * Returns the reason to reject an incoming peer connection, or `null` to accept it. A peer's
+ * certificate must be signed by the configured CA and must allow server authentication.
+ */
 export function peerRefusal(socket: Duplex): string | null {
   if (!(socket instanceof TLSSocket)) return 'certificate: peer does not speak TLS';
   const leaf = socket.getPeerX509Certificate();
@@ -19,8 +22,9 @@ export function peerRefusal(socket: Duplex): string | null {
 }
 
 /**
- * Why who opened `socket` cannot be the peer at `address`, or `null`. That is where others dial it and expect the same
- * certificate, so an honest peer has no trouble with it; and a client's certificate makes no peer.
+ * Returns the reason to reject a peer that claims `address`, or `null` if its certificate matches.
+ * Other nodes verify the same certificate when they dial that address, so a genuine peer always
+ * passes, while a client's certificate does not.
  */
 export function peerNameRefusal(socket: Duplex, address: string): string | null {
   const leaf = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;

@@ -1,4 +1,6 @@
-/** What is wrong with a certificate, by OpenSSL's name for it, as it follows "it is". */
+/**
+ * Describes an OpenSSL verification error code, as a phrase that completes "the certificate is".
+ */
 export const certificateReason = (code: string): string => certificateReasons[code] ?? code;
 
 const unsigned = 'not signed by a CA that is trusted here';
@@ -15,14 +17,17 @@ const certificateReasons: Readonly<Record<string, string>> = {
   CERT_UNTRUSTED: unsigned,
 };
 
-/** Why a connection failed, as the system says it; of a name with several addresses for each of them. */
+/**
+ * Returns the system's message for a failed connection. For a name with several addresses, it lists
+ * the error for each.
+ */
 export function systemReason(error: Error): string {
   if (error.message !== '' || !(error instanceof AggregateError)) return error.message;
   const all = error.errors.map((each: Error) => each.message);
   return all.sort().join(', ');
 }
 
-/** Why no connection came about, by the system's code, for people. */
+/** Readable descriptions of connection error codes. */
 export const networkReasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
   ECONNRESET: 'connection reset',
@@ -33,8 +38,8 @@ export const networkReasons: Readonly<Record<string, string>> = {
 };
 
 /**
- * Why a TLS connection that this side opened failed, for people, with what to do; `null` for what has nothing to do
- * with TLS.
+ * Explains why an outgoing TLS handshake failed, with a hint. Returns `null` if the error is
+ * unrelated to TLS.
  */
 export function handshakeReason(error: NodeJS.ErrnoException): string | null {
   const { code = '', message } = error;

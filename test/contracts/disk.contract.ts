@@ -4,7 +4,7 @@ import type { Disk, DiskFile } from '../../src/ports/index.ts';
 
 export type DiskUnderTest = { readonly disk: Disk; readonly dispose: () => Promise<void> };
 
-/** What every `Disk` must do. */
+/** Registers the tests that every `Disk` implementation must pass. */
 export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): void {
   describe(`${name} is a Disk`, () => {
     let disk: Disk;
@@ -28,13 +28,13 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       return textOf(bytes);
     };
 
-    test('a missing file is null, not an error', async () => {
+    test('returns null for a missing file', async () => {
       expect(await disk.open('none', 'read')).toBeNull();
       expect(await disk.open('none', 'write')).toBeNull();
       expect(await disk.exists('none')).toBe(false);
     });
 
-    test('create refuses a file that is there, with ERR_DISK_FAILED naming it', async () => {
+    test('rejects creating an existing file with an ERR_DISK_FAILED that names it', async () => {
       await (await create('a')).close();
       const error = await disk.open('a', 'create').then(
         () => null,
@@ -45,7 +45,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       expect(String(error)).toContain('a');
     });
 
-    test('parts are written one after the other from the position on', async () => {
+    test('writes buffers consecutively from the position', async () => {
       const file = await create('a', 'xxxxxxxx');
       await file.write(2, [utf8('12'), utf8(''), utf8('345')]);
       expect(textOf(await file.read(0, 100))).toBe('xx12345x');
@@ -56,7 +56,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       expect(await textAt('a')).toBe('xx1234abcd');
     });
 
-    test('more parts than one system call takes are all written', async () => {
+    test('writes more buffers than one system call accepts', async () => {
       const file = await create('a');
       const parts = Array.from({ length: 3000 }, (_, i) => utf8(`${i};`));
       await file.write(0, parts);
@@ -65,7 +65,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       await file.close();
     });
 
-    test('reading at the end gives what there is, and beyond it nothing', async () => {
+    test('returns a short read at the end of a file, and nothing beyond it', async () => {
       const file = await create('a', 'hello');
       expect(textOf(await file.read(3, 10))).toBe('lo');
       expect(await file.read(5, 10)).toHaveLength(0);
@@ -73,14 +73,14 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       await file.close();
     });
 
-    test('a gap between the end and a write reads as zeros', async () => {
+    test('reads a gap before a write as zeros', async () => {
       const file = await create('a', 'a');
       await file.write(4, [utf8('b')]);
       expect([...(await file.read(0, 5))]).toEqual([97, 0, 0, 0, 98]);
       await file.close();
     });
 
-    test('truncate cuts and extends', async () => {
+    test('shrinks and extends a file with truncate', async () => {
       const file = await create('a', 'hello');
       await file.truncate(2);
       expect(await file.size()).toBe(2);
@@ -90,7 +90,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       await file.close();
     });
 
-    test('rename replaces, and who has the replaced file open reads on', async () => {
+    test('replaces a file on rename, while open handles still read the old one', async () => {
       await (await create('old', 'old')).close();
       await (await create('new', 'new')).close();
       const open = must(await disk.open('old', 'read'), 'it is there');
@@ -102,7 +102,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       await open.close();
     });
 
-    test('who has a removed file open reads on', async () => {
+    test('keeps a removed file readable through an open handle', async () => {
       await (await create('a', 'text')).close();
       const open = must(await disk.open('a', 'read'), 'it is there');
       await disk.remove('a');
@@ -111,7 +111,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       await open.close();
     });
 
-    test('folders are made with their parents, listed in order, moved and removed whole', async () => {
+    test('creates directories with their parents, lists them in order, and moves and removes them recursively', async () => {
       await disk.makeFolder('x/y');
       await disk.makeFolder('x/y');
       await (await create('x/y/b')).close();
@@ -128,11 +128,11 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
       await disk.remove('z');
     });
 
-    test('renaming what is not there fails with ERR_DISK_FAILED', async () => {
+    test('fails to rename a missing file with ERR_DISK_FAILED', async () => {
       await expect(disk.rename('none', 'other')).rejects.toMatchObject({ code: 'ERR_DISK_FAILED' });
     });
 
-    test('a locked folder is refused, and given once it is released', async () => {
+    test('rejects a second lock until the first is released', async () => {
       const lock = await disk.lock('lock');
       await expect(disk.lock('lock')).rejects.toMatchObject({ code: 'ERR_LOCKED' });
       await lock.release();

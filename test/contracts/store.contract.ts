@@ -16,9 +16,12 @@ export async function listed(
 export const namesOf = async (store: ObjectStore, prefix = '', after?: string) =>
   (await listed(store, prefix, after)).map((object) => object.name);
 
-/** What every kind of store promises (src/ports/object-store.ts). `open` gives an empty one each time. */
+/**
+ * Registers the tests that every `ObjectStore` implementation must pass. `open` must return an
+ * empty store each time.
+ */
 export function describeStore(open: () => Promise<ObjectStore>): void {
-  test('gives back what was stored', async () => {
+  test('returns stored objects, and null for missing ones', async () => {
     const store = await open();
     const bytes = new Uint8Array(5000).map((_, i) => i * 7);
     await store.create('a/b/object', bytes);
@@ -29,7 +32,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     expect(await store.read('x/none')).toBeNull();
   });
 
-  test('gives back a part of it, as far as it goes', async () => {
+  test("returns a byte range, limited to the object's size", async () => {
     const store = await open();
     await store.create('object', utf8('0123456789'));
     expect(await store.read('object', { from: 0, bytes: 1 })).toEqual(utf8('0'));
@@ -39,7 +42,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     expect(await store.read('none', { from: 0, bytes: 5 })).toBeNull();
   });
 
-  test('takes the same object again', async () => {
+  test('accepts a repeated write of the same object', async () => {
     const store = await open();
     await store.create('a/object', utf8('same'));
     await store.create('a/object', utf8('same'));
@@ -47,7 +50,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     expect(await namesOf(store)).toEqual(['a/object']);
   });
 
-  test('gives a claimed name to one of many', async () => {
+  test('grants a name to exactly one of many concurrent claims', async () => {
     const store = await open();
     const claims = await Promise.all(
       Array.from({ length: 8 }, (_, i) => store.claim('epoch/1', utf8(`claim ${i}`))),
@@ -55,19 +58,19 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     expect(claims.filter((won) => won)).toHaveLength(1);
     const winner = claims.indexOf(true);
     expect(await store.read('epoch/1')).toEqual(utf8(`claim ${winner}`));
-    // Whoever lost an answer asks again.
+    // A caller that lost the response retries its claim.
     expect(await store.claim('epoch/1', utf8(`claim ${winner}`))).toBe(true);
     expect(await store.claim('epoch/1', utf8('late'))).toBe(false);
     expect(await store.claim('epoch/2', utf8('late'))).toBe(true);
   });
 
-  test('is found to hold claims, and keeps nothing of the question', async () => {
+  test('passes the holdsClaims probe, which leaves no objects behind', async () => {
     const store = await open();
     expect(await holdsClaims(store)).toBe(true);
     expect(await listed(store)).toEqual([]);
   });
 
-  test('lists names in the order of their bytes, with sizes and times', async () => {
+  test('lists names in byte order, with sizes and times', async () => {
     const store = await open();
     const before = await store.nowMs();
     const names = ['a', 'b-c/x', 'b/x', 'b/y/z', 'b.c/x', 'b0', 'B', 'b=/_', 'c/0-9'];
@@ -77,7 +80,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     expect(found.map((object) => object.name)).toEqual(sorted);
     for (const object of found) {
       expect(object.bytes).toBe(object.name.length);
-      // Some stores count whole seconds.
+      // Some stores round times to whole seconds.
       expect(object.storedMs).toBeGreaterThan(before - 2000);
       expect(object.storedMs).toBeLessThan(before + 60_000);
     }
@@ -88,7 +91,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     expect(await namesOf(store, 'none/at/all')).toEqual([]);
   });
 
-  test('tells its folders, without what is in them', async () => {
+  test('lists only the top-level directories', async () => {
     const store = await open();
     for (const name of ['b/x', 'b/y/z', 'a', 'c/d/e', 'B/x']) await store.create(name, utf8(name));
     expect(await store.folders()).toEqual(['B', 'b', 'c']);
@@ -103,7 +106,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
         .replace(/^\./, 'x');
     const names = new Set<string>();
     while (names.size < 40) {
-      // Folders have names of their own kind, so that none is an object's.
+      // Directory names get a distinct suffix, so that none collides with an object name.
       const folders = Array.from({ length: random.below(3) }, () => `${word()}+`.replace('+', 'F'));
       names.add([...folders, `${word()}o`].join('/'));
     }
@@ -118,7 +121,7 @@ export function describeStore(open: () => Promise<ObjectStore>): void {
     }
   });
 
-  test('removes objects, also those that are not there', async () => {
+  test('removes objects and ignores missing ones', async () => {
     const store = await open();
     for (const name of ['a/1', 'a/2', 'b/c/3']) await store.create(name, utf8(name));
     await store.remove(['a/1', 'a/none', 'none/1', 'b/c/3']);

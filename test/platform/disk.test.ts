@@ -19,7 +19,7 @@ describeDisk('openDisk()', async () => {
 
 describeDisk('memoryDisk()', async () => ({ disk: memoryDisk(), dispose: async () => {} }));
 
-test('a folder that is a file, or lies in one, is refused by name', async () => {
+test('rejects a path that is a file or lies below one', async () => {
   const folder = scratch();
   const file = join(folder, 'file');
   writeFileSync(file, '');
@@ -31,15 +31,15 @@ test('a folder that is a file, or lies in one, is refused by name', async () => 
   rmSync(folder, { recursive: true });
 });
 
-test.runIf(process.platform === 'linux')('a folder that cannot be made is refused', async () => {
-  // A recursive mkdir of Node's would try for ever.
+test.runIf(process.platform === 'linux')('rejects a directory that cannot be created', async () => {
+  // Node's recursive mkdir would retry forever here.
   await expect(openDisk('/proc/doozer')).rejects.toMatchObject({
     code: 'ERR_DISK_FAILED',
     message: 'Cannot make "/proc/doozer": ENOENT',
   });
 });
 
-test('a disk that refuses says which file and why', async () => {
+test('reports the file and the cause of a failed write', async () => {
   const disk = await openDisk('/dev');
   const file = must(await disk.open('full', 'write'), '/dev/full is there');
   const refused = file.write(0, [new Uint8Array(10)]);

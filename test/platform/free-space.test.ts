@@ -8,7 +8,7 @@ import { freeSpaceAt } from '../../src/platform/index.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 
-test('room is counted in fragments, also where Node does not know their size', async () => {
+test('counts free space in fragments, even if Node does not report their size', async () => {
   const found = { bavail: 1024, bsize: 1024 * 1024 };
   expect(await freeSpaceAt('/', async () => ({ ...found, frsize: 4096 }))()).toBe(4096 * 1024);
   const free = () => freeSpaceAt('/', async () => found)();
@@ -21,8 +21,8 @@ test('room is counted in fragments, also where Node does not know their size', a
   expect(await free()).toBe(found.bavail * found.bsize);
 });
 
-test.runIf(process.platform === 'linux')('a quota that is reached is a full disk', () => {
-  // As Node 20 to 26 give it.
+test.runIf(process.platform === 'linux')('treats an exceeded quota as a full disk', () => {
+  // The error as Node 20 to 26 report it.
   const refusal = Object.assign(new Error('Unknown system error -122'), {
     errno: -122,
     code: 'Unknown system error -122',

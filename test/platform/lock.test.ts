@@ -30,7 +30,7 @@ afterEach(() => {
 });
 
 const quick = { renewMs: 10, validMs: 20, silentMs: 60, settleMs: 40 };
-/** Whoever has to wait for a silent holder does so for longer than any test. */
+/** With these timeouts, waiting for an unresponsive holder would outlast the test. */
 const patient = { renewMs: 10, validMs: 20, silentMs: 60_000, settleMs: 60_000 };
 
 const bootId = () => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
@@ -38,15 +38,15 @@ const startOfSelf = () => {
   const stat = readFileSync('/proc/self/stat', 'utf8');
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
 };
-/** A holder in another namespace or on another machine, where a process with our pid runs as well. */
+/** A holder in another namespace or on another machine that has the same pid as this process. */
 const elsewhere = (lock = 'a') =>
   `pid ${process.pid}\nstarted 1\nboot b\nlock ${lock}\nhost db-2\nsince 2026-01-02T03:04:05.000Z\nplace b net:[1] x\n`;
 
 const held = { code: 'ERR_LOCKED' };
 
-describe('a folder that is held', () => {
+describe('a locked directory', () => {
   test.runIf(process.platform === 'linux')(
-    'is refused while its holder has not written its name yet',
+    'is rejected before its holder has written the lock file',
     async () => {
       const lock = await lockFile(path);
       rmSync(path);
@@ -55,7 +55,7 @@ describe('a folder that is held', () => {
     },
   );
 
-  test('is refused with the name of its holder, and free once that lets it go', async () => {
+  test('is rejected with the name of its holder, and is free after release', async () => {
     const lock = await lockFile(path);
     await expect(lockFile(path)).rejects.toThrow(`process ${process.pid} holds it, on host`);
     expect(readdirSync(folder)).toEqual(['lock']);
@@ -63,7 +63,7 @@ describe('a folder that is held', () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  test('is refused, untouched, to whoever cannot see its holder', async () => {
+  test('is rejected without modification if a remote holder renews the lock', async () => {
     writeFileSync(path, elsewhere());
     const before = statSync(folder, { bigint: true }).mtimeNs;
     const touching = setInterval(() => utimesSync(path, new Date(), new Date()), 10);
@@ -75,7 +75,7 @@ describe('a folder that is held', () => {
     expect(readFileSync(path, 'utf8')).toBe(elsewhere());
   });
 
-  test('is taken at once from a process that died here', async () => {
+  test('is taken over immediately from a dead local process', async () => {
     const lock = await lockFile(path);
     const left = readFileSync(path, 'utf8').replace(/^lock .*/m, 'lock other');
     await lock.release();
@@ -83,7 +83,7 @@ describe('a folder that is held', () => {
     await (await lockFile(path, patient)).release();
   });
 
-  test('is taken from a holder that is silent elsewhere, and when the file is torn', async () => {
+  test('is taken over if a remote holder is unresponsive or the lock file is torn', async () => {
     for (const text of [elsewhere(), '']) {
       writeFileSync(path, text);
       const lock = await lockFile(path, quick);
@@ -94,9 +94,9 @@ describe('a folder that is held', () => {
   });
 
   test.each(['linux', 'darwin'] as const)(
-    'goes to one of many who want it at once (%s)',
+    'is granted to exactly one of many concurrent contenders (%s)',
     async (os) => {
-      // Elsewhere there are no abstract sockets to tell them apart, as between machines.
+      // Without Linux's abstract sockets, contenders behave as if they were on different machines.
       vi.spyOn(process, 'platform', 'get').mockReturnValue(os);
       for (const before of [null, elsewhere(), 'pid 0\n']) {
         if (before !== null) writeFileSync(path, before);
@@ -111,18 +111,18 @@ describe('a folder that is held', () => {
     },
   );
 
-  test('is no more when it was removed, though the next one may get its number', async () => {
+  test('does not block a new directory that reuses its inode number', async () => {
     const lost = await (await openDisk(join(folder, 'lost'))).lock('lock');
     rmSync(join(folder, 'lost'), { recursive: true });
-    // ext4 hands the number out at once; of other file systems this asks little.
+    // ext4 reuses the inode number immediately. On other file systems this test proves little.
     const next = Array.from({ length: 20 }, (_, i) => join(folder, String(i)));
     for (const one of next) await (await (await openDisk(one)).lock('lock')).release();
     await lost.release();
   });
 });
 
-describe('a holder that stood still', () => {
-  test('changes nothing once somebody else has the folder', async () => {
+describe('a paused lock holder', () => {
+  test('modifies nothing after another process has taken over', async () => {
     const disk = await openDisk(folder);
     const lock = await disk.lock('lock');
     const file = must(await disk.open('file', 'create'), 'it was made');
@@ -150,7 +150,7 @@ describe('a holder that stood still', () => {
     expect(readFileSync(path, 'utf8')).toBe(elsewhere());
   });
 
-  test('goes on when nobody took the folder, and not when the lock is gone', async () => {
+  test('continues if the lock is still its own, and fails if the lock file is gone', async () => {
     const lock = await lockFile(path, { ...patient, validMs: 0 });
     lock.assertHeld();
     rmSync(path);
@@ -159,17 +159,17 @@ describe('a holder that stood still', () => {
   });
 });
 
-// Commit f57724b wrote pid, start and boot, and never touches the file.
-describe.runIf(process.platform === 'linux')('the lock of an older build', () => {
+// 0.1.0 writes the pid, start time and boot id, and never renews the file.
+describe.runIf(process.platform === 'linux')('the lock of an older release', () => {
   const old = (pid: number | undefined, started: string | undefined) =>
     `pid ${pid}\nstarted ${started}\nboot ${bootId()}\nlock a\n`;
 
-  test('is refused while its process is alive', async () => {
+  test('is respected while its process is alive', async () => {
     writeFileSync(path, old(process.pid, startOfSelf()));
     await expect(lockFile(path, quick)).rejects.toMatchObject(held);
   });
 
-  test('is taken from a process that is gone, or whose pid is another process now', async () => {
+  test('is taken over if its process has exited or the pid was reused', async () => {
     const child = spawn(process.execPath, ['-e', '']);
     await once(child, 'exit');
     for (const pid of [child.pid, process.pid]) {
@@ -178,8 +178,8 @@ describe.runIf(process.platform === 'linux')('the lock of an older build', () =>
     }
   });
 
-  test('is taken from a process that ended and that nobody has collected', async () => {
-    // A shell that becomes `sleep` leaves its child uncollected.
+  test('is taken over from a zombie process', async () => {
+    // A shell that execs `sleep` never reaps its child.
     const script = 'cat <&3 & echo $!; exec 3<&-; exec sleep 60';
     const shell = spawn('sh', ['-c', script], { stdio: ['ignore', 'pipe', 'ignore', 'pipe'] });
     const [line] = (await once(must(shell.stdout, 'it is a pipe'), 'data')) as [Buffer];
@@ -197,7 +197,7 @@ describe.runIf(process.platform === 'linux')('the lock of an older build', () =>
     shell.kill('SIGKILL');
   });
 
-  test('knows our lock by the same words', async () => {
+  test('has the same leading fields as the current lock file', async () => {
     const lock = await lockFile(path);
     const text = readFileSync(path, 'utf8');
     expect(text.startsWith(old(process.pid, startOfSelf()).slice(0, -'lock a\n'.length))).toBe(

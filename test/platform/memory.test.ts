@@ -16,9 +16,9 @@ test('reads the heap limit from the command line and from NODE_OPTIONS', () => {
   expect(both.heapBytes).toBe(96 * mib);
 });
 
-test('subtracts the young generation where no option names the old one', () => {
+test('subtracts the young generation if no option limits the old generation', () => {
   expect(oldSpaceBytes('', 4288 * mib)).toBe(4096 * mib);
-  // What Node chooses in a container of 600 MiB.
+  // Node's default in a container with 600 MiB.
   expect(oldSpaceBytes('', 320 * mib)).toBe(300 * mib);
   expect(oldSpaceBytes('--max-semi-space-size=16', 560 * mib)).toBe(512 * mib);
 });

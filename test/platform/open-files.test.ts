@@ -2,13 +2,13 @@ import { expect, test } from 'vitest';
 import { Alarms } from '../../src/base/index.ts';
 import { openFilesMax, setOpenFilesAlarms, whenOneIsFree } from '../../src/platform/open-files.ts';
 
-test('the limit of open files is the one that this process has', () => {
+test("reports this process's limit on open files", () => {
   const report = process.report.getReport() as { userLimits?: { open_files: { soft: unknown } } };
   const soft = report.userLimits?.open_files.soft;
   expect(openFilesMax()).toBe(typeof soft === 'number' ? soft : null);
 });
 
-test('whoever finds no file descriptor waits for one, and it is an alarm until then', async () => {
+test('waits for a free file descriptor and raises an alarm meanwhile', async () => {
   const told: string[] = [];
   setOpenFilesAlarms(new Alarms(({ name }, state) => told.push(`${name} ${state}`)));
   const codes = ['EMFILE', 'ENFILE', 'EMFILE'];

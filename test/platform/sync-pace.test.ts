@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { SyncPace } from '../../src/platform/sync-pace.ts';
 
-/** How many syncs the pool does until the next is done on the spot. */
+/** Returns the number of pooled syncs before the next inline one. */
 function rest(pace: SyncPace): number {
   let count = 0;
   for (; !pace.onTheSpot; count++) pace.pooled();
   return count;
 }
 
-/** Whether all of them, one after the other, may be done on the spot. */
+/** Records syncs of the given durations. Returns true if the policy stays inline throughout. */
 function holds(pace: SyncPace, ...allMs: number[]): boolean {
   for (const ms of allMs) {
     if (!pace.onTheSpot) return false;
@@ -17,11 +17,11 @@ function holds(pace: SyncPace, ...allMs: number[]): boolean {
   return pace.onTheSpot;
 }
 
-test('a quick disk is synced on the spot from the beginning', () => {
+test('syncs inline from the start on a fast disk', () => {
   expect(holds(new SyncPace(), ...Array(1000).fill(0.1))).toBe(true);
 });
 
-test('a slow disk is not, but for a try now and then, ever more rarely', () => {
+test('backs off exponentially between inline attempts on a slow disk', () => {
   const pace = new SyncPace();
   const rests: number[] = [];
   for (let i = 0; i < 12; i++) {
@@ -31,18 +31,18 @@ test('a slow disk is not, but for a try now and then, ever more rarely', () => {
   expect(rests).toEqual([32, 64, 128, 256, 512, 1024, 2048, 4096, 8192, 8192, 8192, 8192]);
 });
 
-test('a disk that stands still once goes to the pool at once', () => {
+test('switches to the pool after a single stall', () => {
   const pace = new SyncPace();
   expect(holds(pace, ...Array(100).fill(0.1))).toBe(true);
   expect(holds(pace, 51)).toBe(false);
 });
 
-test('syncs that wait for a busy processor change nothing while one in sixteen shows a quick disk', () => {
+test('stays inline under CPU contention if one sync in sixteen is fast', () => {
   const pace = new SyncPace();
   for (let i = 0; i < 100; i++) expect(holds(pace, 20, ...Array(14).fill(3), 0.2)).toBe(true);
 });
 
-test('what was long ago is forgotten', () => {
+test('resets the backoff after many fast syncs', () => {
   const pace = new SyncPace();
   for (let i = 0; i < 5; i++) {
     pace.took(60);

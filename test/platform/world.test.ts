@@ -5,7 +5,7 @@ import { systemClock, systemRandom } from '../../src/platform/index.ts';
 describe('systemClock()', () => {
   const clock = systemClock();
 
-  test('never falls', () => {
+  test('never decreases', () => {
     let last = clock.now();
     for (let i = 0; i < 1000; i++) {
       const now = clock.now();
@@ -14,10 +14,10 @@ describe('systemClock()', () => {
     }
   });
 
-  test.runIf(process.platform === 'linux')('counts the time that the machine slept', () => {
+  test.runIf(process.platform === 'linux')('includes time during which the machine slept', () => {
     const before = clock.now();
     const steadyNow = performance.now.bind(performance);
-    // As if it had stood still for an hour, while the machine's other clocks went on.
+    // Simulate the monotonic clock stopping for an hour while the other clocks continue.
     const asleep = vi.spyOn(performance, 'now').mockImplementation(() => steadyNow() - 3_600_000);
     try {
       expect(clock.now()).toBeGreaterThanOrEqual(before);
@@ -26,7 +26,7 @@ describe('systemClock()', () => {
     }
   });
 
-  test('calls soon() before a timer, and not after cancel()', async () => {
+  test('runs soon() before a timer, and never runs a cancelled timer', async () => {
     const seen: string[] = [];
     const cancelled = clock.after(1, () => seen.push('cancelled'));
     cancelled.cancel();
@@ -47,17 +47,17 @@ describe('systemClock()', () => {
 describe('systemRandom()', () => {
   const random = systemRandom();
 
-  test('gives as many bytes as asked, never the same', () => {
+  test('returns the requested number of bytes, different each time', () => {
     expect(random.bytes(10)).toHaveLength(10);
     expect(random.bytes(32)).not.toEqual(random.bytes(32));
   });
 
-  test('refuses sizes nobody should ask for', () => {
+  test('rejects sizes outside 1 to 1024', () => {
     expect(() => random.bytes(0)).toThrow('1 to 1024');
     expect(() => random.bytes(1025)).toThrow('1 to 1024');
   });
 
-  test('seeds are 32 bits', () => {
+  test('returns 32-bit seeds', () => {
     for (let i = 0; i < 100; i++) {
       const seed = random.seed();
       expect(seed).toBe(seed >>> 0);

@@ -1,6 +1,9 @@
 import { spawnSync } from 'node:child_process';
 
-/** Tests run what was built: it is made anew first, unless `npm test` just did. What the compiler objects to it says. */
+/**
+ * Rebuilds `dist/` before the tests, unless `npm test` has just done so. Compiler errors are
+ * printed.
+ */
 export const setup = () => {
   if (process.env['BUILT'] !== undefined) return;
   spawnSync(process.execPath, ['tools/build.mjs'], { stdio: 'inherit' });

@@ -1,5 +1,5 @@
-// A whole cluster in one process, over made-up time, links and disks. Nothing here waits for real time:
-// a test says how far time goes, or what has to come true on the way.
+// A whole cluster in one process, with a fake clock, links and disks. Nothing waits for real time.
+// A test advances the clock by a duration or until a condition is true.
 import {
   type ClusterError,
   clusterId,
@@ -44,23 +44,23 @@ import { Switchboard } from './switchboard.ts';
 
 export type ClusterOptions = {
   readonly node?: Partial<NodeOptions>;
-  /** By letter, for the nodes that have a backup. */
+  /** The backup copiers, keyed by node letter. */
   readonly copiers?: Readonly<Record<string, LocalCopier>>;
-  /** `null`: nobody moves the membership but the test. */
+  /** `null` disables the membership controller, so that only the test changes the membership. */
   readonly controller?: Partial<ControllerOptions> | null;
 };
 
-/** What became of something that was asked for; `null` while it waits. */
+/** The result of a request. `value` and `error` are `null` while it is pending. */
 export type Outcome<T> = { value: T | null; error: ClusterError | null; calls: number };
 
-/** `A` stands for the id AAAAAAAAAAAAAAAA. */
+/** Expands a letter to a node id: `A` becomes AAAAAAAAAAAAAAAA. */
 export const idOf = (letter: string): NodeId => nodeId(letter.repeat(16));
 export const letterOf = (id: string): string => id.charAt(0);
 
 const lineage: Lineage = { clusterId: clusterId('CLUSTERAAAAAAAAA'), epoch: 1, epochId: '' };
 const addressOf = (letter: string): string => `${letter}:8046`;
 
-/** One process of a node: what lives from a start to the next stop. */
+/** One instance of a node, from start to stop. */
 class Life {
   readonly node: Node;
   readonly controller: MembershipController | null;
@@ -122,11 +122,11 @@ export class Cluster {
   readonly options: ClusterOptions;
   readonly fatals: string[] = [];
   wallAtZeroMs = 1_700_000_000_000.25;
-  /** Nodes whose tree is meant to be wrong: theirs is not compared. */
+  /** Nodes whose tree is deliberately corrupted. Their digests are not compared. */
   readonly wrong = new Set<string>();
   readonly #stores = new Map<string, KeptStore>();
   readonly #lives = new Map<string, Life>();
-  /** By index, whoever had it first. */
+  /** The first digest seen at each applied index. */
   readonly #digests = new Map<number, string>();
   #seed = 7;
 
@@ -134,7 +134,7 @@ export class Cluster {
     this.options = options;
   }
 
-  /** A cluster of one node, A, that leads and whose tree has slot 0. */
+  /** Bootstraps a cluster with the single node A, which is the leader and has slot 0. */
   static async found(options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = new Cluster(options);
     const membership = soleMembership(idOf('A'), addressOf('A'));
@@ -152,14 +152,14 @@ export class Cluster {
     return cluster;
   }
 
-  /** A cluster whose nodes `letters` all vote; the first one leads. */
+  /** Creates a cluster in which all of `letters` are voters and the first is the leader. */
   static async of(letters: string, options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = await Cluster.found(options);
     for (const letter of letters.slice(1)) await cluster.admit(letter);
     return cluster;
   }
 
-  /** Adds a node and makes it a voter, by a slot of its own or, without controllers, directly. */
+  /** Adds a node and makes it a voter, through a new slot or, without a controller, directly. */
   async admit(letter: string): Promise<void> {
     await this.attach(letter);
     if (this.options.controller === null) {
@@ -180,7 +180,7 @@ export class Cluster {
     await this.converge();
   }
 
-  /** Asks whoever leads, again and again, until the change of members is made. */
+  /** Retries a membership change on the current leader until it succeeds. */
   async change(change: MembershipChange): Promise<void> {
     let state: 'idle' | 'asked' | 'made' = 'idle';
     await this.until(() => {
@@ -202,7 +202,7 @@ export class Cluster {
     }, `the change ${change.kind}`);
   }
 
-  // --- life and death ---------------------------------------------------------------------------
+  // --- starting and stopping ---
 
   store(letter: string): KeptStore {
     let store = this.#stores.get(letter);
@@ -221,7 +221,7 @@ export class Cluster {
     return life.node;
   }
 
-  /** Ends its process: what was saved stays. */
+  /** Kills a node. Its saved data remains. */
   async kill(letter: string): Promise<void> {
     const { node, controller } = this.life(letter);
     this.#lives.delete(letter);
@@ -246,7 +246,7 @@ export class Cluster {
     return [...this.#lives.keys()].sort();
   }
 
-  /** Nothing reaches it and nothing leaves it, and nobody is told. */
+  /** Silently drops all frames to and from a node. */
   isolate(letter: string): void {
     this.board.isolate(
       idOf(letter),
@@ -280,7 +280,7 @@ export class Cluster {
     }
   }
 
-  /** Lets time go on until `condition` holds. */
+  /** Advances time until `condition` is true. */
   async until(condition: () => boolean, what: string, withinMs = 20_000): Promise<void> {
     const endMs = this.clock.now() + withinMs;
     while (!condition()) {
@@ -290,7 +290,7 @@ export class Cluster {
     await settled();
   }
 
-  /** Until all nodes that run hold the same, and it is the leader's. */
+  /** Advances time until all running nodes have applied the leader's whole log. */
   async converge(): Promise<void> {
     await this.until(() => {
       const leader = this.leader();
@@ -301,7 +301,7 @@ export class Cluster {
     }, 'all nodes hold the same');
   }
 
-  // --- asking -----------------------------------------------------------------------------------
+  // --- requests ---
 
   propose(letter: string, command: Command): Outcome<Reply> {
     const outcome: Outcome<Reply> = { value: null, error: null, calls: 0 };
@@ -322,7 +322,7 @@ export class Cluster {
     return this.propose(letter, { kind: 'set', path: pathOf(path), body: utf8(body), guard });
   }
 
-  /** Writes and waits for the answer, whatever it is. */
+  /** Writes and waits for the response, whether it is a success or an error. */
   async write(letter: string, path: string, body: string, guard = -1): Promise<Outcome<Reply>> {
     const outcome = this.set(letter, path, body, guard);
     await this.until(() => outcome.calls > 0, `an answer to ${path}`);
@@ -349,7 +349,7 @@ export class Cluster {
     return outcome;
   }
 
-  /** A sign of life for leases, through this node. */
+  /** Sends a lease keep-alive through a node. */
   keepAlive(letter: string, leases: readonly number[], renew = true): Outcome<readonly number[]> {
     const outcome: Outcome<readonly number[]> = { value: null, error: null, calls: 0 };
     this.node(letter).keepAlive(leases.map(leaseId), renew, {
@@ -369,7 +369,7 @@ export class Cluster {
     return this.node(letter).status();
   }
 
-  /** The one whose term is highest among those that lead. */
+  /** Returns the leader with the highest term. */
   leader(): string | null {
     let found: string | null = null;
     for (const letter of this.running()) {
@@ -391,7 +391,10 @@ export class Cluster {
     return found;
   }
 
-  /** Voters of the membership the leader has applied, as letters; while joint, none. */
+  /**
+   * Returns the letters of the voters that the leader has applied, or an empty string during a
+   * membership change.
+   */
   voters(): string {
     const leader = this.leader();
     if (leader === null) return '';
@@ -406,7 +409,10 @@ export class Cluster {
     return this.status(leader).raft.membership.learners.map(letterOf).join('');
   }
 
-  /** Slots as the leader's tree has them: name and letter, or nothing. */
+  /**
+   * Maps each slot in the leader's tree to its node's letter, or to an empty string if it is
+   * vacant.
+   */
   slots(): Record<string, string> {
     const view = this.node(this.leader() ?? 'A').view();
     const slots: Record<string, string> = {};
@@ -421,7 +427,7 @@ export class Cluster {
     return file === null ? null : textOf(file.body);
   }
 
-  /** Each start draws other numbers, the same in each run of the test. */
+  /** Returns a deterministic random source with a different seed for each node start. */
   random(): Random {
     this.#seed = (this.#seed * 1_103_515_245 + 12_345) >>> 0;
     const seed = this.#seed;

@@ -39,9 +39,9 @@ test.each([
   ['nothing said', 'hush\n----\n\nhush\n----\n'],
   ['doubled dashes', 'lines\n----\n----\nfirst\n\nthird\n----\n----\n\nsay x\n----\nx\n'],
   ['quotes and escapes', 'words "a\\tb" ""\n----\n["a\\tb",""]\n'],
-])('a scenario may hold %s', (_, text) => run(text));
+])('accepts a scenario with %s', (_, text) => run(text));
 
-test('directives run in order, one at a time', async () => {
+test('runs directives in order, one at a time', async () => {
   let sum = 0;
   const add = async ({ words }: Directive) => {
     const before = sum;
@@ -72,11 +72,11 @@ test.each([
   ],
   ['an open quote', 'say "x\n----\n', '1: cannot read "x'],
   ['a handler that throws', '\nboom\n----\n', '2: boom: the handler broke'],
-])('%s is refused with file and line', async (_, text, message) => {
+])('rejects %s with file and line', async (_, text, message) => {
   await expect(run(text)).rejects.toThrow(`story.txt:${message}`);
 });
 
-test('REWRITE=1 puts what was returned in the place of what was expected, and then it passes', async () => {
+test('replaces the expected output with the actual output under REWRITE=1', async () => {
   vi.stubEnv('REWRITE', '1');
   await run(
     '# Plot.\n\nsay x\ninput\n----\nold\n\n# More.\nlines\n----\n\nhush\n----\nold\nolder\n\n# End.\n',
@@ -88,7 +88,7 @@ test('REWRITE=1 puts what was returned in the place of what was expected, and th
   await runScenario(file, handlers);
 });
 
-test('REWRITE=1 leaves a scenario that fails as it was', async () => {
+test('leaves a failing scenario unchanged under REWRITE=1', async () => {
   vi.stubEnv('REWRITE', '1');
   await expect(run('say new\n----\nold\n\nyell\n----\n')).rejects.toThrow('it is unknown');
   expect(readFileSync(file, 'utf8')).toContain('old');

@@ -1,12 +1,12 @@
-// Runs scenario files: stories in plain text that say what was done and what was seen.
+// Runs scenario files, which list commands and their expected output in plain text.
 //
-//   # Comments carry the plot.
+//   # Comments explain the scenario.
 //   set /a "two words" rev=0        <- a directive: a name, words, key=value arguments
 //   more input, if there is any     <- input lines, up to the dashes
 //   ----
-//   applied revision=1              <- what the handler returned, up to a blank line
+//   applied revision=1              <- the expected output, up to a blank line
 //
-// An expectation that holds blank lines stands between doubled dashes:
+// Expected output that contains blank lines goes between doubled dashes:
 //
 //   show
 //   ----
@@ -17,17 +17,17 @@
 //   ----
 //   ----
 //
-// Words are split at white space; "..." keeps white space and takes JSON escapes. Everything a
-// handler does not ask for fails with file and line, so a misspelt argument cannot pass unseen.
+// Words are split at whitespace. Double quotes preserve whitespace and accept JSON escapes. Any
+// argument that the handler does not read fails the test with file and line, which catches typos.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 
-/** One command of a scenario, as its handler sees it. */
+/** One command of a scenario, as passed to its handler. */
 export type Directive = {
   readonly name: string;
-  /** Arguments `key=value`. */
+  /** The `key=value` arguments. */
   readonly args: ReadonlyMap<string, string>;
   /** Words without `key=`, in order. */
   readonly words: readonly string[];
@@ -35,12 +35,14 @@ export type Directive = {
   readonly input: string;
 };
 
-/** What answers directives, by their name: the text that should stand under the dashes. */
+/**
+ * Handlers by directive name. Each returns the output to compare with the text under the dashes.
+ */
 export type Handlers = Readonly<Record<string, (directive: Directive) => string | Promise<string>>>;
 
 /**
- * Registers one test per `.txt` file of `folder`. Each file is a story of its own: `begin` is called
- * for each and returns what handles its directives.
+ * Registers one test for each `.txt` file in `directory`. `createHandlers` is called once per file,
+ * so the files are independent.
  */
 export function describeScenarios(folder: URL, begin: () => Handlers): void {
   const files = readdirSync(folder)
@@ -53,9 +55,8 @@ export function describeScenarios(folder: URL, begin: () => Handlers): void {
 }
 
 /**
- * Runs a scenario file: each directive goes to its handler, whose text must equal what stands under
- * the dashes. With `REWRITE=1` the file is rewritten with what was returned instead, and the change
- * is reviewed as a diff.
+ * Runs a scenario file and compares each handler's output with the expected text. With `REWRITE=1`
+ * it updates the file instead, so that the change can be reviewed as a diff.
  */
 export async function runScenario(file: string, handlers: Handlers): Promise<void> {
   const text = readFileSync(file, 'utf8').replaceAll('\r\n', '\n');
@@ -98,7 +99,7 @@ async function answer(block: Block, handlers: Handlers): Promise<string> {
   return text.replace(/^\n+/, '').trimEnd();
 }
 
-/** Notes what is asked for; to go through all of them asks for all. */
+/** Tracks which arguments were read. Iterating counts as reading all of them. */
 class Arguments extends Map<string, string> {
   readonly unread = new Set([...super.keys()].map((key) => `${key}=`));
 
@@ -124,19 +125,19 @@ type Block = {
   readonly args: ReadonlyMap<string, string>;
   readonly words: readonly string[];
   readonly input: string;
-  /** Of the directive, from 1. */
+  /** The directive's line number, starting at 1. */
   readonly line: number;
   expected: string;
 };
 
 const dashes = '----';
 
-/** The directives of a file, and the comments after the last one. */
+/** Returns the directives of a file and the comments after the last one. */
 function parse(text: string, file: string): { blocks: Block[]; end: string[] } {
   const blocks: Block[] = [];
   const lines = text.split('\n');
   let at = 0;
-  /** The lines from here to the first for which it holds; that one is next. */
+  /** Consumes and returns lines up to, but excluding, the first that matches. */
   const until = (holds: (line: string) => boolean): string[] => {
     const from = at;
     while (!holds(lines[at] ?? '')) {

@@ -1,4 +1,4 @@
-// Messages of DNS as another implementation writes and reads them.
+// Encodes and decodes DNS messages with an independent implementation.
 import * as packet from 'dns-packet';
 
 export type DnsRecord = {
@@ -20,7 +20,7 @@ export type DnsMessage = {
   readonly additionals: readonly DnsRecord[];
 };
 
-/** `edns`: the size of datagrams that the asker takes. */
+/** Encodes a query. `edns` is the largest datagram that the client accepts. */
 export function question(name: string, type: string, edns: number | null = null): Uint8Array {
   const additionals =
     edns === null ? [] : [{ type: 'OPT', name: '.', udpPayloadSize: edns, flags: 0, options: [] }];
@@ -31,7 +31,7 @@ export function question(name: string, type: string, edns: number | null = null)
 export const readMessage = (bytes: Uint8Array): DnsMessage =>
   packet.decode(Buffer.from(bytes)) as DnsMessage;
 
-/** What stands in the answer, in a line each. */
+/** Formats each answer record as one line. */
 export const told = ({ answers }: DnsMessage): string[] =>
   answers.map(({ data, type }) => {
     if (type !== 'SRV') return `${type} ${JSON.stringify(data)}`.replaceAll('"', '');

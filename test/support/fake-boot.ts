@@ -1,4 +1,4 @@
-// A boot cluster as those who look for a name see it: files, revisions, transactions and leases.
+// A fake boot cluster for discovery tests, with files, revisions, transactions and leases.
 import { ClusterError } from '../../src/base/index.ts';
 
 import type { Lease } from '../../src/client/index.ts';
@@ -8,7 +8,7 @@ import type { FakeClock } from './fake-clock.ts';
 
 type File = { body: Uint8Array; created: number; revision: number; lease: number };
 
-/** The files of all revisions. Each operation happens at one moment. */
+/** Stores the files of every revision. Each operation is atomic. */
 export class FakeBoot {
   #nextLease = 1;
   readonly #history: ReadonlyMap<string, File>[] = [new Map()];
@@ -35,7 +35,7 @@ export class FakeBoot {
     return this.files().has(path);
   }
 
-  /** `leases`: those that have ended; a write with one is refused. */
+  /** `ended` lists the expired leases. A write with one of them is rejected. */
   transact(
     compares: readonly NativeCompare[],
     ifTrue: readonly NativeOperation[],
@@ -71,10 +71,13 @@ export class FakeBoot {
   }
 }
 
-/** What happens to a process between any two things that it does. */
+/** A hook that runs between any two steps of a client, to inject delays or faults. */
 export type Hop = () => Promise<void>;
 
-/** One process's client. `hop` comes before and after each operation: its request and its answer may be late. */
+/**
+ * The client of one process. `hop` runs before and after each operation, so both the request and
+ * the response can be delayed.
+ */
 export class FakeBootClient {
   readonly #boot: FakeBoot;
   readonly #clock: FakeClock;
@@ -88,17 +91,17 @@ export class FakeBootClient {
     this.#hop = hop;
   }
 
-  /** The process stands still from now on for so long: its leases get no sign of life. */
+  /** Pauses the process for `ms`, during which its leases are not renewed. */
   stillFor(ms: number): void {
     for (const [id, lengthMs] of this.#held) {
       if (ms < lengthMs) continue;
       this.#ended.add(id);
-      // The cluster counts from later than the holder does.
+      // A lease expires later on the cluster than on its holder.
       this.#clock.after(lengthMs + 500, () => this.#boot.endLease(id));
     }
   }
 
-  /** It will never be heard of again. */
+  /** Pauses the process forever. */
   dies(): void {
     this.stillFor(Number.POSITIVE_INFINITY);
   }

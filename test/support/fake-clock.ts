@@ -1,14 +1,14 @@
-// Made-up time: it moves when a test says so, and nobody ever waits for the real one.
+// A fake clock that only advances when a test tells it to.
 import type { Clock, Timer } from '../../src/ports/index.ts';
 
 type Armed = { atMs: number; readonly order: number; readonly then: () => void };
 
-/** All promises that can go on have gone on. */
+/** Resolves once all pending microtasks have run. */
 export const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /**
- * A clock for many nodes at once. `soon` runs what was asked for in rounds: what is asked for in one
- * round runs in the next, as in turns of an event loop.
+ * A clock that many nodes can share. `soon` callbacks run in rounds, like event loop iterations: a
+ * callback scheduled in one round runs in the next.
  */
 export class FakeClock implements Clock {
   #nowMs = 0;
@@ -32,7 +32,7 @@ export class FakeClock implements Clock {
     this.#soon.push(then);
   };
 
-  /** Runs everything that is due now and what follows from it, until all is quiet. */
+  /** Runs `soon` callbacks and microtasks until none are left. */
   async quiet(): Promise<void> {
     for (let rounds = 0; ; rounds++) {
       if (rounds > 10_000) throw new Error('something never becomes quiet');
@@ -42,26 +42,26 @@ export class FakeClock implements Clock {
     }
   }
 
-  /** What was asked for until now runs. */
+  /** Runs the `soon` callbacks that are currently scheduled. */
   turn(): void {
     for (const then of this.#soon.splice(0)) then();
   }
 
-  /** The same with what follows from it, and no promise in between. Returns how many turns it took. */
+  /** Runs rounds synchronously until no callbacks are left. Returns the number of rounds. */
   runAll(): number {
     let turns = 0;
     for (; this.#soon.length > 0; turns++) this.turn();
     return turns;
   }
 
-  /** One round of `soon`, for tests that look between turns. */
+  /** Runs one round of `soon` callbacks, for tests that inspect the state between rounds. */
   async round(): Promise<void> {
     await settled();
     this.turn();
     await settled();
   }
 
-  /** Time moves on by `ms`; whatever fires on the way does so at its own time. */
+  /** Advances time by `ms`, firing each timer at its due time. */
   async advance(ms: number): Promise<void> {
     const untilMs = this.#nowMs + ms;
     await this.quiet();
@@ -69,14 +69,14 @@ export class FakeClock implements Clock {
     this.#nowMs = untilMs;
   }
 
-  /** The same for timers alone: neither promises nor what was put off take their turn. */
+  /** Like `advance`, but only fires timers. Microtasks and `soon` callbacks do not run. */
   pass(ms: number): void {
     const untilMs = this.#nowMs + ms;
     while (this.#fire(untilMs));
     this.#nowMs = untilMs;
   }
 
-  /** Goes on to the next timers, if there are any until then. */
+  /** Advances to the next due timers and fires them. Returns false if none is due by `untilMs`. */
   #fire(untilMs: number): boolean {
     const next = this.#armed.reduce((least, { atMs }) => Math.min(least, atMs), Infinity);
     if (next > untilMs) return false;
@@ -87,18 +87,20 @@ export class FakeClock implements Clock {
     return true;
   }
 
-  /** The process stood still: time passed and nothing fired; what is due fires late, now. */
+  /** Simulates a paused process: time passes, and then all overdue timers fire late. */
   async stall(ms: number): Promise<void> {
     this.jump(ms);
     await this.advance(0);
   }
 
-  /** Time goes on, and this process with it only later: no timer has fired yet. */
+  /** Advances time without firing any timer. */
   jump(ms: number): void {
     this.#nowMs += ms;
   }
 
-  /** The machine sleeps: time goes on, and no timer counts it. */
+  /**
+   * Simulates a sleeping machine: time advances, and all timers are postponed by the same amount.
+   */
   sleep(ms: number): void {
     this.jump(ms);
     for (const timer of this.#armed) timer.atMs += ms;

@@ -1,7 +1,7 @@
 import { InternalErrors } from '../../src/base/index.ts';
 import { silentLogger } from '../server/support/silent.ts';
 
-/** Contains nothing, so an unexpected exception fails the test. */
+/** Rethrows unexpected exceptions instead of containing them, so that they fail the test. */
 export const strictErrors = new InternalErrors({
   clock: { now: () => 0 },
   logger: silentLogger,

@@ -25,7 +25,10 @@ function mutationsOf(valid: unknown): fc.Arbitrary<unknown> {
   return fc.oneof(anything, anything.map(put('extra')), ...fields, ...fields);
 }
 
-/** The text of `valid` with one part replaced by an arbitrary value, some nested 6,000 deep. */
+/**
+ * Generates the JSON of `valid` with one part replaced by an arbitrary value, sometimes nested
+ * 6,000 deep.
+ */
 export const jsonLike = (...valid: unknown[]): fc.Arbitrary<string> =>
   fc
     .oneof(...valid.map(mutationsOf))

@@ -1,4 +1,4 @@
-// A disk for one node that keeps, across restarts, exactly what was saved.
+// Fake storage for one node that retains exactly the saved data across restarts.
 import {
   assert,
   bootNumber,
@@ -31,16 +31,16 @@ export class KeptStore {
   #snapshot: Kept | null = null;
   #writing = false;
   #saving = false;
-  /** The next save is refused. */
+  /** Makes saves fail. */
   failNext = false;
   failSnapshots = false;
-  /** Until the next one is written the newest snapshot cannot be read. */
+  /** Makes the latest snapshot unreadable until a new one is written. */
   isSnapshotGone = false;
-  /** What the next start finds is not what was kept: the tree of the newest snapshot rotted so. */
+  /** Corrupts the tree that the next start loads from the latest snapshot. */
   rot: ((state: TreeState) => TreeState) | null = null;
-  /** States that were diverged, as they were kept for people. */
+  /** The diverged states that were saved for diagnosis. */
   readonly evidence: { readonly meta: SnapshotMeta; readonly parts: readonly Uint8Array[] }[] = [];
-  /** The disk stands still: saves end once it does not. */
+  /** Blocks saves while true, like a stalled disk. */
   isStuck = false;
   saves = 0;
   snapshotsWritten = 0;
@@ -65,7 +65,7 @@ export class KeptStore {
       assert(through <= (this.#snapshot?.meta.index ?? 0), 'only what a snapshot covers may go');
     },
     stop: async () => {},
-    // All that was ever saved here is there.
+    // Compaction removes nothing, so all saved entries stay readable.
     read: async (after, through, bytesMax) => {
       await this.#wait();
       const at = this.#entries.find(({ index }) => index === after.index);
@@ -133,13 +133,13 @@ export class KeptStore {
     },
   };
 
-  /** Before the first start: what a founder's log begins with. */
+  /** Sets the initial log of a bootstrapping node. Call before the first start. */
   fill(entries: readonly Entry[], hardState: HardState): void {
     this.#entries = [...entries];
     this.#hardState = hardState;
   }
 
-  /** What a start finds. Nothing in it is shared with an earlier one. */
+  /** Returns the recovered state, which shares no entries or tree with earlier starts. */
   recover(): { readonly recovered: Recovered; readonly state: TreeState } {
     this.#boot++;
     this.#writing = false;
@@ -155,7 +155,10 @@ export class KeptStore {
     };
   }
 
-  /** A snapshot that came whole and was not taken by the log yet counts; what it overrules goes. */
+  /**
+   * A complete snapshot is used even if the log was not yet restarted from it. Conflicting entries
+   * are dropped.
+   */
   #entriesAfter(meta: SnapshotMeta): Entry[] {
     const agrees =
       meta.index === 0 ||
@@ -197,13 +200,13 @@ export class KeptStore {
     assert(last === undefined || last.index === through.index, 'all that was asked for is held');
   }
 
-  /** The disk takes a turn, so that things can happen meanwhile. */
+  /** Yields for one loop iteration, so that other work can interleave with disk operations. */
   #wait(): Promise<void> {
     return new Promise((resolve) => this.#clock.soon(resolve));
   }
 }
 
-/** One buffer of all parts. */
+/** Concatenates buffers. */
 export function joined(parts: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
   let at = 0;

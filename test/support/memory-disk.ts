@@ -1,16 +1,16 @@
-// A disk in memory that can lose power. What was synced stays; what was not is kept or lost sector by
-// sector, and names in folders one change at a time, as chance has it.
+// An in-memory disk that simulates power failures. Synced data survives. Each unsynced sector and
+// each unsynced directory change is kept or lost independently.
 import { assert, ClusterError, type Prng } from '../../src/base/index.ts';
 import type { Disk, DiskFile } from '../../src/ports/index.ts';
 
 const sectorBytes = 512;
 
-/** What each unsynced thing meets when the power goes. */
+/** Decides what happens to an unsynced sector or directory change in a power failure. */
 export type Survival = (what: 'sector' | 'name') => 'kept' | 'lost' | 'torn';
 
 export const allKept: Survival = () => 'kept';
 export const allLost: Survival = () => 'lost';
-/** Each for itself; one sector in eight is torn in the middle. Names are kept or lost. */
+/** Keeps or loses each item at random. One sector in eight is torn. */
 export const byChance =
   (prng: Prng): Survival =>
   (what) => {
@@ -19,18 +19,21 @@ export const byChance =
   };
 
 export type MemoryDisk = Disk & {
-  /** Called before each operation that changes something, with a line for people. May throw. */
+  /**
+   * Called with a description before each modifying operation. May throw to make the operation
+   * fail.
+   */
   watch: (operation: string) => void;
-  /** Power goes and comes back: open files are gone, locks too. */
+  /** Simulates a power failure. Invalidates all open files and locks. */
   readonly crash: (survival: Survival) => void;
-  /** Flips bits of one byte, also of what is durable: rot. */
+  /** Flips bits of one byte, in both the cached and the durable data. */
   readonly rot: (path: string, offset: number, bits?: number) => void;
-  /** The bytes as they are now. */
+  /** Returns a copy of a file's current contents. */
   readonly peek: (path: string) => Uint8Array;
   readonly paths: () => readonly string[];
 };
 
-/** With room to grow: a segment is written in many pieces. */
+/** Grows with spare capacity, because a segment is written in many small steps. */
 function resized(bytes: Uint8Array<ArrayBuffer>, size: number): Uint8Array<ArrayBuffer> {
   if (size === bytes.length) return bytes;
   if (size > bytes.buffer.byteLength) {
@@ -42,9 +45,9 @@ function resized(bytes: Uint8Array<ArrayBuffer>, size: number): Uint8Array<Array
   return new Uint8Array(bytes.buffer, 0, size);
 }
 
-/** What stays of a file when its name changes. */
+/** A file's contents, which survive a rename. */
 class Inode {
-  /** Its latest name, for the lines of `watch`. */
+  /** The current path, for the descriptions passed to `watch`. */
   name = '';
   bytes = new Uint8Array(0);
   durable = new Uint8Array(0);
@@ -74,7 +77,7 @@ class Inode {
     for (const s of this.dirty) {
       const fate = survival('sector');
       if (fate === 'kept') this.#copy(s, sectorBytes);
-      // The head of the sector made it, in steps of eight bytes.
+      // Only the first part of the sector is written, as a multiple of eight bytes.
       else if (fate === 'torn') this.#copy(s, sectorBytes / 2 - 8);
     }
     this.dirty.clear();
@@ -90,7 +93,7 @@ class Inode {
 }
 
 type Names = { readonly files: Map<string, Inode>; readonly folders: Set<string> };
-/** A change of names, and the folders that have to be synced before it is durable. */
+/** A directory change, and the directories that must be synced before it is durable. */
 type Change = { readonly apply: (names: Names) => void; readonly waiting: Set<string> };
 
 const folderOf = (path: string) => (path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '');
@@ -101,7 +104,7 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
   const durable: Names = { files: new Map(), folders: new Set(['']) };
   let changes: Change[] = [];
   let locked = false;
-  /** Files opened before a crash are gone. */
+  /** Incremented on each crash, to invalidate the files opened before it. */
   let life = 0;
 
   const change = (folders: readonly string[], apply: (names: Names) => void): void => {

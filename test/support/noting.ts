@@ -1,6 +1,6 @@
 import type { Logger } from '../../src/ports/index.ts';
 
-/** Keeps what is said, one line each. */
+/** Returns a logger that appends one line per message to `lines`. */
 export function noting(lines: string[]): Logger {
   const logger: Logger = {
     error: (fields, message) => lines.push(`error ${message} ${JSON.stringify(fields)}`),

@@ -1,6 +1,6 @@
 import type { Output } from '../../src/raft/index.ts';
 
-/** What the core asks for: nothing but this. */
+/** Returns a Raft output that is empty except for the given fields. */
 export const outputOf = (asked: Partial<Output> = {}): Output => ({
   persist: null,
   sendNow: [],

@@ -1,6 +1,6 @@
 import type { Event, File } from '../../src/tree/index.ts';
 
-/** What an event says, wherever it keeps that: to be compared. */
+/** Copies an event's fields into a plain object for comparison. */
 export const plainEvent = ({
   kind,
   path,
@@ -19,7 +19,10 @@ export const plainEvent = ({
   wallSeconds,
 });
 
-/** The same of a file, without its digest, which one that was loaded has not kept. */
+/**
+ * Copies a file's fields for comparison. Omits the digest, which a file loaded from a snapshot does
+ * not have.
+ */
 export const plainFile = ({ body, created, changed, lease, by, wallSeconds }: File): File => ({
   body,
   created,

@@ -1,4 +1,4 @@
 import fc from 'fast-check';
 
-// Random tests try the same cases in each run. `RANDOM_SEED=2 npm test` tries others.
+// Property tests use a fixed seed. `RANDOM_SEED=2 npm test` runs different cases.
 fc.configureGlobal({ seed: Number(process.env['RANDOM_SEED'] ?? 1) });

@@ -1,4 +1,5 @@
-// Links between nodes of one process. Frames travel as bytes, so nothing is shared by accident.
+// Fake links between nodes in one process. Frames are encoded to bytes, so that nodes never share
+// objects.
 import type { BootNumber, NodeId } from '../../src/base/index.ts';
 import type { Clock, PeerEvents, PeerLinks } from '../../src/ports/index.ts';
 import {
@@ -9,7 +10,7 @@ import {
 } from '../../src/protocol/index.ts';
 
 type End = { readonly boot: BootNumber; readonly events: PeerEvents };
-/** What happens to a frame: how often it arrives, and after how many rounds. */
+/** How many copies of a frame are delivered, and after how many rounds. */
 export type Fate = { readonly copies: number; readonly delayRounds: number };
 export type Rule = (from: NodeId, to: NodeId, frame: PeerFrame) => Fate | null;
 
@@ -19,9 +20,9 @@ export class Switchboard {
   readonly #clock: Clock;
   readonly #ends = new Map<NodeId, End>();
   readonly #cut = new Set<string>();
-  /** What is done to frames; the first that says something decides. */
+  /** Delivery rules. The first that returns a non-null result applies. */
   readonly rules: Rule[] = [];
-  /** Frames are noted in `sent`, for tests that look at traffic. */
+  /** If true, frames are recorded in `sent`. */
   recording = false;
   readonly sent: { readonly from: NodeId; readonly to: NodeId; readonly frame: PeerFrame }[] = [];
 
@@ -46,25 +47,27 @@ export class Switchboard {
     };
   }
 
-  /** Its process is gone: its links close. */
+  /** Simulates a process exit by closing all of the node's links. */
   unplug(id: NodeId): void {
     if (!this.#ends.delete(id)) return;
     for (const { events } of this.#ends.values()) events.closed(id);
   }
 
-  /** The link between them closes; both hear of it, and another is there at once. */
+  /**
+   * Reports a closed link to both nodes. Frames continue to flow, as after an immediate reconnect.
+   */
   close(a: NodeId, b: NodeId): void {
     this.#ends.get(a)?.events.closed(b);
     this.#ends.get(b)?.events.closed(a);
   }
 
-  /** Nothing passes between them, and neither hears of it. */
+  /** Silently drops all frames between two nodes. */
   cut(a: NodeId, b: NodeId): void {
     this.#cut.add(`${a} ${b}`);
     this.#cut.add(`${b} ${a}`);
   }
 
-  /** It hears nobody and nobody hears it, as if it were stopped. */
+  /** Silently drops all frames between a node and `others`. */
   isolate(id: NodeId, others: Iterable<NodeId>): void {
     for (const other of others) if (other !== id) this.cut(id, other);
   }

@@ -1,6 +1,10 @@
 const timeoutMs = 45_000;
 
-/** Polls `condition` until it is true. @throws Error naming `what` after 45 seconds. */
+/**
+ * Polls `condition` until it is true.
+ *
+ * @throws Error naming `what` after 45 seconds.
+ */
 export async function until(
   condition: () => boolean | Promise<boolean>,
   what = String(condition),

@@ -4,7 +4,7 @@ import { rootCertificates } from 'node:tls';
 import { expect, test } from 'vitest';
 import { pemFile } from '../support/certificates.ts';
 
-test('a node that is told no CA trusts those of NODE_EXTRA_CA_CERTS beside the public ones', () => {
+test('trusts NODE_EXTRA_CA_CERTS as well as the public CAs if no CA is given', () => {
   const script = `
     const { publicAuthorities } = await import('./src/tls/authorities.ts');
     process.stdout.write(publicAuthorities().join('\\n'));`;

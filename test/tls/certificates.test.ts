@@ -39,7 +39,7 @@ function open() {
 const pem = (name: string) => readFileSync(pemFile(name), 'latin1');
 const look = (clock: FakeClock) => clock.pass(limits.tlsLookMs);
 
-it('files that changed are taken by themselves, at the next look', () => {
+it('loads changed files at the next poll', () => {
   const { clock, log, changes, shown } = open();
   look(clock);
   expect([changes.count, log.length]).toEqual([0, 1]);
@@ -52,7 +52,7 @@ it('files that changed are taken by themselves, at the next look', () => {
   expect([changes.count, log.length]).toEqual([1, 2]);
 });
 
-it('a certificate whose key comes a moment later is no error', () => {
+it('reports no error if the key is replaced shortly after the certificate', () => {
   const { clock, log, changes, shown } = open();
   place('node-b', at('cert'));
   look(clock);
@@ -63,7 +63,7 @@ it('a certificate whose key comes a moment later is no error', () => {
   expect(log.filter((line) => line.startsWith('error'))).toEqual([]);
 });
 
-it('a file that stays bad leaves the old one in place, and is an alarm, with the reason', () => {
+it('keeps the old certificate and raises an alarm with the reason while a file stays invalid', () => {
   const { clock, log, changes, shown, standing } = open();
   writeFileSync(at('cert'), pem('node-b').slice(0, 300));
   for (let i = 0; i < 5; i++) look(clock);
@@ -80,7 +80,7 @@ it('a file that stays bad leaves the old one in place, and is an alarm, with the
   expect([changes.count, standing()]).toEqual([1, []]);
 });
 
-it('asked to look, it looks and tells at once', () => {
+it('checks and reports immediately on reload', () => {
   const { certificates, log, changes } = open();
   place('node-b', at('cert'));
   certificates.reload();
@@ -90,7 +90,7 @@ it('asked to look, it looks and tells at once', () => {
   expect(changes.count).toBe(1);
 });
 
-it('a new certificate that the CA here has not signed stays out until the CA is there', () => {
+it('rejects a new certificate until its CA is added', () => {
   const { clock, log, shown } = open();
   place('node2', at('cert'));
   place('node2-key', at('key'));
@@ -102,7 +102,7 @@ it('a new certificate that the CA here has not signed stays out until the CA is 
   expect(shown()).toBe(pem('node2'));
 });
 
-it('an end within thirty days is an alarm, until a new one is there', () => {
+it('raises an alarm while the certificate is within thirty days of expiry', () => {
   today = Date.parse('2125-11-01');
   const { clock, log, standing } = open();
   expect(standing()).toEqual([]);
@@ -120,7 +120,7 @@ it('an end within thirty days is an alarm, until a new one is there', () => {
   expect(standing()).toEqual([]);
 });
 
-it('stopped, it leaves no timer', () => {
+it('leaves no timer after stop', () => {
   const { certificates, clock } = open();
   certificates.stop();
   expect(clock.timers).toBe(0);

@@ -22,7 +22,7 @@ const verdict = (given: ReadFiles, demands = node, at = today) =>
   said(() => checkMaterial(given, demands, at));
 const text = (path: string, content: string) => ({ path, text: content });
 
-describe('a certificate, its key and its CA', () => {
+describe('TLS files', () => {
   it.each([
     ['node', 'ca'],
     ['node', 'both-cas'],
@@ -33,7 +33,7 @@ describe('a certificate, its key and its CA', () => {
     expect(verdict(texts(name, ca))).toBe('fine');
   });
 
-  it('that do not fit together are told apart', () => {
+  it('are rejected with a specific error if they do not match', () => {
     const { cert, ca } = texts('node', 'ca');
     const { key } = texts('node-b');
     expect(verdict({ cert, key, ca })).toBe(
@@ -49,7 +49,7 @@ describe('a certificate, its key and its CA', () => {
     );
   });
 
-  it('are read as editors and PowerShell save them', () => {
+  it('are accepted in the encodings that editors and PowerShell write', () => {
     const folder = mkdtempSync(join(tmpdir(), 'pem-'));
     const saved = (name: string, as: (pem: string) => Buffer) => {
       const path = join(folder, name);
@@ -59,14 +59,14 @@ describe('a certificate, its key and its CA', () => {
     const files = {
       certFile: saved('node', (pem) => Buffer.from(`\ufeff${pem.replaceAll('\n', ' \r\n')}`)),
       keyFile: saved('node-key', (pem) => Buffer.from(`\ufeff${pem}`, 'utf16le')),
-      // Two files put together, each with its mark, and a comment in an old encoding.
+      // Two concatenated files: a comment in Latin-1, then a certificate with a byte order mark.
       caFile: saved('ca', (pem) => Buffer.from(`# f\xfcr uns\n\xef\xbb\xbf${pem}`, 'latin1')),
     };
     expect(verdict(readTexts(files))).toBe('fine');
     rmSync(folder, { recursive: true });
   });
 
-  it('that are not what their names promise are told by file and by what was expected', () => {
+  it('are rejected with the path and the expected contents if they are invalid', () => {
     const good = texts('node', 'ca');
     const pem = readFileSync(pemFile('node'), 'latin1');
     const key = readFileSync(pemFile('node-key'), 'latin1');
@@ -90,7 +90,7 @@ describe('a certificate, its key and its CA', () => {
     expect(verdict(good, node, Date.parse('2019-06-01'))).toContain('begins at 2020-01-01');
   });
 
-  it('that are not there, or no files, are told by path', () => {
+  it('are rejected with the path if they are missing or are directories', () => {
     const path = pemFile('nowhere');
     expect(said(() => readTexts({ caFile: path }))).toBe(
       `Cannot use "${path}" for TLS: there is no such file`,

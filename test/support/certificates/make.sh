@@ -1,6 +1,7 @@
 #!/bin/sh
-# Makes the certificates that tests use: `sh make.sh`, with openssl 3. They are valid from 2020 to 2126 and trusted
-# by nobody; their keys are public. The keys of the CAs are thrown away: to change one, all are made again.
+# Generates the test certificates. Run `sh make.sh` with OpenSSL 3. They are valid from 2020 to
+# 2126, and their keys are public, so never trust them. The CA keys are discarded, so changing one
+# certificate means regenerating all.
 set -eu
 cd "$(dirname "$0")"
 rm -f ./*.pem
@@ -21,7 +22,8 @@ policy=policy
 commonName=supplied
 END
 
-# sign NAME SIGNER END EXTENSION...: a new key and its certificate; by itself when it is its own signer.
+# sign NAME SIGNER END EXTENSION...: creates a key and its certificate, self-signed if NAME is
+# SIGNER.
 sign() {
   name=$1 signer=$2 end=$3
   shift 3
