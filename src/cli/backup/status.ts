@@ -1,4 +1,5 @@
 // How the backup of a cluster is, as its nodes know it: whoever asks needs no way to the store.
+import { limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import { healthsOf, type Survey, survey } from '../operators/survey.ts';
 import { spanText } from '../operators/table.ts';
@@ -54,9 +55,11 @@ export function backupStatusOf({ best, answers }: Survey): BackupStatus {
   const known = working ?? newestFirst[0];
   const proofs = copiers.toSorted((a, b) => (b.provedMs ?? 0) - (a.provedMs ?? 0));
   const newestMs = known?.newestMs ?? null;
+  // Nodes of 0.2.0 do not report an overdue upload as a problem.
+  const isBehind = (working?.behindMs ?? 0) >= limits.backupTakeoverMs;
   const problems = problemsOf(healths, copiers);
   const verdict =
-    working === undefined ? 'unhealthy' : problems.length > 0 ? 'degraded' : 'healthy';
+    working === undefined ? 'unhealthy' : problems.length > 0 || isBehind ? 'degraded' : 'healthy';
   return {
     cluster: best.clusterName,
     verdict,
