@@ -19,23 +19,31 @@ import type { Rights } from './rights.ts';
 import { denied, nothing, Scope } from './scope.ts';
 import { SeenNode } from './seen-node.ts';
 
-/** An empty one is not set. A read-only secret alone is refused where the daemon starts. */
+/** An empty secret counts as unset. The daemon refuses to start with only a read-only secret. */
 export type Secrets = {
   readonly rw: string;
   readonly ro: string;
-  /** What these replace. They count as much, until the nodes are started without them. */
+  /**
+   * The previous secrets during a rotation. They stay valid until the nodes are restarted without
+   * them.
+   */
   readonly oldRw?: string;
   readonly oldRo?: string;
 };
 
-/** What comes of showing a secret. */
+/** The result of authenticating a secret. */
 export type Verdict =
   | { readonly kind: 'right'; readonly rights: Rights }
-  /** The answer has to wait so long, and nothing else of its connection may be taken meanwhile. */
+  /**
+   * Delay the response by `afterMs`, and handle no other request from the connection until then.
+   */
   | { readonly kind: 'wrong'; readonly afterMs: number }
-  /** Too many answers wait for its address: it was not looked at, and the connection is to be closed. */
+  /**
+   * Too many responses to this address are already delayed. The secret was not checked; close the
+   * connection.
+   */
   | { readonly kind: 'unheard' }
-  /** This node cannot tell; another one may. */
+  /** This node cannot verify the secret, but another node may be able to. */
   | { readonly kind: 'unknown'; readonly why: ClusterError };
 
 export type AccessParts = NamesParts & {
@@ -44,7 +52,7 @@ export type AccessParts = NamesParts & {
   readonly logger: Logger;
 };
 
-/** A secret that another has replaced. */
+/** A previous secret that is still accepted during a rotation. */
 type OldAccess = {
   readonly secret: OldSecret['secret'];
   readonly bytes: Uint8Array;
@@ -52,13 +60,22 @@ type OldAccess = {
   readonly users: OldSecretUsers;
 };
 
-/** Hears that rights are others now; `null`: some are left. */
+/**
+ * Called when permissions change, with the reason if they were revoked entirely and otherwise with
+ * `null`.
+ */
 type Told = (why: ClusterError | null) => void;
 
-/** Those with the same rights, and how these were when they were looked at last. */
+/**
+ * The listeners that share one set of permissions, and the state of those permissions at the last
+ * poll.
+ */
 type Followed = { scope: Scope | null; isRefused: boolean; readonly followers: Set<Told> };
 
-/** Tells what a secret is worth. Holds the nodes' own as bytes; they never leave it. */
+/**
+ * Authenticates clients and maps their secrets to permissions. The node's own secrets never leave
+ * this class.
+ */
 export class Access {
   readonly #rw: Uint8Array;
   readonly #ro: Uint8Array;
@@ -69,7 +86,7 @@ export class Access {
   readonly #operator: Rights;
   readonly #reader: Rights;
   readonly #old: readonly OldAccess[];
-  /** Of who shows no secret. */
+  /** The permissions of a client that presents no secret. */
   readonly anonymous: Rights;
   readonly #followed = new Map<Rights, Followed>();
   #timer: Timer | null = null;
@@ -93,7 +110,8 @@ export class Access {
       ...(oldRw === '' || oldRw === rw ? [] : [old('rw', oldRw, this.#operator)]),
       ...(oldRo === '' || oldRo === ro ? [] : [old('ro', oldRo, this.#reader)]),
     ];
-    // What everybody may do depends on which secrets are set, and ends with the first name.
+    // Anonymous permissions depend on which secrets are set, and are revoked once the first client
+    // account exists.
     const reads = fits(this.#ro, noBytes) ? all : nothing;
     const scope = fits(this.#rw, noBytes) ? null : reads;
     let isTold = this.#rw.length > 0;
@@ -108,8 +126,10 @@ export class Access {
   }
 
   /**
-   * Judges a secret shown by a client from `address`. An empty one is no guess and never waits; nor does any where
-   * there is nothing to guess. `program`: as it calls itself.
+   * Authenticates a secret presented by a client at `address`. An empty secret does not count as a
+   * guess and is never throttled. Nothing is throttled if no secret is configured.
+   *
+   * @param program The name that the client reports for itself.
    */
   judge(given: Uint8Array, address: string, program = ''): Verdict {
     if (given.length === 0) {
@@ -129,7 +149,10 @@ export class Access {
     return { kind: 'wrong', afterMs: guarded ? this.#guesses.failed(address, now) : 0 };
   }
 
-  /** Why this client of a replica may not do that; `null`: it may. `author`: none is the replica itself. */
+  /**
+   * Authorises a command that a replica relays. Returns the error, or `null` if the command is
+   * allowed. A `null` author is the replica itself.
+   */
   refusalTo(author: Author | null, command: Command): ClusterError | null {
     if (!isOfClients(command)) {
       return new ClusterError('ERR_BAD_ARGUMENT', `A replica does not hand on a ${command.kind}`);
@@ -140,14 +163,15 @@ export class Access {
     return anonymous.refusal() ?? anonymous.scope()?.toDo(command) ?? null;
   }
 
-  /** Some secret is set: whoever has none sees less than everything. */
+  /** True if any secret is configured, so that anonymous clients have restricted access. */
   get guarded(): boolean {
     return this.#rw.length > 0 || this.#ro.length > 0 || this.#names.any;
   }
 
   /**
-   * Calls `told` when these rights become others: with the reason if nothing is done for them any more. Within
-   * `limits.accessLookMs`: until then what was open may go on, as far as they reach now.
+   * Calls the listener when these permissions change, passing the reason if they were revoked.
+   * Changes are polled every `limits.accessLookMs`. Until the next poll, open requests continue
+   * within the new scope.
    */
   follow(rights: Rights, address: string, told: Told, program = ''): Cancel {
     if (rights.oldUsers) return rights.oldUsers.connected(address, program);
@@ -170,7 +194,7 @@ export class Access {
     };
   }
 
-  /** What is accepted though another has replaced it, and who shows it. */
+  /** The previous secrets that are still accepted, and the clients that use them. */
   get oldSecrets(): readonly OldSecret[] {
     return this.#old.map(({ secret, users }) => ({ secret, users: users.all() }));
   }
@@ -197,9 +221,11 @@ export class Access {
     }
   };
 
-  /** The read-write secret counts before the read-only one, as in doozerd. */
+  /**
+   * The read-write secret takes precedence over the read-only secret, as in the original doozerd.
+   */
   #rightsOf(given: Uint8Array): Rights | ClusterError | null {
-    // All comparisons are always made, so that the time says nothing of which one held.
+    // Always run every comparison, so that timing does not reveal which secret matched.
     const writes = fits(this.#rw, given);
     const reads = fits(this.#ro, given);
     const [old] = this.#old.filter(({ bytes }) => fits(bytes, given));
@@ -214,7 +240,7 @@ const clientsDo: ReadonlySet<Command['kind']> = new Set([
   ...(['grant', 'revoke', 'takeKeys'] as const),
 ]);
 
-/** The rest is the members' own. */
+/** All other commands are internal to the members. */
 const isOfClients = ({ kind }: Command): boolean => clientsDo.has(kind);
 
 const nobodyOperates =
@@ -222,7 +248,7 @@ const nobodyOperates =
 
 const never = (): boolean => false;
 
-/** @param scope  `null`: everything. */
+/** @param scope Pass `null` for unrestricted access. */
 function rightsWith(
   node: NodeHandle,
   name: string,
@@ -240,8 +266,8 @@ function rightsWith(
 }
 
 /**
- * Whether `given` is `secret`, in a time that depends on the length of `given` alone. (A pure
- * loop: this room has no Node, and an early exit would tell how many bytes were right.)
+ * Compares `given` with `secret` in a time that depends only on the length of `given`; an early
+ * exit would reveal how many bytes matched. This module cannot import Node's `timingSafeEqual`.
  */
 function fits(secret: Uint8Array, given: Uint8Array): boolean {
   let differs = secret.length ^ given.length;

@@ -4,12 +4,12 @@ import type { Clock, Host, Timer } from '../ports/index.ts';
 import { judgementOf, troubleOf } from './health.ts';
 import { memoryAlarmNames, memoryAlarms } from './memory-alarms.ts';
 
-/** An alarm that counts once it has been so for `patienceMs`. */
+/** An alarm that is raised only after its condition has held for `patienceMs`. */
 type Concern = Alarm & { readonly patienceMs: number };
 
 /**
- * What a look at a node, and through a leader at its cluster, can find. Whoever finds something else raises it
- * himself, at the host's `alarms`.
+ * The alarms that `AlarmMonitor` manages: those of the node and, on a leader, those of the cluster.
+ * Other components raise their alarms directly on the host's `alarms`.
  */
 export const nodeAlarmNames = [
   ...judgedNames,
@@ -28,10 +28,13 @@ export const nodeAlarmNames = [
 type NodeAlarmName = (typeof nodeAlarmNames)[number];
 
 const lookEveryMs = 1000;
-/** Elections, a short stall, and a spare that takes an empty slot or is promoted, are over before that. */
+/**
+ * Longer than an election, a short stall, or the time a spare needs to fill an empty slot or be
+ * promoted.
+ */
 const leaderlessMs = 5000;
 const slowMs = 5000;
-/** More would hide the rest of an alarm. */
+/** Listing more connection errors would bury the rest of the alarm text. */
 const troublesShown = 3;
 const patienceMs: { readonly [name: string]: number } = {
   'no-commit': 3000,
@@ -45,7 +48,7 @@ export type AlarmWatchParts = {
   readonly host: Host;
 };
 
-/** Looks once a second at what is the matter with this node, and keeps the host's alarms so. */
+/** Checks this node's health once a second and updates the host's alarms. */
 export class AlarmWatch {
   readonly #parts: AlarmWatchParts;
   readonly #since = new Map<string, number>();
@@ -92,7 +95,7 @@ export class AlarmWatch {
     host.alarms.settle(nodeAlarmNames, due);
   }
 
-  /** What this node found ends with it. */
+  /** Stops checking and clears the alarms that this monitor raised. */
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -146,7 +149,7 @@ function keyConcerns({ keysAtRisk }: NodeStatus): readonly Concern[] {
   );
 }
 
-/** Why this node is not linked with others: mostly the cause of what it misses. */
+/** Formats the errors of failed peer connections, which are usually the root cause of the alarm. */
 function troublesText({ peers }: NodeStatus): string {
   const troubles = peers.flatMap((peer) => {
     const trouble = troubleOf(peer);

@@ -13,28 +13,28 @@ import type { Author, Command, Operation, Reply } from '../tree/index.ts';
 
 const inControl = `${controlFolder}/`;
 const ofNames = [`${accessFolder}/`, `${seenFolder}/`];
-/** A line of the log is to be read. */
+/** Keeps an audit line short enough to read. */
 const changesMax = 8;
 
 type Change = Command | Operation;
 
-/** Tells the log who did what operators look after, and what came of it. */
+/** Logs an administrative action with its author and outcome. */
 export function audit(logger: Logger, author: Author, what: string, outcome: string): void {
   logger.info({ client: author.name, from: author.address, what, outcome }, 'audit');
 }
 
-/** Whether `command` is to change something below `/ctl`. */
+/** Returns true if `command` may write below `/ctl`. */
 export const changesControl = (command: Command): boolean => writes(command, isInControl);
 
-/** Whether it is to say who has a secret. */
+/** Returns true if `command` may change client accounts or their last-seen records. */
 export const changesNames = (command: Command): boolean =>
   writes(command, (path) => ofNames.some((folder) => path.startsWith(folder)));
 
-/** Whether it is to change a file that matches one of `globs`. */
+/** Returns true if `command` may change a file that matches one of `globs`. */
 export const changesAny = (command: Command, globs: readonly Glob[]): boolean =>
   globs.length > 0 && writes(command, isIn(globs));
 
-/** `isPrefix`: the file's name is to begin like `path`. */
+/** If `isPrefix` is true, `path` is only the start of the file's path. */
 type IsMeant = (path: string, isPrefix: boolean) => boolean;
 
 const isInControl: IsMeant = (path) => path.startsWith(inControl);
@@ -53,7 +53,7 @@ function writes(change: Change, isMeant: IsMeant): boolean {
   return path !== null && isMeant(path, change.kind === 'create');
 }
 
-/** The path that is written, or what it begins with; `null`: none. */
+/** Returns the path or path prefix that `change` writes, or `null` if there is none. */
 function writtenIn(change: Change): string | null {
   switch (change.kind) {
     case 'set':
@@ -63,14 +63,17 @@ function writtenIn(change: Change): string | null {
     case 'create':
       return change.prefix;
     case 'takeKeys':
-      // To take keys is daily work.
+      // Taking keys is routine; only setting the counter is audited.
       return change.begin === null ? null : keySpaceFile(change.space);
     default:
       return null;
   }
 }
 
-/** Tells the log what `command` changes below `/ctl` and in `globs`, and then `waiter` what came of it. */
+/**
+ * Wraps `waiter` so that the command's changes below `/ctl` or matching `globs` are logged with
+ * their outcome.
+ */
 export const audited = (
   logger: Logger,
   author: Author,
@@ -82,7 +85,7 @@ export const audited = (
     try {
       const outcome = reply.kind === 'refused' ? reply.code : `revision ${reply.revision}`;
       const what = textOf(doneOf(command, reply), globs);
-      // The branch that was taken may change nothing there.
+      // The branch that the transaction took may not touch any audited path.
       if (what !== '') audit(logger, author, what, outcome);
     } catch (error) {
       return waiter.threw(error);

@@ -14,16 +14,16 @@ import { knowsRules } from './releases.ts';
 
 type Join = Extract<NativeRequest, { readonly kind: 'join' }>;
 type Change = Extract<NativeRequest, { readonly kind: 'change' }>;
-/** What changes members, who leads them, or by which rules they go. */
+/** A request that changes the membership, the leader or the behaviour version. */
 export type ChangeRequest =
   | Join
   | Change
   | Extract<NativeRequest, { readonly kind: 'transfer' | 'finishUpgrade' }>;
 
 /**
- * Does what an operator or a node asks for.
+ * Executes a cluster change requested by an operator or a joining node.
  *
- * @param version  of the native protocol, as the asker speaks it.
+ * @param version The requester's native protocol version.
  */
 export async function perform(
   node: NodeHandle,
@@ -42,7 +42,7 @@ export async function perform(
   }
 }
 
-/** What was asked, for the log. */
+/** Describes the request for the audit log. */
 export function wordsFor(request: ChangeRequest): string {
   switch (request.kind) {
     case 'transfer':
@@ -59,12 +59,12 @@ export function wordsFor(request: ChangeRequest): string {
 }
 
 /**
- * Takes a new node in as a learner. Resolves once it is committed; then the members are known.
+ * Adds a new node as a learner. Resolves once the change is committed.
  *
- * @param version  of the native protocol: what the new node speaks tells its release.
- * @throws ERR_WRONG_CLUSTER with both values; ERR_NOT_LEADER; ERR_MEMBERSHIP_REFUSED, also when the
- *   membership is not the one the asker saw: so a repeat that comes late, after the node was removed
- *   again, does not bring it back.
+ * @param version The new node's native protocol version, which identifies its release.
+ * @throws ERR_WRONG_CLUSTER, ERR_NOT_LEADER or ERR_MEMBERSHIP_REFUSED. The last is also thrown if
+ * the membership has changed since the requester read it, so that a delayed retry cannot re-add a
+ * node that was removed in the meantime.
  */
 async function join(node: NodeHandle, request: Join, version: number): Promise<void> {
   const status = node.status();
@@ -91,16 +91,18 @@ async function change(node: NodeHandle, request: Change): Promise<void> {
   await node.changeMembership(request.change, request.ifMembershipAt);
 }
 
-/** @throws ERR_NOT_LEADER, ERR_MEMBERSHIP_REFUSED, ERR_TIMEOUT when nobody took over. */
+/** @throws ERR_NOT_LEADER, ERR_MEMBERSHIP_REFUSED, or ERR_TIMEOUT if no node took over. */
 async function transfer(node: NodeHandle, to: NodeId | null): Promise<void> {
   checkLeads(node.status(), 'hand leadership over');
   await node.transferLeadership(to);
 }
 
 /**
- * From here on the cluster follows the newest rules, and nodes of releases that do not know them are kept out.
+ * Raises the cluster to the latest behaviour version. From then on, nodes of releases that do not
+ * support it are rejected.
  *
- * @throws ERR_MEMBERSHIP_REFUSED, naming the members that are in the way; what `propose` fails with.
+ * @throws ERR_MEMBERSHIP_REFUSED, naming the members that block the upgrade, or any error of
+ * `propose`.
  */
 async function finishUpgrade(node: NodeHandle): Promise<void> {
   const status = node.status();
@@ -136,7 +138,10 @@ function checkAddress(address: string): void {
   );
 }
 
-/** Name, then lineage as far as both sides know one. A name may be used twice; a lineage never is. */
+/**
+ * Compares the cluster name, then the lineage if both sides have one. Names can be reused, but
+ * lineages are unique.
+ */
 function checkCluster(status: NodeStatus, request: Join): void {
   if (request.clusterName !== status.clusterName) {
     throw new ClusterError(

@@ -12,11 +12,14 @@ import { type Command, parseKeySpace, type View } from '../tree/index.ts';
 import type { ServerLimits } from './client-connection.ts';
 
 /*
- * What is checked of a request before anything is asked of the node, once for both protocols. The
- * answers are values: a refusal is ordinary work.
+ * Request validation shared by both protocols, run before a request reaches the node. Errors are
+ * returned rather than thrown, because invalid requests are routine.
  */
 
-/** A path that is to be written, or stands in a transaction. Refused here it takes no revision. */
+/**
+ * Validates a path that is written or used in a transaction. A request rejected here consumes no
+ * revision.
+ */
 export function checkPath(
   text: string,
   bounds: ServerLimits,
@@ -24,27 +27,28 @@ export function checkPath(
 ): Path | ClusterError {
   const path = parsePath(text);
   if (path === null) return badPath(text, action);
-  // A path holds ASCII alone, so that its length is its bytes.
+  // A valid path is ASCII, so its length equals its size in bytes.
   if (path.length > bounds.pathBytesMax) return pathTooLong(text, bounds);
   return path;
 }
 
-/** What a path may begin with. `null`: it may. */
+/** Validates the prefix of a sequential file. Returns `null` if it is valid. */
 export function checkPrefix(text: string, bounds: ServerLimits): ClusterError | null {
-  // Whatever the revision will be, its digits are as many.
+  // The revision suffix has a fixed width, so any revision gives the same length.
   const path = sequencePath(text, 0);
   if (parsePath(path) === null) return badPath(text, 'create');
   return path.length > bounds.pathBytesMax ? pathTooLong(path, bounds) : null;
 }
 
 export function checkGlob(text: string, bounds: ServerLimits): Glob | ClusterError {
-  // Length first: matching costs pattern times path, and the pattern comes back in the message.
+  // Check the length first: matching costs pattern length times path length, and the error message
+  // echoes the pattern.
   if (text.length > bounds.pathBytesMax) return pathTooLong(text, bounds);
-  // These words are doozerd's; clients may look for them.
+  // This is the original doozerd's wording, which clients may match on.
   return compileGlob(text) ?? new ClusterError('ERR_BAD_GLOB', `invalid glob pattern: ${text}`);
 }
 
-/** `null`: it fits. */
+/** Returns `null` if the value is within the size limit. */
 export function checkBody(
   path: string,
   body: Uint8Array,

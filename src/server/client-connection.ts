@@ -14,7 +14,10 @@ import { audit } from './audit.ts';
 import type { Rights } from './rights.ts';
 import { denied, operatorNeeded, type Scope } from './scope.ts';
 
-/** Bounds a server keeps for each client. The defaults are `limits`; flags and tests may lower them. */
+/**
+ * The limits that a server enforces on clients. The defaults come from `limits`; flags and tests
+ * may lower them.
+ */
 export type ServerLimits = {
   readonly valueBytesMax: number;
   readonly pathBytesMax: number;
@@ -37,12 +40,12 @@ export const defaultServerLimits: ServerLimits = {
   scanSliceSteps: limits.scanSliceSteps,
 };
 
-/** A wait without an end of its own; it ends with its connection. */
+/** A wait that has no timeout and is abandoned when its connection closes. */
 export type Abandonable = { readonly abandon: () => void };
 
 /**
- * What a session is told when a request of its has an outcome. `R` is the session's own request,
- * handed back as it came, so that one object a request is enough: no closure, no promise.
+ * The callbacks that deliver a request's outcome to its session. `R` is the session's own request
+ * object, passed back unchanged, so a request needs no closure or promise.
  */
 export type Answerer<R> = {
   readonly client: ClientConnection;
@@ -59,23 +62,23 @@ export type Answerer<R> = {
   readonly threw: (request: R, error: unknown, effect: Effect) => void;
 };
 
-/** Waits and watches of all clients of a server together. */
+/** The total number of waits and watches across all clients of a server. */
 export type Waiting = { waits: number };
 
 export type ClientConnectionParts = {
   readonly rights: Rights;
-  /** Of the other side, without its port; empty: not known. */
+  /** The client's address without the port, or an empty string if it is unknown. */
   readonly address: string;
   readonly limits: ServerLimits;
-  /** Called when requests are taken again after `full`; it only schedules. */
+  /** Called when the connection is no longer `full`. It must only schedule work. */
   readonly room: () => void;
   readonly waiting: Waiting;
   readonly lane: Lane;
   readonly logger: Logger;
   readonly errors: InternalErrors;
-  /** Files whose changes the log tells of, besides those below `/ctl`. */
+  /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
   readonly audited: readonly Glob[];
-  /** See `Access`. */
+  /** See `Authenticator.subscribe`. */
   readonly follow: (
     rights: Rights,
     address: string,
@@ -83,7 +86,9 @@ export type ClientConnectionParts = {
   ) => Cancel;
 };
 
-/** One connection as the server sees it, whatever it speaks: its rights, what it waits for, its bounds. */
+/**
+ * The protocol-independent state of a client connection: its permissions, open waits and limits.
+ */
 export class ClientConnection {
   readonly limits: ServerLimits;
   readonly #parts: ClientConnectionParts;
@@ -91,9 +96,9 @@ export class ClientConnection {
   #rights: Rights;
   #author: Author;
   #unfollow: Cancel | null = null;
-  /** Set by the session: its rights are gone, and what waits is to end. */
+  /** Set by the session. Called when the client's permissions are revoked, to end its waits. */
   refused: (why: ClusterError) => void = () => {};
-  /** Requests that it has sent so far, without pings. */
+  /** The number of requests received so far, excluding pings. */
   asked = 0;
   #requests = 0;
   #stalled = false;
@@ -107,17 +112,17 @@ export class ClientConnection {
     this.#follow();
   }
 
-  /** As this client may see it. */
+  /** The node, filtered by this client's permissions. */
   get node(): ClientNode {
     return this.#rights.node;
   }
 
-  /** The node itself, for operators alone. */
+  /** The unrestricted node, or `null` if the client is not an operator. */
   get operated(): NodeHandle | null {
     return this.#rights.operator;
   }
 
-  /** Who asks here, as commands and leases name it. */
+  /** The client's identity, as recorded in commands and leases. */
   get author(): Author {
     return this.#author;
   }
@@ -139,12 +144,12 @@ export class ClientConnection {
     return this.#parts.audited;
   }
 
-  /** Tells the log what this client did. */
+  /** Writes an action of this client to the audit log. */
   audit(what: string, outcome = 'done'): void {
     audit(this.logger, this.#author, what, outcome);
   }
 
-  /** `null`: everything may be seen. */
+  /** The paths that the client may access, or `null` if it is unrestricted. */
   get scope(): Scope | null {
     return this.#rights.scope();
   }
@@ -153,24 +158,28 @@ export class ClientConnection {
     return this.#closed;
   }
 
-  /** No more requests for now: the connection is read no further. Waits do not count here, they have a bound of their own. */
+  /**
+   * True while the connection must not be read. Waits do not count, because they have a separate
+   * limit.
+   */
   get full(): boolean {
     return this.#stalled || this.#requests >= this.limits.requestsPerConnectionMax;
   }
 
-  /** Requests taken and not answered. */
+  /** The number of requests in flight. */
   get requests(): number {
     return this.#requests;
   }
 
-  /** Waits and watches that hang on this connection. */
+  /** The number of open waits and watches. */
   get waits(): number {
     return this.#waiting.size;
   }
 
   /**
-   * Why it may not; `null`: it may. `know`: who the members are, and how this node is; `read` and `write`: anywhere;
-   * `operate`: what only operators do.
+   * Returns the error if the client lacks this permission, otherwise `null`. `know` covers the
+   * member list and node status, `read` and `write` need access to at least one path, and `operate`
+   * is reserved for operators.
    */
   refusalTo(what: 'know' | 'read' | 'write' | 'operate'): ClusterError | null {
     const { name, refusal } = this.#rights;
@@ -183,8 +192,8 @@ export class ClientConnection {
   }
 
   /**
-   * Why this client may not write the file at `text`; `null`: it may, or only the path is invalid.
-   * Lets a caller reject a request before it reads the body.
+   * Returns the error if this client may not write the file at `text`. Returns `null` if it may, or
+   * if the path is merely invalid. Lets a caller reject a request before it reads the body.
    */
   refusalToWrite(text: string): ClusterError | null {
     const { scope } = this;
@@ -194,14 +203,20 @@ export class ClientConnection {
     return path === null ? null : scope.toDo({ kind: 'delete', path, guard: -1 });
   }
 
-  /** Why this client may take no keys at all. The node checks the space itself when it is proposed. */
+  /**
+   * Returns the error if this client may not take keys from any space. The specific space is
+   * checked when the command is proposed.
+   */
   refusalToTakeKeys(space: string): ClusterError | null {
     const why = this.refusalTo('know');
     if (why !== null || this.scope?.writes !== false) return why;
     return denied(`a right to write "${keysFolder}/${shown(space)}"`);
   }
 
-  /** Who is an operator stays one; of others the secret counts that was shown last. */
+  /**
+   * Replaces the client's permissions with those of its latest secret. An operator keeps its
+   * permissions.
+   */
   grant(rights: Rights): void {
     if (this.operated !== null) return;
     this.#rights = rights;
@@ -216,7 +231,7 @@ export class ClientConnection {
     });
   }
 
-  /** A request was taken that the node bounds in time. */
+  /** Counts a request as in flight. The node guarantees that it completes or times out. */
   begin(): void {
     this.#requests += 1;
   }
@@ -228,7 +243,7 @@ export class ClientConnection {
     if (wasFull && !this.full && !this.#closed) this.#parts.room();
   }
 
-  /** Nothing more is taken until `goOn`: what was asked last is to cost time. */
+  /** Stops accepting requests until `unstall`, to throttle the client. */
   stall(): void {
     assert(!this.#stalled, 'nothing is taken while a client is stalled');
     this.#stalled = true;
@@ -239,7 +254,7 @@ export class ClientConnection {
     if (!this.full && !this.#closed) this.#parts.room();
   }
 
-  /** Whether one more wait may hang here; if so it does, until `release`. */
+  /** Registers a wait until `release` is called. Returns false if a limit on waits is reached. */
   hold(wait: Abandonable): boolean {
     if (this.#waiting.size >= this.limits.watchersPerConnectionMax) return false;
     if (this.#parts.waiting.waits >= this.limits.watchersMax) return false;
@@ -253,7 +268,10 @@ export class ClientConnection {
     if (this.#waiting.delete(wait)) this.#parts.waiting.waits -= 1;
   }
 
-  /** The connection is gone: no wait stays behind. What was proposed goes on; nobody hears of it. */
+  /**
+   * Abandons all waits. Writes that were already proposed continue, but their responses are
+   * discarded.
+   */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;

@@ -2,56 +2,65 @@ import { limits } from '../base/index.ts';
 import type { Clock } from '../ports/index.ts';
 import type { ClientConnection } from './client-connection.ts';
 
-/** What carries a client's bytes: a WebSocket, a TCP socket, or what the simulator makes up. */
+/** A client's transport: a WebSocket, a TCP socket or a simulated connection. */
 export type Wire = {
-  /** Of the other end. */
+  /** The remote address. */
   readonly address: string | undefined;
-  /** Bytes that were sent and have not left. */
+  /** The number of bytes in the send buffer. */
   readonly unsentBytes: number;
-  /** Its owner says `drained` once there is room again. */
+  /**
+   * True while the send buffer is full. The transport's owner calls `drained` once it has space
+   * again.
+   */
   readonly isFull: boolean;
   readonly isClosed: boolean;
   readonly isPaused: () => boolean;
   readonly send: (bytes: Uint8Array) => void;
   readonly pause: () => void;
   readonly resume: () => void;
-  /** After what was sent. Code and reason as in RFC 6455, where the wire can say them. */
+  /**
+   * Closes after flushing the send buffer. The code and reason follow RFC 6455, if the transport
+   * supports them.
+   */
   readonly close: (code: number, reason: string) => void;
-  /** At once; what has not left is lost. */
+  /** Closes immediately and discards the send buffer. */
   readonly cut: () => void;
 };
 
-/** What whoever serves a connection knows of it, for operators who look. */
+/** The details of a connection that are shown to operators. */
 export type Use = {
   readonly protocol: 'doozer' | 'native' | 'http';
-  /** `null`: it has not said who it is. */
+  /** `null` until the client has identified itself. */
   readonly client: ClientConnection | null;
-  /** What the program calls itself; empty: it does not say. */
+  /** The name that the client reports for itself, or an empty string. */
   readonly program: string;
   readonly requests: number;
   readonly unsentBytes: number;
 };
 
-/** One client's connection, whichever protocol it speaks. Whoever owns the wire tells it what happens there. */
+/**
+ * A client connection of either protocol. The transport's owner forwards its events to these
+ * methods.
+ */
 export type Connection = {
   readonly use: Use;
   readonly received: (bytes: Uint8Array) => void;
   readonly drained: () => void;
   readonly closed: () => void;
-  /** Every request that was taken is answered, and the answer has left. */
+  /** True if every accepted request has a response and all responses have been sent. */
   readonly idle: boolean;
-  /** Reads nothing more. */
+  /** Stops reading requests. */
   readonly quiesce: () => void;
-  /** Waits end here; what was written still leaves. */
+  /** Ends all waits and closes after flushing buffered output. */
   readonly end: () => void;
 };
 
-/** How often somebody who stops looks whether everything was answered. */
+/** The polling interval while connections drain. */
 const lookMs = 5;
 
 /**
- * Lets what was asked be answered, within `limits.drainMs`, and closes. Waits are not waited for: they go with their
- * connection. Resolves when `isOver` says so, or too much time has passed.
+ * Gives in-flight requests up to `limits.drainMs` to complete, then closes the connections. Open
+ * waits do not delay this. Resolves when `isClosed` returns true or `limits.farewellMs` has passed.
  */
 export async function endAll(
   open: () => Iterable<Pick<Connection, 'idle' | 'quiesce' | 'end'>>,

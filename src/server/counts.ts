@@ -4,7 +4,7 @@ import { doozerVerbs } from '../protocol/doozer/index.ts';
 export type NativeVerb = NativeRequest['kind'];
 export type DoozerVerb = keyof typeof doozerVerbs | 'other';
 
-/** What the clients of a server asked for so far, by protocol and verb. To count one is one addition. */
+/** Counts a server's requests by protocol and verb. */
 export class RequestCounts {
   readonly native: { [Verb in NativeVerb]?: number } = {};
   readonly #doozer = new Map<number, number>();
@@ -13,7 +13,7 @@ export class RequestCounts {
     this.native[verb] = (this.native[verb] ?? 0) + 1;
   }
 
-  /** Verbs that do not exist count as one. */
+  /** All unknown verbs share one counter. */
   countDoozer(verb: number | null): void {
     const known = verb !== null && knownVerbs.has(verb) ? verb : -1;
     this.#doozer.set(known, (this.#doozer.get(known) ?? 0) + 1);

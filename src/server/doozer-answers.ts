@@ -10,8 +10,8 @@ import type { Event, File, Stat } from '../tree/index.ts';
 import { type DoozerRefusal, doozerErrorOf } from './doozer-errors.ts';
 
 /*
- * The answers of doozer's protocol, by what they hold. Each repeats the request's tag; an absent one
- * stays absent. Fields that are zero or empty are there all the same where doozerd sends them.
+ * Constructors for legacy protocol responses. Each echoes the request's tag, or omits it if the
+ * request had none. Zero and empty fields are included wherever the original doozerd sends them.
  */
 
 type Tag = number | null;
@@ -30,7 +30,7 @@ export const valueIs = (tag: Tag, value: Uint8Array): DoozerResponse => ({
   value,
 });
 
-/** GET. A missing file is no error: revision 0 and a value that is there, and empty. */
+/** The response to GET. A missing file is not an error: it has revision 0 and an empty value. */
 export const fileIs = (tag: Tag, file: File | null): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
@@ -38,7 +38,10 @@ export const fileIs = (tag: Tag, file: File | null): DoozerResponse => ({
   value: file === null ? noBytes : file.body,
 });
 
-/** STAT. A directory's revision is -2; what is not there has length and revision 0, and no error. */
+/**
+ * The response to STAT. A directory has revision -2. A missing path is not an error: its length and
+ * revision are 0.
+ */
 export function statIs(tag: Tag, stat: Stat): DoozerResponse {
   switch (stat.kind) {
     case 'file':
@@ -52,14 +55,14 @@ export function statIs(tag: Tag, stat: Stat): DoozerResponse {
 
 const directoryRev = -2;
 
-/** GETDIR. */
+/** The response to GETDIR. */
 export const nameIs = (tag: Tag, name: string): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
   path: name,
 });
 
-/** WALK. */
+/** The response to WALK. */
 export const matchIs = (tag: Tag, path: string, file: File): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,
@@ -69,7 +72,7 @@ export const matchIs = (tag: Tag, path: string, file: File): DoozerResponse => (
   value: file.body,
 });
 
-/** WAIT. */
+/** The response to WAIT. */
 export const eventIs = (tag: Tag, event: Event): DoozerResponse => ({
   ...emptyDoozerResponse,
   tag,

@@ -18,14 +18,14 @@ export type DoozerConnectionParts = {
   readonly server: Pick<Server, 'openDoozer' | 'errors'>;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Other than the usual, for tests. */
+  /** Overrides the default limit in tests. */
   readonly unsentBytesMax?: number | undefined;
-  /** Both are shared with all other connections. */
+  /** Both budgets are shared by all connections. */
   readonly unsent: Unsent;
   readonly unfinished: Unfinished;
 };
 
-/** A client of 2011: frames in, frames out. */
+/** Handles framing and flow control for a legacy client's connection. */
 export class DoozerConnection implements Connection {
   readonly #wire: Wire;
   readonly #logger: Logger;
@@ -98,13 +98,16 @@ export class DoozerConnection implements Connection {
     }
   }
 
-  /** The client has closed its side, as some do once they have asked. It gets its answers, and no WAIT keeps it. */
+  /**
+   * Handles a half-close, which some clients send after their last request. Pending responses are
+   * still sent, but an open WAIT does not keep the connection alive.
+   */
   finished(): void {
     this.#isFinished = true;
     this.#endSoon();
   }
 
-  /** A microtask: behind the write of what this turn answers. */
+  /** Uses a microtask so that the responses of the current iteration are written first. */
   #endSoon(): void {
     void Promise.resolve().then(() => {
       const isAnswered = this.#session.client.requests === 0 && this.#responses.waiting === 0;
@@ -122,10 +125,10 @@ export class DoozerConnection implements Connection {
     this.#wire.pause();
   }
 
-  /** Waits end here; what was written still leaves. */
+  /** Ends all waits and closes after flushing buffered output. */
   end(): void {
     this.closed();
-    // What still comes is thrown away; unread, it would hide that the other side closed too.
+    // Read and discard further input; otherwise the client's close would go unnoticed.
     this.#wire.resume();
     this.#wire.close(closeCodes.goingAway, 'the node stops');
   }
@@ -150,7 +153,7 @@ export class DoozerConnection implements Connection {
     } catch (error) {
       this.#threw(error);
     }
-    // What came last may be a WAIT, which has no answer yet.
+    // The last request may be a WAIT, which produces no response yet.
     if (this.#isFinished) this.#endSoon();
   }
 
@@ -160,7 +163,7 @@ export class DoozerConnection implements Connection {
     this.#drop('internal error');
   }
 
-  /** Closes without a reply, as doozerd does; answers on their way are lost. */
+  /** Closes without a response, as the original doozerd does. Unsent responses are lost. */
   #drop(reason: string): void {
     this.#logger.debug({ reason }, 'doozer connection closed');
     this.#half.close();
@@ -171,9 +174,9 @@ export class DoozerConnection implements Connection {
 }
 
 /**
- * One write, of one buffer, with every frame whole in it. Some clients of 2011 read header and body
- * with one `recv` each, so a frame must not be cut; and a system call a frame would cost more than
- * the frame.
+ * Sends whole frames in a single write. Some legacy clients read the header and the body with one
+ * `recv` each, so a frame must not be split, and one system call per frame would cost more than
+ * encoding it.
  */
 function writeFrames(
   wire: Wire,

@@ -1,7 +1,7 @@
 import type { ClusterError, ErrorCode } from '../base/index.ts';
 import { type DoozerError, doozerErrors } from '../protocol/doozer/index.ts';
 
-/** What a doozer client is told of each of our errors. `detail` goes with OTHER and with nothing else. */
+/** Maps each error code to a legacy protocol error. Only OTHER carries a `detail`. */
 const table = {
   ERR_NOT_LEADER: { name: 'OTHER', detail: 'no leader' },
   ERR_NO_LEADER: { name: 'OTHER', detail: 'no quorum' },
@@ -47,7 +47,7 @@ const table = {
 } as const satisfies Record<
   ErrorCode,
   | { readonly name: Exclude<DoozerError, 'OTHER'> }
-  /** `detail` stands before the error's own words; empty: those alone. */
+  /** `detail` is prefixed to the error's message. If it is empty, the message is sent alone. */
   | { readonly name: 'OTHER'; readonly detail: string }
 >;
 
@@ -57,12 +57,15 @@ export type DoozerRefusal = { readonly code: number; readonly detail: string | n
 export const doozerErrorOf = (error: ClusterError): DoozerRefusal =>
   doozerErrorFor(error.code, error.message);
 
-/** The same for a reply of the tree, which is no thrown error. */
+/**
+ * Like `toLegacyError`, but for a rejection by the tree, which is a reply rather than a
+ * `ClusterError`.
+ */
 export function doozerErrorFor(code: ErrorCode, words: string): DoozerRefusal {
   const row: { readonly name: DoozerError; readonly detail?: string } = table[code];
   const { name, detail } = row;
   if (detail === undefined) return { code: doozerErrors[name], detail: null };
-  // Some of our errors say it first themselves.
+  // Some messages already start with the prefix.
   const says = detail === '' || words.toLowerCase().startsWith(detail);
   const text = says ? `${detail}${words.slice(detail.length)}` : `${detail}: ${words}`;
   return { code: doozerErrors[name], detail: text };

@@ -6,12 +6,13 @@ import type { ClientConnection } from './client-connection.ts';
 import { failed, revIs } from './doozer-answers.ts';
 import type { Ordered, Place } from './ordered.ts';
 
-/** Without a quorum REV still answers; these say that there is none. */
+/** The errors that indicate a lost quorum. REV still responds after these. */
 const noQuorum: readonly ErrorCode[] = ['ERR_NO_LEADER', 'ERR_NOT_LEADER', 'ERR_TIMEOUT'];
 
 /**
- * A REV behind its read barrier. When the node's time bound passes without a quorum it answers with
- * the revision this node has: doozer's clients begin every read with REV and know no other way out.
+ * A REV request that is waiting for its read barrier. If the barrier fails for lack of a quorum, it
+ * responds with the local revision, because legacy clients start every read with REV and have no
+ * fallback.
  */
 export class PendingRev implements ViewWaiter {
   readonly #client: ClientConnection;

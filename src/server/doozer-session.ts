@@ -27,13 +27,15 @@ import { awaitEvent, isLatest, look, propose } from './pending.ts';
 import { ReadQueue } from './read-queue.ts';
 import { denied } from './scope.ts';
 
-/** Where a connection takes a session's answers. It never comes back into the session from there. */
+/** Receives a session's responses. Its callbacks must not re-enter the session. */
 export type DoozerSink = {
-  /** `pinBytes`: what the answer alone keeps in memory; see `ResponseQueue`. */
+  /** `pinBytes` is the memory that only this response retains; see `ResponseQueue`. */
   readonly answer: (response: DoozerResponse, pinBytes: number) => void;
-  /** Closes the connection, so that the client goes to another node; what is unanswered stays so. */
+  /**
+   * Closes the connection so that the client tries another node. Pending requests get no response.
+   */
   readonly drop: (reason: string) => void;
-  /** See `Answerer.waiting`. */
+  /** See `Responder.waiting`. */
   readonly waiting?: () => void;
 };
 
@@ -43,17 +45,18 @@ export type DoozerSessionParts = {
   readonly cursors: Cursors;
   readonly requests: RequestCounts;
   readonly clock: Clock;
-  /** Of the other side; how fast it may guess a secret is counted by it. */
+  /** The client's address, used to throttle failed authentication attempts. */
   readonly address: string;
   readonly sink: DoozerSink;
 };
 
 /**
- * One connection that speaks the protocol of 2011. Requests are taken in order; REV, SELF, ACCESS
- * and refused arguments are answered in order, everything else when it is ready.
+ * Handles the requests of one legacy protocol connection, in order of arrival. Responses to REV,
+ * SELF, ACCESS and invalid arguments are sent in request order; all others are sent as soon as they
+ * are ready.
  *
- * For each verb the order of checks is: right, required fields, glob or path, the operation. (READONLY
- * is never said: every node takes writes and forwards them.)
+ * Each verb checks permission, then required fields, then the glob or path, before it runs.
+ * READONLY is never returned, because every node accepts writes and forwards them.
  */
 export class DoozerSession implements Answerer<DoozerRequest> {
   readonly client: ClientConnection;
@@ -65,7 +68,7 @@ export class DoozerSession implements Answerer<DoozerRequest> {
   readonly #requests: RequestCounts;
   readonly #ordered: Ordered<DoozerResponse>;
   readonly #cancelDiverged: Cancel;
-  /** The answer to a wrong secret, which waits. */
+  /** The timer that delays the response to a wrong secret. */
   #refusal: Timer | null = null;
 
   constructor(parts: DoozerSessionParts) {
@@ -100,7 +103,7 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     try {
       this.#dispatch(request);
     } catch (error) {
-      // From its proposal on, a write reports its own exceptions.
+      // No effect yet: once a write is proposed, it reports its own exceptions.
       this.threw(request, error, 'none');
     }
   }
@@ -137,7 +140,7 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     }
   }
 
-  /** The connection is gone, and all its waits with it. */
+  /** Releases the session and its waits after the connection has closed. */
   close(): void {
     this.#cancelDiverged();
     this.#refusal?.cancel();
@@ -145,13 +148,15 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     this.#reads.cancel();
   }
 
-  /** A client of 2011 takes an error for the cluster's answer; a closed connection sends it elsewhere. */
+  /**
+   * A legacy client treats any error as final, whereas a closed connection makes it try another
+   * node.
+   */
   #drop(): void {
     if (!this.client.closed) this.#sink.drop('the state of this node is condemned');
   }
 
-  // -------------------------------------------------------------------------------------------
-  // Requests: what is checked, and in which order
+  // Requests
 
   #get(request: DoozerRequest): void {
     if (!this.#may(request, 'read')) return;
@@ -194,7 +199,7 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     else this.#inOrder(failed(request.tag, hidden));
   }
 
-  /** Why it may not be told what it asks for; `null`: it may. */
+  /** Returns the error if the client may not read the requested path or glob, otherwise `null`. */
   #toSee({ verb, path }: DoozerRequest): ClusterError | null {
     const isGlob = verb === doozerVerbs.WALK || verb === doozerVerbs.WAIT;
     return this.client.scope?.toSee(isGlob ? 'matches' : 'place', path ?? '') ?? null;
@@ -244,13 +249,16 @@ export class DoozerSession implements Answerer<DoozerRequest> {
       case 'wrong':
         return this.#refuseLate(request, verdict.afterMs);
       case 'right':
-        // What comes without a secret it has.
+        // An empty secret grants nothing beyond what the client already has.
         if (given.length > 0) this.client.grant(verdict.rights);
         return this.#inOrder(done(request.tag));
     }
   }
 
-  /** Departs from doozerd: a wrong secret costs time, in which its connection gets nothing else done. */
+  /**
+   * Unlike the original doozerd, this delays the response to a wrong secret and stalls the
+   * connection meanwhile.
+   */
   #refuseLate(request: DoozerRequest, afterMs: number): void {
     if (afterMs === 0) return this.#inOrder(failed(request.tag, denied()));
     this.client.begin();
@@ -266,7 +274,7 @@ export class DoozerSession implements Answerer<DoozerRequest> {
   #may(request: DoozerRequest, what: 'read' | 'write'): boolean {
     const why = this.client.refusalTo(what);
     if (why === null) return true;
-    // Another node may know more.
+    // The error is specific to this node, so make the client try another.
     if (why.retry === 'same') this.#sink.drop(why.message);
     else this.#inOrder(failed(request.tag, why));
     return false;
@@ -276,8 +284,7 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     this.#inOrder(refusedWith(request.tag, 'MISSING_ARG'));
   }
 
-  // -------------------------------------------------------------------------------------------
-  // Answers
+  // Responses
 
   wrote(request: DoozerRequest, reply: Reply): void {
     this.#sink.answer(wroteAnswer(request, reply), 0);
@@ -315,13 +322,16 @@ export class DoozerSession implements Answerer<DoozerRequest> {
     errors.guard('doozer', what, respond, () => this.#sink.drop('internal error'));
   }
 
-  /** At once, or behind the REVs that came before and still wait for their barrier. */
+  /**
+   * Responds immediately, or after earlier REV requests that are still waiting for their read
+   * barrier.
+   */
   #inOrder(response: DoozerResponse): void {
     if (this.#ordered.empty) {
       this.#sink.answer(response, 0);
       return;
     }
-    // Counts as in flight while it waits, so that what waits is bounded.
+    // A queued response counts as in flight, which bounds the queue.
     this.client.begin();
     this.#ordered.take(response);
   }

@@ -10,14 +10,14 @@ type FeedRequest = Extract<NativeRequest, { readonly kind: 'entries' | 'state' }
 
 export type FeedReadersParts = {
   readonly client: ClientConnection;
-  /** Of the native protocol on this connection. */
+  /** The connection's native protocol version. */
   readonly version: number;
   readonly replicas: Replicas;
   readonly clock: Clock;
   readonly lane: Lane;
-  /** False while the connection has enough unsent bytes. */
+  /** Returns false while the connection's send buffer is full. */
   readonly room: () => boolean;
-  /** `cancel` is to find it, until `over`. */
+  /** Registers the request so that it can be cancelled, until `over` is called. */
   readonly keep: (request: NativeRequest, wait: Abandonable) => void;
   readonly over: (request: NativeRequest) => void;
   readonly answer: (reply: NativeReply, pinBytes: number) => void;
@@ -25,10 +25,13 @@ export type FeedReadersParts = {
   readonly threw: (request: NativeRequest, error: unknown) => void;
 };
 
-/** Replicas that read here, each by its connection: nothing is known of one that is gone. */
+/**
+ * The replicas that read from this node, by connection. An entry is removed when its connection
+ * closes.
+ */
 export type Replicas = Map<ClientConnection, ReplicaReader>;
 
-/** What one connection reads of this node's log and snapshots. */
+/** Tracks one connection's open reads of this node's log and snapshots. */
 export class FeedReaders {
   readonly #parts: FeedReadersParts;
   readonly #readers = new Map<number, LogReader | StateStream>();
@@ -68,7 +71,7 @@ export class FeedReaders {
     else reader.start().catch(of.threw);
   }
 
-  /** The reader takes `more` pieces. */
+  /** Allows the snapshot stream with this tag to send `more` further chunks. */
   credit(tag: number, more: number): void {
     const reader = this.#readers.get(tag);
     if (reader instanceof StateStream) reader.credit(more);
@@ -78,7 +81,7 @@ export class FeedReaders {
     this.#parts.replicas.delete(this.#parts.client);
   }
 
-  /** The connection has room again. */
+  /** Resumes all readers after the send buffer has drained. */
   resume(): void {
     for (const reader of this.#readers.values()) reader.resume();
   }

@@ -15,7 +15,10 @@ import { type MemberHealth, type NodeHealth, nativeProtocol } from '../protocol/
 import { children, fileAt, newestVersion, type WholeView } from '../tree/index.ts';
 import type { Replicas } from './feed-readers.ts';
 
-/** What `health` answers with. Without a host (nothing of this process is known) it says so. */
+/**
+ * Builds the response to a `health` request. Without a host, the process-level fields are empty or
+ * have defaults.
+ */
 export function healthOf(
   node: NodeHandle,
   host: Host | null,
@@ -54,7 +57,7 @@ export function healthOf(
   };
 }
 
-/** How the cluster is, as its leader knows it; `null`: this node does not lead. */
+/** Evaluates the cluster's health. Returns `null` if this node is not the leader. */
 export function judgementOf(node: NodeHandle, host: Host | null): Judgement | null {
   const { id, peers, raft } = node.status();
   if (raft.role !== 'leader') return null;
@@ -67,7 +70,9 @@ export function judgementOf(node: NodeHandle, host: Host | null): Judgement | nu
   });
 }
 
-/** Why there is no link with a peer; its address stands beside it. */
+/**
+ * Returns the peer's connection error without the peer's address, which callers print separately.
+ */
 export const troubleOf = ({ address, trouble }: PeerStatus): string | null =>
   trouble?.replace(` ${address}`, '') ?? null;
 
@@ -76,7 +81,7 @@ const rounded = (ms: number | null | undefined): number | null =>
 
 const wordsMax = 1000;
 
-/** An answer has a bound, whatever stands in an alarm. */
+/** Truncates an alarm's texts to bound the size of the response. */
 const shortened = ({ name, cause, next }: Alarm): Alarm => ({
   name,
   cause: cause.slice(0, wordsMax),
@@ -88,7 +93,10 @@ export type Slots = {
   readonly empty: readonly string[];
 };
 
-/** Slots as this node's tree has them, as many as there may be voters; clients may make more. */
+/**
+ * Reads the slots from this node's tree. Stops at `limits.membersMax`, because clients can create
+ * any number of slot files.
+ */
 export function slotsOf(view: WholeView): Slots {
   const holders = new Map<string, string>();
   const empty: string[] = [];
@@ -122,7 +130,7 @@ function membersHealth(
       part: partOf(id),
       slot: holders.get(id) ?? null,
       silentMs: isThis ? 0 : rounded(peer?.silentMs),
-      // 0: not heard in this term.
+      // 0 means that the follower has not responded in this term.
       matchedIndex: isThis ? status.raft.last.index : follower?.matched || null,
       behindMs: isThis ? 0 : rounded(peer?.behindMs),
       flow: follower?.mode ?? null,

@@ -1,3 +1,10 @@
+// Request handling for the native and legacy client protocols: authentication, permissions, limits,
+// reads, writes and watches. The module does no I/O: a listener wraps each transport in a
+// `NativeConnection` or `LegacyConnection`, which opens a session on the `Server`.
+//
+// Clients other than operators reach the node only through `AuthorizedNode`. The requests, waits
+// and buffered bytes of each connection are bounded (invariant N3). An unexpected exception fails
+// one request or connection, never the node.
 export type { Secrets } from './access.ts';
 export { AlarmWatch } from './alarm-watch.ts';
 export type { ServerLimits } from './client-connection.ts';

@@ -4,14 +4,14 @@ import { accessFolder, childOf, seenFolder } from '../paths/index.ts';
 import { timeText } from '../protocol/client/index.ts';
 import { formatSeen, type LastSeen, msOf, parseSeen } from '../protocol/index.ts';
 
-/** A client that has just been there. `isOld`: its secret is not the newest of its name. */
+/** A client that was just active. `isOld` is true if it used an older secret of its account. */
 export type ClientSeen = {
   readonly name: string;
   readonly address: string;
   readonly isOld: boolean;
 };
 
-/** Writes down in the tree that a client with a name was seen, unless that was done lately by this node or another. */
+/** Records in the tree when a named client was last seen, unless any node has done so recently. */
 export function noteSeen(
   node: NodeHandle,
   { name, address, isOld }: ClientSeen,
@@ -28,20 +28,21 @@ export function noteSeen(
       kind: 'transaction',
       compares: [
         { kind: 'exists', path: childOf(accessFolder, name), exists: true },
-        // Of several nodes that have just seen it, one says so.
+        // If several nodes saw the client at the same time, only one write succeeds.
         { kind: 'changed', path, relation: 'equal', revision: before?.changed ?? 0 },
       ],
       ifTrue: [{ kind: 'set', path, body: utf8(body), guard: -1 }],
       ifFalse: [],
     },
-    // If it is not done, it is tried again.
+    // Failures are ignored, because the next poll retries.
     { applied: () => {}, failed: () => {} },
   );
 }
 
 function isNoted({ at, old }: LastSeen, isOld: boolean, wallMs: number): boolean {
   const isWithin = (ms: number, noted: string) => Math.abs(wallMs - msOf(noted)) < ms;
-  // Somebody waits for the end of an old secret, and for the first use of the new one.
+  // During a rotation, operators watch for the last use of the old secret and the first use of the
+  // new one.
   if (isOld) return old !== null && isWithin(limits.accessOldSeenMs, old.at);
   return isWithin(limits.accessSeenMs, at) && at !== old?.at;
 }

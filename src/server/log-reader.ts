@@ -7,30 +7,31 @@ import { knowsRules } from './releases.ts';
 
 export type LogReaderParts = {
   readonly node: NodeHandle;
-  /** Of the native protocol on this connection. */
+  /** The connection's native protocol version. */
   readonly version: number;
   readonly clock: Clock;
   readonly lane: Lane;
   readonly request: Extract<NativeRequest, { readonly kind: 'entries' }>;
-  /** The answer, and how many bytes it alone keeps in memory. */
+  /** `pinBytes` is the memory that only this reply retains. */
   readonly answer: (reply: NativeReply, pinBytes: number) => void;
   readonly refuse: (error: ClusterError) => void;
   /** Fails the request after an unexpected exception. */
   readonly threw: (error: unknown) => void;
-  /** False while the connection has enough unsent bytes. */
+  /** Returns false while the connection's send buffer is full. */
   readonly room: () => boolean;
-  /** Called once, however it ends, and before the answer. */
+  /** Called exactly once when the request ends, before any response is sent. */
   readonly ended: () => void;
 };
 
 /**
- * One question for what follows in the log. It is answered once: with entries as soon as there are any and the
- * connection has room for them, or without when the time is up. Entries are looked up only then.
+ * A long poll for the log entries after a given position. It responds once: with entries as soon as
+ * some exist and the send buffer has space, or with none on timeout. Entries are read only when
+ * they can be sent.
  */
 export class LogReader implements Abandonable, Task {
   readonly #parts: LogReaderParts;
   #timer: Timer | null = null;
-  /** What it waits for besides its turn. */
+  /** What the reader is blocked on, other than its lane: buffer space or new entries. */
   #waitsFor: 'room' | 'news' | null = null;
   #cancelNews: Cancel | null = null;
   #isLate = false;
@@ -49,7 +50,7 @@ export class LogReader implements Abandonable, Task {
     lane.start(this);
   }
 
-  /** The connection may have room again. */
+  /** Called when the send buffer may have space again. */
   resume(): void {
     if (this.#waitsFor !== 'room') return;
     this.#waitsFor = null;
@@ -65,7 +66,7 @@ export class LogReader implements Abandonable, Task {
     this.#parts.ended();
   }
 
-  /** Only for the lane. One read of the log counts as a whole slice. */
+  /** Called only by the lane. One read of the log counts as a whole slice. */
   slice(slice: Slice): boolean {
     this.#guard(() => this.#read());
     slice.spend(limits.scanSliceSteps);
@@ -128,7 +129,10 @@ export class LogReader implements Abandonable, Task {
   }
 }
 
-/** Such a replica would compute another state, and compares no digests across behaviour versions to notice. */
+/**
+ * An outdated replica would compute a different state and not notice, because digests are not
+ * compared across behaviour versions.
+ */
 const replicaTooOld = (): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',

@@ -13,33 +13,37 @@ export type NamesParts = {
   readonly node: NodeHandle;
   readonly clock: Pick<Clock, 'now'>;
   readonly errors: InternalErrors;
-  /** Of a text, in hexadecimal digits. Absent: no secret has a name. */
+  /**
+   * Returns the SHA-256 hash of a string in hexadecimal. If absent, client accounts are disabled.
+   */
   readonly sha256?: ((text: string) => string) | undefined;
-  /** Since 1970. Absent: nobody notes when a client was seen. */
+  /** Returns the Unix time in milliseconds. If absent, last-seen times are not recorded. */
   readonly wallMs?: (() => number) | undefined;
 };
 
 /**
- * The clients that have a secret of their own, as this node's tree has them. There are none by rules before
- * `authorsVersion`: members of earlier releases do not know them, and leases belong to nobody.
+ * The client accounts (named clients with their own secrets) stored in this node's tree. Accounts
+ * are ignored before behaviour version `authorsVersion`, because older members do not support them
+ * and leases have no owner.
  */
 export class Names {
   readonly #parts: NamesParts;
-  /** Of each secret that was shown and may still count. */
+  /** Caches the permissions of each secret that was presented and may still be valid. */
   readonly #shown = new Map<string, NamedRights>();
   #directories: View['directories'] | null = null;
   #hasFolder = false;
-  /** When this node was known to have heard of a leader. */
+  /** The latest time at which this node is known to have had contact with a leader. */
   #heardMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: NamesParts) {
     this.#parts = parts;
   }
 
-  /** From the first name on who shows no secret has no right. */
+  /** True if at least one account exists. Anonymous clients then have no permissions. */
   get any(): boolean {
     const { behaviourVersion, directories } = this.#parts.node.view();
-    // Asked with each request of who shows no secret; few of them make or remove a directory.
+    // Cached because this runs on every anonymous request, and few writes create or remove a
+    // directory.
     if (directories !== this.#directories) {
       this.#directories = directories;
       this.#hasFolder = directories.has(accessFolder);
@@ -47,7 +51,9 @@ export class Names {
     return this.#hasFolder && behaviourVersion >= authorsVersion;
   }
 
-  /** Names may have gone that this node knows. */
+  /**
+   * True if this node has been without a leader for so long that it may have missed a revocation.
+   */
   get isStale(): boolean {
     const { clock, node } = this.#parts;
     const nowMs = clock.now();
@@ -56,7 +62,10 @@ export class Names {
     return nowMs - this.#heardMs > limits.accessQuietMs;
   }
 
-  /** The rights that come with a secret; an error: who knows? `null`: none. */
+  /**
+   * Returns the permissions for a secret, `null` if the secret is wrong, or an error if this node
+   * is too stale to tell.
+   */
   rightsOf(secret: Uint8Array): Rights | ClusterError | null {
     const { sha256, node } = this.#parts;
     const text = decodeText(secret);
@@ -69,7 +78,7 @@ export class Names {
     return hash === undefined ? null : this.#rights(name, hash);
   }
 
-  /** Where who goes by `name` may read and write, as far as this node knows. */
+  /** Returns the paths that the account may read and write, according to this node's tree. */
   scopeOf(name: string): Scope {
     const file = this.#parts.node.view().files.get(fileOf(name));
     const entry = file === undefined ? null : entryIn(name, file, this.#parts);
@@ -87,14 +96,17 @@ export class Names {
   }
 }
 
-/** What there has to be before clients can have secrets of their own; `null`: nothing. */
+/** Returns the unmet prerequisite for managing client accounts, or `null` if there is none. */
 export function lackingForNames(node: NodeHandle, { name }: Author): string | null {
-  // With the first name all others lose their rights: who else could take that back?
+  // The first account revokes anonymous access, so only an operator with the secret could undo it.
   if (name === '') return 'DOOZER_RWSECRET, set on all nodes';
   return node.view().behaviourVersion < authorsVersion ? '`doozer finish-upgrade` first' : null;
 }
 
-/** What is written there about a name at any moment: a change counts from when this node has applied it. */
+/**
+ * The permissions of one account secret. They are read from the tree, so a change takes effect as
+ * soon as this node applies it.
+ */
 class NamedRights implements Rights {
   readonly name: string;
   readonly operator = null;
@@ -106,7 +118,7 @@ class NamedRights implements Rights {
   #file: File | undefined;
   #scope: Scope = nothing;
   #address = '';
-  /** The newest secret is another. */
+  /** True if the account has a newer secret. */
   #isOld = false;
   #seenAgainMs = Number.NEGATIVE_INFINITY;
 

@@ -19,24 +19,27 @@ import type {
 import type { Authorship, Event, OperationResult, Reply } from '../tree/index.ts';
 import type { WriteRequest } from './native-writes.ts';
 
-/** What a node says of itself that its handle does not know. */
+/** Information about a node that its `NodeHandle` does not have. */
 export type About = {
   readonly address: () => string;
   readonly version: string;
-  /** The process; absent where there is none to speak of. */
+  /** The process that hosts the node, if there is one. */
   readonly host?: Host;
-  /** Nodes linked with this one that know only the old secret. Absent: none. */
+  /** Returns the connected peers that have only the old secret. */
   readonly oldSecretPeers?: () => readonly { readonly id: string; readonly address: string }[];
-  /** Whether it belongs to a cluster, and with whom it would found one. Absent: it does. */
+  /**
+   * Returns whether the node belongs to a cluster, and the seeds with which it would bootstrap one.
+   * If absent, the node belongs to a cluster.
+   */
   readonly home?: () => { readonly belongs: boolean; readonly seeds: readonly string[] };
 };
 
-/** The tag of what no request asked for. */
+/** The tag of unsolicited messages. */
 export const unasked = 0;
 
 type ErrorReply = Extract<NativeReply, { readonly kind: 'error' }>;
 
-/** The answer to a write that was committed. */
+/** Builds the reply to a committed write. */
 export function wroteReply(request: WriteRequest, reply: Reply): NativeReply {
   const { tag } = request;
   const { revision } = reply;
@@ -68,8 +71,8 @@ export function wroteReply(request: WriteRequest, reply: Reply): NativeReply {
 }
 
 /**
- * What the tree answers to each request that it does. Only the answer to an earlier request of the session
- * can be of another kind: its client has given one number to two.
+ * The kind of reply that the tree returns for each successful request. Any other kind is the cached
+ * reply to an earlier request, which means that the client reused a request number.
  */
 const kindOfReply = {
   set: 'applied',
@@ -83,7 +86,10 @@ const kindOfReply = {
   keys: 'keys',
 } as const satisfies Record<WriteRequest['kind'], Reply['kind']>;
 
-/** The effect is the code's: a refusal does nothing, but who lost a session cannot know what it did before. */
+/**
+ * The effect depends on the code: a rejected write changes nothing, but after a lost session the
+ * outcome of an earlier attempt is unknown.
+ */
 const refusedReply = (
   tag: number,
   code: ErrorCode,
@@ -107,7 +113,10 @@ function resultOf(result: OperationResult): NativeResult {
   return { kind: 'read', file: { body, created, revision: changed, lease } };
 }
 
-/** `error` with what helps the client to go on: where the leader is, how far history reaches back. */
+/**
+ * Builds an error reply with the hints that a client needs to recover: the leader's address or the
+ * oldest retained revision.
+ */
 export const errorReply = (node: ClientNode, tag: number, error: ClusterError): ErrorReply => ({
   kind: 'error',
   tag,
@@ -130,7 +139,7 @@ export const compactedReply = (tag: number, asked: Revision, oldest: Revision): 
   revision: null,
 });
 
-/** As applied: what only stands in a log may be overruled. */
+/** Reports the applied membership, because an uncommitted one may still be overwritten. */
 export const membersReply = (tag: number, status: NodeStatus): NativeReply => ({
   kind: 'members',
   tag,
@@ -140,7 +149,7 @@ export const membersReply = (tag: number, status: NodeStatus): NativeReply => ({
   membershipAt: status.membersAt,
 });
 
-/** What was there before only where it was asked for. */
+/** Converts an event for the wire. The previous value is included only if `previous` is true. */
 export function eventFor(event: Event, previous: boolean): NativeEvent {
   if (last?.of === event && last.previous === previous) return last.made;
   const { kind, path, body, revision, lease } = event;
@@ -150,7 +159,7 @@ export function eventFor(event: Event, previous: boolean): NativeEvent {
   return made;
 }
 
-/** Each event goes to all who watch for it, one after the other. */
+/** Caches the last conversion, because an event is sent to all its watchers in a row. */
 let last: {
   readonly of: Event;
   readonly previous: boolean;
@@ -165,7 +174,9 @@ const untouched: ReadonlySet<NativeRequest['kind']> = new Set([
   ...(['self', 'ping', 'credit', 'cancel', 'connections', 'disconnect'] as const),
 ]);
 
-/** What an operator asks a node about itself is answered all the same. */
+/**
+ * Returns false for requests that do not depend on the tree, which a diverged node still serves.
+ */
 export const asksTheTree = ({ kind }: NativeRequest): boolean => !untouched.has(kind);
 
 export const diverged = (): ClusterError =>
@@ -192,7 +203,7 @@ export const reportOf = (status: NodeStatus, about: About): NodeReport => ({
   revision: status.revision,
 });
 
-/** `null` when no leader is known, or its address is not. */
+/** Returns `null` if the leader or its address is unknown. */
 export function leaderAddressOf(status: NodeStatus): string | null {
   const leader: NodeId | null = status.raft.leader;
   return leader === null ? null : (status.raft.membership.addresses.get(leader) ?? null);

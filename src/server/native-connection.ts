@@ -22,13 +22,13 @@ export type NativeConnectionParts = {
   readonly server: Pick<Server, 'openNative' | 'errors'>;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Other than the usual, for tests. */
+  /** Overrides the default limit in tests. */
   readonly unsentBytesMax?: number | undefined;
   /** Shared with all other connections. */
   readonly unsent: Unsent;
 };
 
-/** Closing codes of RFC 6455. */
+/** WebSocket close codes from RFC 6455. */
 export const closeCodes = {
   goingAway: 1001,
   protocolError: 1002,
@@ -40,17 +40,20 @@ export const closeCodes = {
 /** A request, or a function that decodes it: a large message is decoded as its requests are handled. */
 type Received = NativeRequest | (() => NativeRequest);
 
-/** A client of the native protocol. Each message of the wire is one of the protocol. */
+/**
+ * Handles the handshake, encoding and flow control for a native client's connection. One transport
+ * message is one protocol message.
+ */
 export class NativeConnection implements Connection {
   readonly #parts: NativeConnectionParts;
   readonly #wire: Wire;
-  /** Until the hello; then, if it is refused late, until its answer leaves. */
+  /** First the timeout for the client's hello, then the timer that delays a rejection. */
   #patience: Timer;
   readonly #responses: ResponseQueue<NativeReply>;
   readonly #requests: RequestQueue<Received>;
-  /** `null` until the hello was welcome. */
+  /** `null` until the handshake has succeeded. */
   #session: NativeSession | null = null;
-  /** Of the protocol, as agreed in the hellos. */
+  /** The protocol version negotiated in the handshake. */
   #version: number = nativeProtocol.oldest;
   #program = '';
 
@@ -95,13 +98,14 @@ export class NativeConnection implements Connection {
     this.#wire.pause();
   }
 
-  /** Waits end here; what was written still leaves. */
+  /** Ends all waits and closes after flushing buffered output. */
   end(): void {
-    // All that was taken is answered: the client may send the rest elsewhere without a doubt.
+    // Every accepted request has its response, so the client can safely retry the rest on another
+    // node.
     if (this.#session !== null && this.idle)
       this.#wire.send(encodeReplies([farewell], this.#version));
     this.closed();
-    // Or the other side's half of the closing handshake would never be read.
+    // A paused transport would never read the client's half of the closing handshake.
     this.#wire.resume();
     this.#wire.close(closeCodes.goingAway, 'the node stops');
   }
@@ -192,7 +196,7 @@ export class NativeConnection implements Connection {
     this.#version = opened.hello.version;
   }
 
-  /** Nothing more is heard; the answer leaves after `afterMs`, unless the client does before. */
+  /** Stops reading and sends the rejection after `afterMs`, unless the client disconnects first. */
   #refuse(hello: Extract<ServerHello, { kind: 'refused' }>, afterMs: number): void {
     this.#requests.close();
     const answer = () => {
@@ -203,25 +207,28 @@ export class NativeConnection implements Connection {
     else this.#patience = this.#parts.clock.after(afterMs, answer);
   }
 
-  /** Nothing more is heard or answered. */
+  /** Closes the connection and discards queued requests and replies. */
   drop(code: number, reason: string): void {
     this.#parts.logger.debug({ reason }, 'native connection closed');
     this.#patience.cancel();
     this.#requests.close();
     this.#responses.close();
-    // A paused wire would never read the client's half of the closing handshake.
+    // A paused transport would never read the client's half of the closing handshake.
     this.#wire.resume();
     this.#wire.close(code, reason);
   }
 }
 
-/** Replies that no write receives. */
+/** The reply kinds that never belong to a write. */
 const readOnly: ReadonlySet<NativeReply['kind']> = new Set([
   ...(['value', 'stat', 'names', 'files', 'leaseFiles', 'event', 'events'] as const),
   ...(['status', 'health', 'entries', 'piece'] as const),
 ]);
 
-/** Under a tag that no request has: what is unanswered was not taken. */
+/**
+ * Sent on shutdown with a tag that no request uses. It tells the client that requests without a
+ * response were not accepted.
+ */
 const farewell: Extract<NativeReply, { kind: 'error' }> = {
   kind: 'error',
   tag: 0,
@@ -233,7 +240,7 @@ const farewell: Extract<NativeReply, { kind: 'error' }> = {
   revision: null,
 };
 
-/** One message of as many replies as belong together in it. */
+/** Sends one message with as many replies as the batch limits allow, and returns their number. */
 function writeMessage(
   wire: Wire,
   encode: (replies: readonly NativeReply[]) => Uint8Array,

@@ -21,7 +21,7 @@ export function keepAlive(
   const waiter: LeaseWaiter & ErrorBoundary = {
     left: (leftMs) =>
       pending.finish(() => {
-        // Whole milliseconds, and never one too many.
+        // Round down, so that the remaining time is never overstated.
         const whole = leftMs.map((left) => Math.max(0, Math.floor(left)));
         sink.answer({ kind: 'leases', tag, leftMs: whole }, 0);
       }),

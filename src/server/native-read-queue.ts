@@ -14,13 +14,13 @@ import { isLatest } from './pending.ts';
 import { ReadQueue } from './read-queue.ts';
 
 type Parts = {
-  /** The newest version of the protocol that the client speaks. */
+  /** The latest protocol version that the client supports. */
   readonly version: number;
   readonly cursors: Cursors;
   readonly clock: Clock;
 };
 
-/** Answers the reads of one native connection, once their revision is available. */
+/** Serves the reads of one native connection once their revision is available. */
 export class NativeReadQueue {
   readonly #session: Answerer<NativeRequest>;
   readonly #clock: Clock;

@@ -44,16 +44,16 @@ export type NativeRead = ReadContext & {
   /** Returns how old the view may be, for a read that accepts a stale one. */
   readonly ageMs: () => number | null;
   readonly entriesMax: number;
-  /** Older clients take an empty page for the end of the listing. */
+  /** Older clients treat an empty page as the end of the listing. */
   readonly acceptsEmptyPages: boolean;
 };
 
-/** Encoding so many bytes of a response costs about one step of a scan. */
+/** Encoding this many bytes of a response costs about one scan step. */
 const bytesPerStep = 256;
 /** A client that asks for fewer entries usually wants only those, so its first page pins nothing. */
 const pagedEntriesMin = 100;
 
-/** Why a client with this scope may not be told what it asks for; `null`: it may. */
+/** Returns the error if `scope` does not allow this read, otherwise `null`. */
 export function toSee(scope: Scope | null, request: NativeRequest): ClusterError | null {
   switch (request.kind) {
     case 'get':
@@ -92,7 +92,7 @@ export function* readReply(request: NativeRequest, read: NativeRead): Scan<Outco
   }
 }
 
-/** Returns the part that a response plays in a listing, or `null` if it plays none. */
+/** Returns the response's position in a paged listing, or `null` if it is not part of one. */
 export function nativePageOf(request: NativeRequest, outcome: Outcome): PageOfListing | null {
   if (request.kind !== 'list' && request.kind !== 'walk') return null;
   if (outcome instanceof ClusterError || (outcome.kind !== 'names' && outcome.kind !== 'files'))
@@ -235,7 +235,10 @@ const badAfter = ({ after, kind }: OfKind<'list' | 'walk'>): ClusterError =>
     `Cannot continue after "${shown(after ?? '')}": it is not a valid ${kind === 'list' ? 'name' : 'path'}`,
   );
 
-/** A lease's files, in walk order. Counted through from the first: they are bounded, and few. */
+/**
+ * Returns a page of a lease's files in walk order. A linear skip to the offset is fine, because a
+ * lease has a bounded number of files.
+ */
 function leaseFiles(request: OfKind<'lease'>, view: View): NativeReply | ClusterError {
   const { tag, offset } = request;
   const lease = view.leases.get(leaseKey(request.lease));

@@ -29,18 +29,18 @@ import { ProgressNotifier } from './progress-notifier.ts';
 import { type RelayParts, relay } from './relay.ts';
 import { WatchStream } from './watch-stream.ts';
 
-/** Where a connection takes a session's replies. It never comes back into the session from there. */
+/** Receives a session's replies. Its callbacks must not re-enter the session. */
 export type NativeSink = {
-  /** `pinBytes`: what the reply alone keeps in memory; see `ResponseQueue`. */
+  /** `pinBytes` is the memory that only this reply retains; see `ResponseQueue`. */
   readonly answer: (reply: NativeReply, pinBytes: number) => void;
-  /** False while enough is unsent: watches stand still until `roomAgain`. */
+  /** Returns false while the send buffer is full. Watches then pause until `onDrained`. */
   readonly room: () => boolean;
 };
 
 export type NativeSessionParts = RelayParts &
   NodeParts & {
     readonly client: ClientConnection;
-    /** The newest version of the protocol that the client speaks. */
+    /** The latest protocol version that the client supports. */
     readonly version: number;
     readonly cursors: Cursors;
     readonly requests: RequestCounts;
@@ -57,13 +57,16 @@ type ReadRequest = OfKind<'get' | 'stat' | 'list' | 'walk'>;
 /** The first version of the protocol whose clients know `ERR_QUOTA_EXCEEDED`. */
 const quotaVersion = 11;
 
-/** One connection that speaks the native protocol. Replies come in any order, paired by tag. */
+/**
+ * Handles the requests of one native protocol connection. Replies may be sent in any order and are
+ * matched by tag.
+ */
 export class NativeSession implements Answerer<NativeRequest> {
   readonly client: ClientConnection;
   readonly #version: number;
   readonly #reads: NativeReadQueue;
   readonly #parts: NativeSessionParts;
-  /** Waits and watches that may be cancelled, by tag. Bounded as the client's waits are. */
+  /** The cancellable waits and watches, by tag. The client's limit on waits bounds this map. */
   readonly #waits = new Map<number, Kept>();
   readonly #watches = new Map<number, WatchStream>();
   readonly #feed: FeedReaders;
@@ -99,7 +102,8 @@ export class NativeSession implements Answerer<NativeRequest> {
     } catch (error) {
       // A decoder found a payload malformed: that is the client's error.
       if (error instanceof ClusterError) return this.refuse(request, error);
-      // From its proposal on, a write reports its own exceptions. These two act at once.
+      // Once a write is proposed, it reports its own exceptions. Only these two requests take
+      // effect synchronously.
       const acts = request.kind === 'disconnect' || request.kind === 'logLevel';
       this.threw(request, error, acts ? 'unknown' : 'none');
     }
@@ -107,7 +111,7 @@ export class NativeSession implements Answerer<NativeRequest> {
 
   #dispatch(request: NativeRequest): void {
     this.#parts.requests.countNative(request.kind);
-    // Clients without work send one every few seconds.
+    // Idle clients send a ping every few seconds.
     if (request.kind !== 'ping') this.client.asked += 1;
     if (!this.client.node.serves() && asksTheTree(request)) {
       return this.refuse(request, diverged());
@@ -151,7 +155,7 @@ export class NativeSession implements Answerer<NativeRequest> {
         return this.#watch(request);
       case 'entries':
       case 'state': {
-        // The log holds everything, whoever may read it: it is the operator's.
+        // The log contains all data regardless of permissions, so only operators may read it.
         const node = this.#operated(request);
         if (node !== null && !this.#isTagTaken(request)) this.#feed.handle(request, node);
         return;
@@ -175,7 +179,7 @@ export class NativeSession implements Answerer<NativeRequest> {
     }
   }
 
-  /** What operators and other nodes ask of this node itself, and what changes who belongs to the cluster. */
+  /** Handles requests about this node itself and requests that change the cluster. */
   #administer(request: ChangeRequest | OwnRequest): void {
     switch (request.kind) {
       case 'status':
@@ -198,20 +202,23 @@ export class NativeSession implements Answerer<NativeRequest> {
     }
   }
 
-  /** Unasked: a client that only listens must know where to go when all it knew are gone. */
+  /**
+   * Pushes the member list unsolicited, so that a client that only watches can reconnect after all
+   * the nodes it knew were replaced.
+   */
   #tellMembers(): void {
     const { node } = this.client;
     if (!node.serves() || this.client.refusalTo('know') !== null) return;
     this.#answer(membersReply(unasked, node.status()));
   }
 
-  /** The connection has room for events again. */
+  /** Resumes watches and log readers after the send buffer has drained. */
   roomAgain(): void {
     for (const watch of this.#watches.values()) watch.resume();
     this.#feed.resume();
   }
 
-  /** The connection is gone, and all its waits and watches with it. */
+  /** Releases the session, its waits and its watches after the connection has closed. */
   close(): void {
     this.#cancelDiverged();
     this.#cancelMembers();
@@ -223,7 +230,6 @@ export class NativeSession implements Answerer<NativeRequest> {
     this.#watches.clear();
   }
 
-  // -------------------------------------------------------------------------------------------
   // Requests
 
   #read(request: ReadRequest): void {
@@ -314,11 +320,14 @@ export class NativeSession implements Answerer<NativeRequest> {
     if (!isRead && !this.#waits.has(tag)) return;
     this.abandon(tag);
     const error = new ClusterError('ERR_CANCELLED', 'The wait was cancelled, as asked');
-    // What only waits has no effect to be unsure of.
+    // Waits and reads change nothing, so the effect is known.
     this.#answer({ ...errorReply(this.client.node, tag, error), effect: 'none' });
   }
 
-  /** The state that the waits hang on is wrong, or the client may not see it any more. */
+  /**
+   * Fails all waits, because the node's state has diverged or the client's permissions were
+   * revoked.
+   */
   #endWaits(why: ClusterError): void {
     for (const { request, wait } of [...this.#waits.values()]) {
       try {
@@ -354,25 +363,30 @@ export class NativeSession implements Answerer<NativeRequest> {
     return why === null;
   }
 
-  /** The node itself; `null`: it was refused, as for all but operators. */
+  /**
+   * Returns the unrestricted node. If the client is not an operator, rejects the request and
+   * returns `null`.
+   */
   #operated(request: NativeRequest): NodeHandle | null {
     return this.#may(request, 'operate') ? this.client.operated : null;
   }
 
-  /** So that `cancel` finds it, if there is still something to cancel. */
+  /** Registers a wait that is still open, so that it can be cancelled. */
   #keep(request: NativeRequest, wait: Abandonable | null): void {
     if (wait !== null) this.#waits.set(request.tag, { request, wait });
   }
 
-  /** `request` has its last answer. Another one's wait under the same tag stays. */
+  /**
+   * Unregisters `request` after its final response. Another request's wait with the same tag is
+   * left alone.
+   */
   #over(request: NativeRequest): void {
     if (this.#waits.size === 0 || this.#waits.get(request.tag)?.request !== request) return;
     this.#waits.delete(request.tag);
     this.#watches.delete(request.tag);
   }
 
-  // -------------------------------------------------------------------------------------------
-  // Answers
+  // Responses
 
   wrote(request: NativeRequest, reply: Reply): void {
     assert('session' in request, 'only writes are proposed');
@@ -381,7 +395,8 @@ export class NativeSession implements Answerer<NativeRequest> {
 
   viewed(request: NativeRequest, view: View): void {
     this.#over(request);
-    // Behind the same barrier: what it rests on may be a node that sets its data aside.
+    // The member list also waits for the read barrier, because this node may be about to set its
+    // data aside.
     if (request.kind === 'members') {
       return this.#answer(membersReply(request.tag, this.client.node.status()));
     }
@@ -400,7 +415,8 @@ export class NativeSession implements Answerer<NativeRequest> {
   refuse(request: NativeRequest, error: ClusterError): void {
     this.#over(request);
     const reply = errorReply(this.client.node, request.tag, error);
-    // Older clients take an unknown code for ERR_BAD_ARGUMENT, which ends their service registrations for good.
+    // Older clients treat an unknown code as ERR_BAD_ARGUMENT, which permanently ends their service
+    // registrations.
     const isUnknown = error.code === 'ERR_QUOTA_EXCEEDED' && this.#version < quotaVersion;
     this.#answer(isUnknown ? { ...reply, code: 'ERR_DISK_FULL' } : reply);
   }

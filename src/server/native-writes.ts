@@ -16,16 +16,16 @@ import {
 import { checkBody, checkPath, checkPrefix } from './checks.ts';
 import type { ServerLimits } from './client-connection.ts';
 
-/** A request that becomes a command, in a session or in none. */
+/** A request that is proposed as a command, with or without a session. */
 export type WriteRequest = Extract<NativeRequest, { readonly session: unknown }>;
 type OfKind<Kind extends WriteRequest['kind']> = Extract<WriteRequest, { readonly kind: Kind }>;
 
-/** What a node and its cluster bound. */
+/** The limits of this node and of its cluster. */
 export type Bounds = { readonly server: ServerLimits; readonly tree: TreeLimits };
 
 /**
- * The command that `request` is, or why it is none. Refused here it takes no revision and no place in the log;
- * what depends on the state is the tree's to say.
+ * Validates `request` and converts it to a command. A request rejected here consumes no revision or
+ * log entry. The tree performs the checks that depend on the state.
  */
 export function commandOf(
   request: WriteRequest,
@@ -153,7 +153,7 @@ function operationOf(operation: NativeOperation, bounds: Bounds): Operation | Cl
 const within = (what: string, { code, message }: ClusterError): ClusterError =>
   new ClusterError(code, `In ${what} of the transaction: ${message}`);
 
-/** By the cluster's own limits, as the tree counts. */
+/** Applies the cluster's limits, counting the same way as the tree. */
 function checkTransaction(
   { compares, ifTrue, ifFalse }: OfKind<'transact'>,
   { transactionOperationsMax, transactionBytesMax }: TreeLimits,

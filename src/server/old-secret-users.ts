@@ -5,17 +5,20 @@ import type { OldSecretUser } from '../protocol/client/index.ts';
 
 type User = Pick<OldSecretUser, 'program' | 'address'> & { connections: number; lastMs: number };
 
-/** Who has shown this node one secret that another has replaced: `limits.oldSecretUsersMax` of them. */
+/**
+ * Tracks the clients that have presented one particular old secret to this node, up to
+ * `limits.oldSecretUsersMax`.
+ */
 export class OldSecretUsers {
   readonly #clock: Pick<Clock, 'now'>;
-  /** Who was there last stands last. */
+  /** Ordered from least to most recently seen. */
   readonly #users = new Map<string, User>();
 
   constructor(clock: Pick<Clock, 'now'>) {
     this.#clock = clock;
   }
 
-  /** @param program  empty: it does not say. */
+  /** @param program The name that the client reports for itself, or an empty string. */
   shown(from: string, program: string): User {
     const address = plainAddress(from);
     const name = programName(program);
@@ -28,7 +31,7 @@ export class OldSecretUsers {
     return user;
   }
 
-  /** It stays; to be called when it is gone. */
+  /** Records an open connection. Call the returned function when it closes. */
   connected(...who: Parameters<OldSecretUsers['shown']>): Cancel {
     this.shown(...who).connections += 1;
     return () => {
@@ -45,7 +48,7 @@ export class OldSecretUsers {
     }));
   }
 
-  /** Rather one that is gone. */
+  /** Evicts the least recently seen client, preferring one that is disconnected. */
   #forgetOne(): void {
     const users = [...this.#users];
     const [key] = users.find(([, { connections }]) => connections === 0) ?? users[0] ?? [''];
