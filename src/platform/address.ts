@@ -16,7 +16,7 @@ export function parseHostPort(text: string): HostPort {
   if (found === null || port > 65_535) {
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot listen on "${text}": an address is HOST:PORT, the port 0 to 65535`,
+      `Cannot listen on "${text}": expected HOST:PORT with a port from 0 to 65535`,
     );
   }
   return { host: found[1] ?? found[2] ?? '', port };
@@ -30,17 +30,17 @@ export function addressOf(server: NetServer): string {
   const bound = server.address();
   assert(
     bound !== null && typeof bound === 'object',
-    'a server that listens on TCP has an address',
+    'a listening TCP server must have an address',
   );
   return formatHostPort(bound.address, bound.port);
 }
 
 const reasons: Readonly<Record<string, string>> = {
-  EACCES: 'this user may not use that port',
+  EACCES: 'this user is not permitted to use that port',
   EADDRNOTAVAIL: 'this machine has no such address',
   ENOTFOUND: 'the host name is unknown',
-  EAI_AGAIN: 'the host name cannot be looked up now',
-  EINVAL: 'it is not an address to listen on',
+  EAI_AGAIN: 'the host name lookup failed temporarily',
+  EINVAL: 'the address is not valid for listening',
 };
 
 /**

@@ -16,7 +16,10 @@ import { whenOneIsFree } from './open-files.ts';
 export async function openDisk(folder: string): Promise<Disk> {
   const root = resolve(folder);
   const at = (path: string): string => {
-    assert(!path.startsWith('/') && !path.split('/').includes('..'), 'paths stay inside the disk');
+    assert(
+      !path.startsWith('/') && !path.split('/').includes('..'),
+      'a path must stay inside the data directory',
+    );
     return join(root, path);
   };
   await makeDurably(root);
@@ -42,7 +45,7 @@ export async function openDisk(folder: string): Promise<Disk> {
     free: async () => {
       // This is polled every second, so an idle node also notices that it has lost the lock.
       assertHeld();
-      return guarded('ask for the room on', root, freeBytes);
+      return guarded('check the free space on', root, freeBytes);
     },
     lock: async (path) => {
       lock = await lockFile(at(path));
@@ -74,14 +77,14 @@ async function isThere(path: string): Promise<boolean> {
     return true;
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return false;
-    throw diskFailed('look for', path, error);
+    throw diskFailed('access', path, error);
   }
 }
 
 async function refuseFile(path: string): Promise<void> {
-  const found = await guarded('look for', path, () => stat(path));
+  const found = await guarded('access', path, () => stat(path));
   if (found.isDirectory()) return;
-  throw new ClusterError('ERR_DISK_FAILED', `Cannot use "${path}" as a folder: it is a file`);
+  throw new ClusterError('ERR_DISK_FAILED', `Cannot use "${path}" as a directory: it is a file`);
 }
 
 /** Creates missing directories and syncs the parent of each, which makes its name durable. */
@@ -106,7 +109,7 @@ async function makeFolder(path: string): Promise<void> {
 }
 
 async function syncFolder(path: string): Promise<void> {
-  await guarded('sync folder', path, async () => {
+  await guarded('sync directory', path, async () => {
     const folder = await open(path, 'r');
     try {
       await folder.sync();

@@ -11,19 +11,19 @@ export function codeOf(error: unknown): string {
   return isQuota ? 'EDQUOT' : errorCodeOf(error);
 }
 
-const foreign = 'the whole data folder has to belong to the user that runs doozerd';
+const foreign = 'the whole data directory must be owned by the user that runs doozerd';
 
 const advice: Readonly<Record<string, string>> = {
   // Typical for a directory created by another user, or by doozerd when it was run manually as
   // root.
   EACCES: foreign,
   EPERM: foreign,
-  EISDIR: 'it is a folder, where a node keeps a file; name another data folder',
-  ENOTDIR: 'a part of this path is a file; name another data folder',
-  EIO: 'the disk has a fault: see "dmesg"',
+  EISDIR: 'expected a file but found a directory; choose another data directory',
+  ENOTDIR: 'a component of this path is a file; choose another data directory',
+  EIO: 'the disk reported an I/O error: see "dmesg"',
   ENOSPC: 'the disk is full',
-  EDQUOT: 'the quota is reached',
-  EROFS: 'the file system is read-only, maybe since its disk has a fault: see "dmesg"',
+  EDQUOT: 'the disk quota is exceeded',
+  EROFS: 'the file system is read-only, possibly after a disk error: see "dmesg"',
 };
 
 /** Wraps a file system error in the fatal ERR_DISK_FAILED. */

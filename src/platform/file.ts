@@ -127,7 +127,7 @@ class RealFile implements DiskFile {
   }
 
   #writeNow(parts: readonly Uint8Array[], at: number): number {
-    assert(this.#open, 'a closed file is not used');
+    assert(this.#open, 'a closed file must not be used');
     const [first, second] = parts;
     try {
       return first !== undefined && second === undefined
@@ -152,7 +152,7 @@ class RealFile implements DiskFile {
   }
 
   #syncNow(): void {
-    assert(this.#open, 'a closed file is not used');
+    assert(this.#open, 'a closed file must not be used');
     const began = performance.now();
     try {
       fdatasyncSync(this.#fd);
@@ -196,7 +196,7 @@ class RealFile implements DiskFile {
   }
 
   #call<T>(operation: string, run: (done: Done<T>) => void): Promise<T> {
-    assert(this.#open, 'a closed file is not used');
+    assert(this.#open, 'a closed file must not be used');
     return new Promise((resolve, reject) => {
       run((error, value) =>
         error ? reject(diskFailed(operation, this.#path, error)) : resolve(value),

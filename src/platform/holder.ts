@@ -31,8 +31,8 @@ export const placeOf = (holder: string): string => fieldOf(holder, 'place');
 export function lockedBy(path: string, holder: string | null): ClusterError {
   const folder = dirname(path);
   if (holder === null) {
-    const why = 'its lock was taken away, by another process or by hand';
-    return new ClusterError('ERR_LOCKED', `Cannot use folder "${folder}": ${why}`);
+    const why = 'its lock file was removed, by another process or manually';
+    return new ClusterError('ERR_LOCKED', `Cannot use directory "${folder}": ${why}`);
   }
   const pid = fieldOf(holder, 'pid');
   const [host, since] = [fieldOf(holder, 'host'), fieldOf(holder, 'since')];
@@ -43,7 +43,7 @@ export function lockedBy(path: string, holder: string | null): ClusterError {
   const whom = isThis ? 'the other node in this process' : 'that process';
   return new ClusterError(
     'ERR_LOCKED',
-    `Cannot use folder "${folder}": ${who} holds it${where}; stop ${whom} or choose another folder`,
+    `Cannot use directory "${folder}": ${who} holds it${where}; stop ${whom} or choose another directory`,
   );
 }
 

@@ -44,8 +44,8 @@ export async function whenOneIsFree<T>(open: () => Promise<T>): Promise<T> {
       if (!isOutOfFiles(error)) throw error;
       alarms?.raise({
         name: alarmName,
-        cause: `the data folder waits: ${codeOf(error) === 'EMFILE' ? 'this process' : 'this machine'} has too many files open`,
-        next: 'end programs that leave connections or files open, or allow more open files (LimitNOFILE=, ulimit -n, fs.file-max)',
+        cause: `disk operations are waiting: ${codeOf(error) === 'EMFILE' ? 'this process' : 'this machine'} has too many files open`,
+        next: 'stop programs that leave connections or files open, or raise the limit on open files (LimitNOFILE=, ulimit -n, fs.file-max)',
       });
     }
     await pause(againMs);

@@ -6,7 +6,7 @@ import type { Random } from '../ports/index.ts';
 export function systemRandom(): Random {
   return {
     bytes: (count) => {
-      assert(count >= 1 && count <= 1024, 'chance is asked for in pieces of 1 to 1024 bytes');
+      assert(count >= 1 && count <= 1024, 'random bytes must be requested in amounts of 1 to 1024');
       return randomFillSync(new Uint8Array(count));
     },
     seed: () => randomFillSync(new Uint32Array(1))[0] ?? 0,

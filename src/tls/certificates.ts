@@ -133,8 +133,8 @@ export class Certificates {
       this.#lastWasBad = true;
       this.#parts.alarms.raise({
         name: notTaken,
-        cause: `the new certificate is not taken, the old one stays: ${error.message}`,
-        next: 'mend the file: this node looks at it again by itself, and at once on SIGHUP',
+        cause: `the new certificate was rejected and the old one stays in use: ${error.message}`,
+        next: 'fix the file; this node reloads it automatically, or immediately on SIGHUP',
       });
       return;
     }
@@ -166,11 +166,11 @@ export class Certificates {
     const { endsAtMs } = this.#material;
     const leftMs = (endsAtMs ?? Number.POSITIVE_INFINITY) - this.#today();
     if (endsAtMs === null || leftMs > limits.tlsExpiryDays * dayMs) return alarms.clear(endsSoon);
-    const verb = leftMs > 0 ? 'ends' : 'has ended';
+    const verb = leftMs > 0 ? 'expires' : 'expired';
     alarms.raise({
       name: endsSoon,
       cause: `the certificate in ${files.certFile} ${verb} at ${new Date(endsAtMs).toISOString()}`,
-      next: 'put a new one in its place: this node takes it by itself, or at its next start if its unit has LoadCredential=',
+      next: 'replace the certificate; this node reloads it automatically, or at its next start if its unit has LoadCredential=',
     });
   }
 }

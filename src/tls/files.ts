@@ -21,7 +21,7 @@ export const cannotUse = (path: string, why: string, cause?: unknown): ClusterEr
 
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: 'there is no such file',
-  EACCES: 'this user may not read it',
+  EACCES: 'this user is not permitted to read it',
   EISDIR: 'it is a directory',
 };
 
@@ -56,7 +56,7 @@ function readSigned(path: string): { readonly file: TextFile; readonly sign: str
   try {
     const sign = signOf(fd);
     if (Number(sign.split(' ')[2]) > limits.tlsFileBytesMax) {
-      throw cannotUse(path, `it has more than ${limits.tlsFileBytesMax} bytes`);
+      throw cannotUse(path, `it is larger than ${limits.tlsFileBytesMax} bytes`);
     }
     return { file: { path, text: pemText(readFileSync(fd)) }, sign };
   } catch (error) {

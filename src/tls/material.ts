@@ -47,34 +47,37 @@ export function checkMaterial(texts: ReadFiles, demands: Demands, nowMs: number)
   const authorities = ca === null ? [] : certificatesIn(ca);
   const alone = cert === null ? key : key === null ? cert : null;
   if (alone !== null) {
-    throw cannotUse(alone.path, 'a certificate and its key need each other: name both files');
+    throw cannotUse(alone.path, 'a certificate and its key must be given together');
   }
   if (cert === null || key === null) {
     return { ca: ca?.text ?? null, cert: null, key: null, leaf: null, endsAtMs: null };
   }
   const chain = certificatesIn(cert);
   const leaf = chain[0];
-  if (leaf === undefined) throw cannotUse(cert.path, 'it holds no certificate');
+  if (leaf === undefined) throw cannotUse(cert.path, 'it contains no certificate');
   if (!leaf.checkPrivateKey(privateKeyIn(key))) {
-    const why = `it is not the key of the certificate in "${cert.path}": give the two that were made together`;
+    const why = `it is not the key of the certificate in "${cert.path}"; use a matching certificate and key`;
     throw cannotUse(key.path, why);
   }
   const ends = chain.map((each) => Date.parse(each.validTo));
   const endsAtMs = Math.min(...ends);
   if (endsAtMs <= nowMs) {
     const at = new Date(endsAtMs).toISOString();
-    throw cannotUse(cert.path, `a certificate in it has expired at ${at}: put a new one there`);
+    throw cannotUse(cert.path, `a certificate in it expired at ${at}; replace it`);
   }
   if (Date.parse(leaf.validFrom) > nowMs) {
     const from = new Date(leaf.validFrom).toISOString();
-    throw cannotUse(cert.path, `its certificate begins at ${from}: is this machine's clock right?`);
+    throw cannotUse(
+      cert.path,
+      `its certificate is not valid before ${from}; check this machine's clock`,
+    );
   }
   if (demands.address !== null) checkName(cert, leaf, demands.address);
   if (demands.mutual && ca !== null) checkMutual(cert, chain, ca, authorities);
   try {
     createSecureContext({ cert: cert.text, key: key.text, ...(ca !== null && { ca: ca.text }) });
   } catch (error) {
-    throw cannotUse(cert.path, `OpenSSL says: ${errorMessage(error)}`, error);
+    throw cannotUse(cert.path, `OpenSSL reports: ${errorMessage(error)}`, error);
   }
   return { ca: ca?.text ?? null, cert: cert.text, key: key.text, leaf, endsAtMs };
 }
@@ -86,9 +89,9 @@ function certificatesIn({ path, text }: TextFile): X509Certificate[] {
   const begun = text.split(begin).length - 1;
   const blocks = text.match(pattern) ?? [];
   if (begun === 0) {
-    throw cannotUse(path, `a PEM file is wanted, with "${begin}" in it`);
+    throw cannotUse(path, `expected a PEM file containing "${begin}"`);
   }
-  if (blocks.length < begun) throw cannotUse(path, 'a certificate in it is cut off');
+  if (blocks.length < begun) throw cannotUse(path, 'a certificate in it is truncated');
   return blocks.map((block, i) => {
     try {
       return new X509Certificate(block);
@@ -100,15 +103,18 @@ function certificatesIn({ path, text }: TextFile): X509Certificate[] {
 
 function privateKeyIn({ path, text }: TextFile): KeyObject {
   if (!text.includes('PRIVATE KEY-----')) {
-    throw cannotUse(path, 'a PEM file is wanted, with "-----BEGIN PRIVATE KEY-----" in it');
+    throw cannotUse(path, 'expected a PEM file containing "-----BEGIN PRIVATE KEY-----"');
   }
   if (text.includes('ENCRYPTED')) {
-    throw cannotUse(path, 'its key has a passphrase, which nobody could type: give one without');
+    throw cannotUse(
+      path,
+      'its key has a passphrase, which is not supported; use an unencrypted key',
+    );
   }
   try {
     return createPrivateKey(text);
   } catch (error) {
-    throw cannotUse(path, 'its key cannot be read: it is cut off, or no key', error);
+    throw cannotUse(path, 'its key cannot be read: it is truncated or invalid', error);
   }
 }
 
@@ -140,7 +146,7 @@ function checkName({ path }: TextFile, leaf: X509Certificate, address: string): 
   if (isFor(leaf, address)) return;
   const host = hostOf(address);
   const kind = isIP(host) === 0 ? `DNS:${host}` : `IP:${host}`;
-  const why = `its certificate is for ${namesOf(leaf)}, and this node is reached at "${address}"`;
+  const why = `its certificate is for ${namesOf(leaf)}, but this node's address is "${address}"`;
   throw cannotUse(path, `${why}: it needs the alternative name ${kind}`);
 }
 
@@ -154,12 +160,15 @@ function checkMutual(
   if (leaf === undefined) return;
   for (const [name, wanted] of Object.entries(usage)) {
     if (isGoodFor(leaf, wanted)) continue;
-    const why = `its certificate may not be used as a ${name}'s, and a node is both`;
+    const why = `its certificate does not allow ${name} authentication, and a node acts as both server and client`;
     throw cannotUse(cert.path, `${why}: it needs extendedKeyUsage=serverAuth,clientAuth`);
   }
   if (isSigned(leaf, chain, authorities)) return;
   const why = `no CA in "${ca.path}" has signed its certificate (issuer ${oneLine(leaf.issuer)})`;
-  throw cannotUse(cert.path, `${why}: put the one that did there, beside those of the other nodes`);
+  throw cannotUse(
+    cert.path,
+    `${why}: add the issuing CA to that file, along with the CAs of the other nodes`,
+  );
 }
 
 function isSigned(

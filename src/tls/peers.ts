@@ -12,13 +12,13 @@ export const isCertified = (socket: Duplex): boolean =>
  * certificate must be signed by the configured CA and must allow server authentication.
  */
 export function peerRefusal(socket: Duplex): string | null {
-  if (!(socket instanceof TLSSocket)) return 'certificate: peer does not speak TLS';
+  if (!(socket instanceof TLSSocket)) return 'certificate: peer does not use TLS';
   const leaf = socket.getPeerX509Certificate();
-  if (leaf === undefined) return 'certificate: peer shows none';
+  if (leaf === undefined) return 'certificate: peer presented none';
   if (!socket.authorized) {
-    return `certificate: peer's is ${certificateReason(String(socket.authorizationError))}`;
+    return `certificate: peer certificate is ${certificateReason(String(socket.authorizationError))}`;
   }
-  return isGoodFor(leaf, usage.server) ? null : "certificate: peer's is for clients only";
+  return isGoodFor(leaf, usage.server) ? null : 'certificate: peer certificate is for clients only';
 }
 
 /**
@@ -29,5 +29,5 @@ export function peerRefusal(socket: Duplex): string | null {
 export function peerNameRefusal(socket: Duplex, address: string): string | null {
   const leaf = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;
   if (leaf === undefined || isFor(leaf, address)) return null;
-  return `certificate: peer says it is at ${address}, and its is for ${namesOf(leaf)}`;
+  return `certificate: peer claims the address ${address}, but its certificate is for ${namesOf(leaf)}`;
 }

@@ -3,7 +3,7 @@
  */
 export const certificateReason = (code: string): string => certificateReasons[code] ?? code;
 
-const unsigned = 'not signed by a CA that is trusted here';
+const unsigned = 'not signed by a trusted CA';
 const certificateReasons: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'expired',
   CERT_NOT_YET_VALID: 'not valid yet',
@@ -13,7 +13,7 @@ const certificateReasons: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: unsigned,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: unsigned,
   CERT_SIGNATURE_FAILURE: unsigned,
-  INVALID_PURPOSE: 'not meant for this end of a connection (extendedKeyUsage)',
+  INVALID_PURPOSE: 'not valid for this side of the connection (extendedKeyUsage)',
   CERT_UNTRUSTED: unsigned,
 };
 
@@ -34,7 +34,7 @@ export const networkReasons: Readonly<Record<string, string>> = {
   EHOSTUNREACH: 'no route to host',
   ENETUNREACH: 'network is unreachable',
   ENOTFOUND: 'no such host',
-  ETIMEDOUT: 'no answer',
+  ETIMEDOUT: 'no response',
 };
 
 /**
@@ -45,19 +45,19 @@ export function handshakeReason(error: NodeJS.ErrnoException): string | null {
   const { code = '', message } = error;
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     const names = (error as { cert?: { subjectaltname?: string } }).cert?.subjectaltname;
-    return `its certificate is for ${names ?? 'no name at all'}, and not for that address`;
+    return `its certificate is for ${names ?? 'no name at all'}, not for that address`;
   }
   const reason = certificateReasons[code];
-  if (reason === unsigned) return `its certificate is ${unsigned}: is it the right CA?`;
+  if (reason === unsigned) return `its certificate is ${unsigned}: check the CA file`;
   if (reason !== undefined) return `its certificate is ${reason}`;
   if (/wrong version number|packet length too long|unknown protocol|http request/i.test(message)) {
     return 'it does not speak TLS (a doozer: URI, or a node without -tlscert?)';
   }
   if (/alert (bad|unknown|unsupported|expired|revoked|certificate|access)/i.test(message)) {
-    return 'it does not take the certificate shown here, or wants one';
+    return 'it rejected the client certificate, or requires one';
   }
   if (/alert protocol version|unsupported protocol/i.test(message)) {
-    return 'it speaks no version of TLS that is spoken here (1.2 or newer)';
+    return 'it does not support TLS 1.2 or newer';
   }
   if (/before secure TLS connection was established/i.test(message)) {
     return 'it closed the connection during the TLS handshake: does it speak TLS (-tlscert)?';

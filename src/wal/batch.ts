@@ -118,7 +118,7 @@ export class Batch {
 
   /** Adds the commit record and returns the buffers, which stay valid until the next `begin`. */
   finish(last: Position): Finished {
-    assert(!this.isEmpty, 'a sync holds a record');
+    assert(!this.isEmpty, 'a sync must contain at least one record');
     this.add({ kind: commitKind, index: last.index, term: last.term });
     this.#flush();
     return { parts: this.#parts, bytes: this.#bytes, chain: this.#chain };

@@ -124,7 +124,7 @@ export async function checkFolder(disk: Disk): Promise<FolderReport> {
 
 const oneSlot = {
   verdict: 'damaged',
-  means: 'the other slot is good: nothing is lost; the next start writes both',
+  means: 'the other slot is intact, so nothing is lost; the next start rewrites both',
 } as const;
 
 const interrupted = (again: object | string): Problem => ({
@@ -135,8 +135,8 @@ const interrupted = (again: object | string): Problem => ({
   verdict: 'damaged',
   means:
     typeof again === 'string'
-      ? 'a start was interrupted, and its copy of the end of the log is damaged: the log itself shows whether any of it is lost; the next start removes the copy'
-      : 'a start was interrupted while it made the end of the log durable: nothing is lost; start the node, which finishes it',
+      ? 'a start was interrupted and its copy of the end of the log is damaged; any data loss is detected in the log itself, and the next start removes the copy'
+      : 'a start was interrupted while rewriting the end of the log; nothing is lost; start the node to complete the rewrite',
 });
 
 async function withoutIdentity(disk: Disk): Promise<Problem> {
@@ -148,8 +148,8 @@ async function withoutIdentity(disk: Disk): Promise<Problem> {
     found: 'no file',
     verdict: 'unusable',
     means: used
-      ? `a node lived here, and who it was is lost: restore "${names.identity}", or ${comeBackAsNew}`
-      : 'this is no data folder of a node, or one that never lived',
+      ? `this directory was used by a node, but its identity file is missing: restore "${names.identity}"; otherwise ${comeBackAsNew}`
+      : 'this is not a data directory, or no node has ever started in it',
   };
 }
 
@@ -158,10 +158,10 @@ function problemsIn({ image, snapshots, suspect }: Examined): Problem[] {
   const problems: Problem[] = covered.map(({ resumedAt: _, ...place }) => ({
     ...place,
     verdict: 'damaged',
-    means: 'a snapshot stands for it: nothing is lost; it goes with the next compaction',
+    means: 'a snapshot covers this range, so nothing is lost; the next compaction removes it',
   }));
   for (const { error } of snapshots.damaged) {
-    const means = 'the log makes good for it: the next start moves it to "damaged"';
+    const means = 'the log covers this snapshot; the next start moves it to "damaged"';
     problems.push({ ...error.damage, verdict: 'damaged', means });
   }
   if (damage !== null) {
@@ -172,10 +172,10 @@ function problemsIn({ image, snapshots, suspect }: Examined): Problem[] {
     problems.push({
       file: last.path,
       offset: mark.offset,
-      expected: 'zeros behind the end of the log',
-      found: `${dirtyTo - mark.offset} bytes that are no whole sync`,
+      expected: 'zeros after the end of the log',
+      found: `${dirtyTo - mark.offset} bytes of an incomplete sync`,
       verdict: 'damaged',
-      means: 'a crash cut a write that nobody was promised: the next start cuts it off',
+      means: 'a crash interrupted a write that was never acknowledged; the next start truncates it',
     });
   }
   if (suspect !== null && image.suspect === null) {
@@ -183,7 +183,7 @@ function problemsIn({ image, snapshots, suspect }: Examined): Problem[] {
       file: names.hardState,
       offset: 0,
       expected: `a log that reaches index ${suspect.index} of term ${suspect.term}`,
-      found: `one that ends at index ${image.replay.extent.last.index}`,
+      found: `a log that ends at index ${image.replay.extent.last.index}`,
       verdict: 'damaged',
       means: suspicion(suspect),
     });
@@ -192,10 +192,10 @@ function problemsIn({ image, snapshots, suspect }: Examined): Problem[] {
 }
 
 const knownEnd =
-  'what the log held after it is known all the same: nothing is lost; the next start puts it right';
+  'the end of the log is known from other records, so nothing is lost; the next start repairs it';
 
 const suspicion = ({ index, term }: Position): string =>
-  `not all that was durable up to index ${index} of term ${term} can be read: a node starts, but neither leads nor confirms them until the others have made it whole; a node that alone votes refuses to start`;
+  `some durable entries up to index ${index} of term ${term} are unreadable; the node can start, but cannot lead or acknowledge them until its peers have restored them; a sole voter refuses to start`;
 
 const endOf = ({ entries, snapshot }: Examined): Position => {
   const { index, term } = entries.at(-1) ?? snapshot;

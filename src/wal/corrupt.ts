@@ -10,13 +10,13 @@ export type Damage = {
 };
 
 const setAside =
-  'set the data folder aside and attach this node as a new one, or restore the folder whole';
+  'move the data directory aside and attach this node as a new one, or restore the whole directory';
 
 const runThatRelease = 'run the release that wrote it, or a later one';
 
 /** Advice for a node that has lost its vote or acknowledged entries. */
 export const comeBackAsNew =
-  'it must not come back under its id: set the data folder aside and attach this node as a new one';
+  'the node must not restart under its id: move the data directory aside and attach this node as a new one';
 
 /**
  * A file in the data directory is corrupt. If `isLost` is true, it cannot be recovered locally and
@@ -30,7 +30,7 @@ export class CorruptError extends ClusterError {
   constructor(damage: Damage, advice: string, isLost: boolean) {
     const { file, offset, expected, found } = damage;
     const first = found.includes(unreadable)
-      ? 'start again if the disk reads it after all; else '
+      ? 'restart the node if the read error was temporary; otherwise '
       : '';
     const message = `Cannot read "${file}" at byte ${offset}: expected ${expected}, found ${found}; ${first}${advice}`;
     super('ERR_DISK_CORRUPT', message);

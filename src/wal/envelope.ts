@@ -30,7 +30,7 @@ export type Unwrapped = {
 };
 
 export function wrap(format: Format, body: Uint8Array): Uint8Array {
-  assert(format.magic.length === 8, 'a magic is 8 characters');
+  assert(format.magic.length === 8, 'a magic must have 8 characters');
   const bytes = joined([new Uint8Array(envelopeBytes), body]);
   const view = viewOf(bytes);
   bytes.set(utf8(format.magic), 0);

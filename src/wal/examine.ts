@@ -77,10 +77,10 @@ function checkTerm({ replay }: LogImage, { term }: SavedState): void {
     {
       file: names.hardState,
       offset: 0,
-      expected: `a term of ${replay.lastTerm} or more, as the log has`,
+      expected: `a term of at least ${replay.lastTerm}, to match the log`,
       found: `${term}`,
     },
-    'what this node promised is lost',
+    'the term and vote of this node are lost',
   );
 }
 

@@ -28,14 +28,14 @@ export class LogExtent {
   }
 
   append(index: LogIndex, term: Term): void {
-    assert(index === this.#last.index + 1, 'appends leave no gap');
-    assert(term >= this.#last.term, 'R2: terms along the log never fall');
+    assert(index === this.#last.index + 1, 'appended entries must be consecutive');
+    assert(term >= this.#last.term, 'R2: terms must not decrease along the log');
     if (this.#runs.at(-1)?.term !== term) this.#runs.push({ from: index, term });
     this.#last = { index, term };
   }
 
   truncateFrom(index: LogIndex): void {
-    assert(index > this.#floor.index, 'what a snapshot covers is never truncated');
+    assert(index > this.#floor.index, 'entries covered by a snapshot must not be truncated');
     if (index > this.#last.index) return;
     while ((this.#runs.at(-1)?.from ?? 0) >= index) this.#runs.pop();
     this.#last = {

@@ -30,7 +30,10 @@ export function u32(value: number): Uint8Array {
 }
 
 export function whole(value: number): Uint8Array {
-  assert(Number.isSafeInteger(value) && value >= 0, 'a number on disk is whole and safe');
+  assert(
+    Number.isSafeInteger(value) && value >= 0,
+    'a stored number must be a non-negative safe integer',
+  );
   const bytes = new Uint8Array(8);
   putWhole(viewOf(bytes), 0, value);
   return bytes;
@@ -38,7 +41,7 @@ export function whole(value: number): Uint8Array {
 
 export function text(value: string): Uint8Array {
   const bytes = utf8(value);
-  assert(bytes.length < 2 ** 16, 'a text on disk has at most 65535 bytes');
+  assert(bytes.length < 2 ** 16, 'a stored string must not exceed 65535 bytes');
   return joined([Uint8Array.of(bytes.length & 255, bytes.length >>> 8), bytes]);
 }
 

@@ -25,13 +25,13 @@ export async function openExisting(
   if (file !== null) return file;
   throw corrupt(
     { file: path, offset: 0, expected: 'the file that was just listed', found: 'no file' },
-    'start again, and look at the disk',
+    'restart the node and check the disk',
   );
 }
 
 export async function createFile(disk: Disk, path: string): Promise<DiskFile> {
   const file = await disk.open(path, 'create');
-  assert(file !== null, 'a created file is open');
+  assert(file !== null, 'a newly created file must be open');
   return file;
 }
 

@@ -27,7 +27,7 @@ export async function refuseForeign(disk: Disk): Promise<void> {
   if (found.length === 0) return;
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot use "${disk.name}" as a data folder: its "${found[0]}" is not of a node; name an empty folder`,
+    `Cannot use "${disk.name}" as a data directory: "${found[0]}" was not written by a node; choose an empty directory`,
   );
 }
 
@@ -49,7 +49,8 @@ export async function clearForRestore(disk: Disk): Promise<void> {
   const first = (await disk.list('')).find((name) => !isKnown(name));
   if (first === undefined) return;
   const owner = await readIdentity(disk).catch(() => null);
-  const why = owner === null ? `it holds "${first}"; name an empty folder` : whyOwned(owner);
+  const why =
+    owner === null ? `it contains "${first}"; choose an empty directory` : whyOwned(owner);
   throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot restore into "${disk.name}": ${why}`);
 }
 
@@ -59,8 +60,8 @@ export async function clearForRestore(disk: Disk): Promise<void> {
  */
 const whyOwned = ({ clusterName, lineage, nodeId }: Identity): string =>
   lineage === null
-    ? `it is that of node ${nodeId}, which has joined no cluster yet; empty it, and type this again`
-    : `it is that of node ${nodeId} of cluster "${clusterName}"; start that, or name an empty folder`;
+    ? `it belongs to node ${nodeId}, which has not joined a cluster yet; empty it and run this command again`
+    : `it belongs to node ${nodeId} of cluster "${clusterName}"; start that node, or choose an empty directory`;
 
 /** A node's files start with a magic or with zeros, even after a torn write. */
 async function isForeign(disk: Disk, path: string): Promise<boolean> {

@@ -69,7 +69,7 @@ export class HardStateFile {
   }
 
   async save(state: SavedState): Promise<void> {
-    assert(state.term >= this.#state.term, 'R3: the current term never falls');
+    assert(state.term >= this.#state.term, 'R3: the current term must not decrease');
     const bytes = encodeSlot(this.#generation + 1, this.#nodeId, state);
     // Write the newest slot last. It may be the only intact one, so tearing it first would lose
     // both.
@@ -109,7 +109,7 @@ export async function readHardState(disk: Disk, nodeId: NodeId): Promise<Found> 
   if (typeof a === 'string') {
     if (typeof b !== 'string') return { newest: b, at: 1, damage: damageAt(0, a) };
     const found = a === 'no file' ? a : `${a}; and in the second slot ${b}`;
-    throw lost(damageAt(0, found), 'what this node promised is lost');
+    throw lost(damageAt(0, found), 'the term and vote of this node are lost');
   }
   if (typeof b === 'string') return { newest: a, at: 0, damage: damageAt(slotBytes, b) };
   return a.generation > b.generation

@@ -79,7 +79,7 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
     if (await isUnfinished(disk)) {
       throw new ClusterError(
         'ERR_BAD_ARGUMENT',
-        `Cannot use "${disk.name}": a restore into it was interrupted; type that "doozerd restore" again, or name another folder`,
+        `Cannot use "${disk.name}": a restore into it was interrupted; run the same "doozerd restore" again, or choose another directory`,
       );
     }
     const expected = 'the identity of this node';

@@ -115,7 +115,7 @@ export class Log implements LogStore {
   };
 
   async save(batch: Persist): Promise<void> {
-    assert(!this.#saving, 'saves never overlap');
+    assert(!this.#saving, 'saves must not overlap');
     this.#saving = true;
     try {
       await this.#guarded(() => this.#save(batch));
@@ -153,7 +153,7 @@ export class Log implements LogStore {
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
-    assert(!this.#saving, 'a log is stopped between saves');
+    assert(!this.#saving, 'the log must not be stopped during a save');
     await this.#reader.stop();
     await this.#scrubber?.stop();
     await this.#preparer.stop();
@@ -164,7 +164,7 @@ export class Log implements LogStore {
   }
 
   async #guarded(run: () => Promise<void>): Promise<void> {
-    assert(!this.#stopped, 'a stopped log is not used');
+    assert(!this.#stopped, 'a stopped log must not be used');
     if (this.#failure !== null) throw this.#failure;
     try {
       await run();
@@ -183,7 +183,7 @@ export class Log implements LogStore {
       const isDurable = snapshots.held.some(
         ({ meta }) => meta.index === index && meta.term === term,
       );
-      assert(isDurable, 'a log is restarted from a snapshot that is durable');
+      assert(isDurable, 'the log must be restarted from a durable snapshot');
       await this.restart(batch.snapshot);
       await snapshots.confirm(batch.snapshot);
       await this.#compact(index);
@@ -194,17 +194,17 @@ export class Log implements LogStore {
       const length = encodedEntryLength(entry);
       if (!this.#fits(length)) await this.#makeRoom(length);
       const { index, term } = entry;
-      assert(index === this.#pending.index + 1, 'D1: appends leave no gap');
-      assert(term <= this.#parts.hardState.state.term, 'R2: no entry is beyond the current term');
+      assert(index === this.#pending.index + 1, 'D1: appended entries must be consecutive');
+      assert(
+        term <= this.#parts.hardState.state.term,
+        'R2: the term of an entry must not exceed the current term',
+      );
       this.#batch.addEntry(entry);
       this.#pending = entry;
       this.#appended.push(entry);
     }
     if (!this.#batch.isEmpty) await this.#flush();
-    assert(
-      this.#extent.last.index === batch.through.index,
-      'D1: all that was asked for is durable',
-    );
+    assert(this.#extent.last.index === batch.through.index, 'D1: the whole batch must be durable');
   }
 
   async #saveHardState({ term, votedFor }: HardState): Promise<void> {
@@ -218,7 +218,10 @@ export class Log implements LogStore {
 
   async #truncate(from: LogIndex): Promise<void> {
     if (from > this.#pending.index) return;
-    assert(from > this.#extent.floor.index, 'D1: what a snapshot covers is never truncated');
+    assert(
+      from > this.#extent.floor.index,
+      'D1: entries covered by a snapshot must not be truncated',
+    );
     await this.#makeRoom(0);
     const before = logIndex(from - 1);
     const term = this.#extent.termAt(before) ?? noTerm;
@@ -282,7 +285,7 @@ export class Log implements LogStore {
 
   get #active(): Segment {
     const segment = this.#segments.at(-1);
-    assert(segment !== undefined, 'a log has a segment');
+    assert(segment !== undefined, 'the log must have a segment');
     return segment;
   }
 
@@ -296,7 +299,7 @@ export class Log implements LogStore {
 
   async #roll(): Promise<void> {
     const { disk, logger, lineage } = this.#parts;
-    assert(this.#batch.isEmpty, 'a sync stands in one segment');
+    assert(this.#batch.isEmpty, 'a sync must not span segments');
     const { header } = this.#active;
     const prepared = await this.#preparer.take(this.#nextSize());
     this.#reserve.spent();
@@ -321,7 +324,7 @@ export class Log implements LogStore {
     this.#stretches.begin(segment, this.#mark, this.#extent.last);
     this.#beginBatch();
     this.#preparer.start(this.#nextSize());
-    logger.debug({ segment: number }, 'log segment begun');
+    logger.debug({ segment: number }, 'log segment started');
   }
 
   async #compact(through: LogIndex): Promise<void> {

@@ -38,7 +38,7 @@ class MemorySnapshots implements SnapshotStore {
   #writing = false;
 
   async begin(meta: SnapshotMeta): Promise<SnapshotSink> {
-    assert(!this.#writing, 'one snapshot is written at a time');
+    assert(!this.#writing, 'only one snapshot may be written at a time');
     this.#writing = true;
     const parts: Uint8Array[] = [];
     return {
@@ -46,7 +46,7 @@ class MemorySnapshots implements SnapshotStore {
         parts.push(bytes.slice());
       },
       finish: async () => {
-        assert(this.#writing, 'a snapshot is finished once');
+        assert(this.#writing, 'a snapshot must be finished only once');
         this.#writing = false;
         if (this.#held !== null && this.#held.meta.index > meta.index) return;
         this.#held = sourceOf(meta, parts);

@@ -147,7 +147,7 @@ export class Preparer {
 
   #noRoom(size: number): void {
     if (this.#lacking === 0) {
-      this.#logger.info({ bytes: size }, 'no room on the disk for the next segment');
+      this.#logger.info({ bytes: size }, 'not enough disk space for the next segment');
     }
     this.#lacking = size;
   }
@@ -174,7 +174,7 @@ export class Preparer {
       if (prepared !== null) return prepared;
       // This is the last attempt. If it fails, the log cannot continue and the process exits.
       const last = await this.#prepareWhatFits(size);
-      assert(last !== null, 'a log that is stopped takes no segment');
+      assert(last !== null, 'a stopped log must not request a segment');
       return last;
     } finally {
       this.#taking = false;
@@ -212,7 +212,7 @@ export class Preparer {
     await this.#disk.syncFolder(names.log);
     this.#logger.error(
       { disk: this.#disk.name, bytes: size },
-      'disk is full: the log goes on in its reserve; make room',
+      'disk is full: the log is using its reserve; free up disk space',
     );
     return { file: reserve, size };
   }

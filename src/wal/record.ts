@@ -49,7 +49,7 @@ export function putHead(
   sync: number,
   previous: number,
 ): void {
-  assert(at % 8 === 0, 'records are aligned to 8');
+  assert(at % 8 === 0, 'records must be aligned to 8 bytes');
   view.setUint32(at + 4, previous, true);
   view.setUint32(at + 8, bodyLength, true);
   view.setUint32(at + 12, head.kind, true);

@@ -99,7 +99,7 @@ export async function readLog(
   if (end === undefined) throw noLog();
   // The last segment contains the latest acknowledged entries. Without it, their extent is unknown.
   if (isGap(end))
-    throw lost(end.damage, 'the end of the log, and what was promised there, is lost');
+    throw lost(end.damage, 'the end of the log, including acknowledged entries, is lost');
   // All surviving entries after `through` were written after a segment that started at or before
   // `through`, so reading can start at the last such segment.
   const found = places.findLastIndex(
@@ -107,8 +107,8 @@ export async function readLog(
   );
   const startAt = Math.max(0, found);
   const first = places[startAt];
-  assert(first !== undefined, 'a log has a segment');
-  if (isGap(first)) throw lost(first.damage, 'a part of the log is lost');
+  assert(first !== undefined, 'the log must have a segment');
+  if (isGap(first)) throw lost(first.damage, 'part of the log is lost');
   const covered: CoveredDamage[] = places
     .slice(0, startAt)
     .filter(isGap)
@@ -124,7 +124,7 @@ export async function readLog(
   let mark: Mark = { offset: recordsFrom, sync: previousSync, chain: previousChecksum };
   for (let at = startAt; ; at++) {
     const segment = places[at];
-    assert(segment !== undefined && !isGap(segment), 'reading goes on in a segment');
+    assert(segment !== undefined && !isGap(segment), 'reading must continue in a readable segment');
     const after = places[at + 1];
     const next = after === undefined || isGap(after) ? null : after;
     const start = { ...mark, offset: recordsFrom };
@@ -223,7 +223,7 @@ async function finishImage(
     },
   );
   const bad = unreadableBehind(last, badAt, unusable);
-  if (bad !== undefined) throw lost(bad, 'a part of what this node held is lost');
+  if (bad !== undefined) throw lost(bad, 'some data of this node is lost');
   const traces: Trace[] = [...ring];
   for (const place of unusable) {
     if (isGap(place)) continue;
@@ -239,8 +239,8 @@ async function finishImage(
     : {
         file: last.path,
         offset: broken?.offset ?? mark.offset,
-        expected: `sync ${unread}, of which there is other evidence`,
-        found: broken?.reason ?? 'nothing where its records were',
+        expected: `sync ${unread}, which other records refer to`,
+        found: broken?.reason ?? 'no records',
       };
   return {
     ...image,
@@ -343,21 +343,24 @@ export function entriesAfter(
     const damage = {
       file: image.segments[0]?.path ?? last.path,
       offset: 0,
-      expected: `a log that begins at index ${snapshot.index + 1}, after the newest whole snapshot`,
-      found: `one that begins at ${floor.index + 1}`,
+      expected: `a log that starts at index ${snapshot.index + 1}, after the latest intact snapshot`,
+      found: `a log that starts at index ${floor.index + 1}`,
     };
-    throw lost(damaged ?? damage, 'a part of what this node held is lost');
+    throw lost(damaged ?? damage, 'some data of this node is lost');
   }
   // The log ends before the snapshot or diverges from it, so none of its entries follow the
   // snapshot.
   if (!replay.extent.holds(snapshot)) return [];
   const skip = snapshot.index + 1 - replay.bodiesFrom;
-  assert(skip >= 0 || replay.bodies.length === 0, 'entries after a snapshot leave no gap');
+  assert(
+    skip >= 0 || replay.bodies.length === 0,
+    'the entries after a snapshot must be consecutive',
+  );
   return replay.bodies.slice(Math.max(0, skip)).map((body, i) => {
     const entry = decodeVerified(names.log, () => decodeEntry(body));
     const index = logIndex(snapshot.index + 1 + i);
     if (entry.index === index && entry.term === replay.extent.termAt(index)) return entry;
-    const reason = `record ${index} holds entry ${entry.index} of term ${entry.term}`;
+    const reason = `record ${index} contains entry ${entry.index} of term ${entry.term}`;
     throw unknownContents(names.log, reason);
   });
 }
@@ -388,5 +391,5 @@ export function checkOwner(places: readonly (Segment | Gap)[], identity: Identit
 const noLog = (): CorruptError =>
   lost(
     { file: names.log, offset: 0, expected: 'a segment', found: 'none' },
-    'the log, and what was promised in it, is lost',
+    'the log, including acknowledged entries, is lost',
   );

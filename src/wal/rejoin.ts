@@ -29,8 +29,8 @@ export async function readRejoinNote(disk: Disk): Promise<RejoinNote | null> {
   if (body === null) return null;
   if (typeof body === 'string') {
     throw corrupt(
-      { file: names.rejoin, offset: 0, expected: 'the note of a removed node', found: body },
-      'move the whole data folder away and attach a new node',
+      { file: names.rejoin, offset: 0, expected: 'the rejoin note of a removed node', found: body },
+      'move the whole data directory aside and attach a new node',
     );
   }
   return decodeVerified(names.rejoin, () => readNote(new Reader(body, names.rejoin)));
@@ -46,7 +46,7 @@ function readNote(reader: Reader): RejoinNote {
 
 export async function writeRejoinNote(disk: Disk, note: RejoinNote): Promise<void> {
   const { lineage, clusterName, addresses } = note;
-  assert(addresses.length < 256, 'a note holds at most 255 addresses');
+  assert(addresses.length < 256, 'a rejoin note must not have more than 255 addresses');
   const count = Uint8Array.of(addresses.length);
   const fields = [lineageFields(lineage), text(clusterName), text(note.nodeId), count];
   await writeWrapped(disk, names.rejoin, format, joined([...fields, ...addresses.map(text)]));

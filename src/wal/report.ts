@@ -7,19 +7,22 @@ export function logFound(logger: Logger, { image, suspect }: Examined): void {
   const { dirtyTo, last, mark, covered, damage } = image;
   for (const { resumedAt, ...place } of covered) {
     const fields = { ...place, ...(resumedAt !== null && { goodFrom: resumedAt }) };
-    logger.error(fields, 'log is damaged where a snapshot stands for it: nothing is lost');
+    logger.error(fields, 'log is damaged in a range covered by a snapshot: nothing is lost');
   }
   const isLost = image.suspect !== null && suspect !== null;
   if (isLost && damage !== null) {
     const fields = { ...damage, copies: names.damaged };
-    logger.error(fields, 'log is damaged: entries once durable cannot be read');
+    logger.error(fields, 'log is damaged: durable entries cannot be read');
   } else if (damage !== null) {
-    logger.error({ ...damage, copies: names.damaged }, 'log is damaged, and shows what it lost');
+    logger.error(
+      { ...damage, copies: names.damaged },
+      'log is damaged, but its end is known from other records',
+    );
   } else if (dirtyTo > mark.offset) {
     const fields = { file: last.path, offset: mark.offset, bytes: dirtyTo - mark.offset };
-    logger.info(fields, 'torn end of the log was cut');
+    logger.info(fields, 'torn end of the log was truncated');
   }
   if (suspect === null) return;
   const fields = { suspectIndex: suspect.index, suspectTerm: suspect.term };
-  logger.error(fields, 'node is suspect until its log reaches what it once held');
+  logger.error(fields, 'node is suspect until its log catches up to the lost entries');
 }

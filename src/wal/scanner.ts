@@ -74,17 +74,17 @@ export class Scanner {
       if (isBlank(this.#view, i)) {
         return end(records.length === 0 ? null : 'zeros inside a sync');
       }
-      if (!looksLikeHead(this.#view, i, this.size - at)) return end('no record');
+      if (!looksLikeHead(this.#view, i, this.size - at)) return end('an invalid record header');
       const total = recordBytes(this.#view.getUint32(i + 8, true));
       if (!this.#holds(at, total) && !(await this.#read(at, total))) {
         return end('a record beyond the end of the file');
       }
       const record = this.#record(at);
-      if (record === null) return end('a record whose checksum is wrong');
+      if (record === null) return end('a record with a wrong checksum');
       if (record.sync !== mark.sync + 1) {
         return end(`a record of sync ${record.sync}, not ${mark.sync + 1}`);
       }
-      if (record.previous !== chain) return end('a record that does not follow the one before');
+      if (record.previous !== chain) return end('a record that does not chain to the previous one');
       at += total;
       chain = record.checksum;
       if (record.kind === commitKind) {
@@ -149,7 +149,7 @@ export class Scanner {
       at,
       Math.min(Math.max(length, this.#windowBytes), this.size - at),
     );
-    assert(bytes.length >= length, 'a file does not shrink while it is read');
+    assert(bytes.length >= length, 'a file must not shrink while it is read');
     this.#from = at;
     this.#bytes = bytes;
     this.#view = viewOf(bytes);

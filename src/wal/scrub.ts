@@ -79,7 +79,8 @@ export class Scrubber {
       const damage = await this.#read(segment.path, (file) => this.#segment(file, segment, next));
       if (damage === null) continue;
       if (await this.#parts.removeOld(segment)) {
-        const advice = 'nothing needs it: it was removed, with those before it; look at the disk';
+        const advice =
+          'the segment is not needed and was removed along with earlier ones; check the disk';
         this.#parts.logger.error({ ...damage, advice }, 'old segment is damaged');
         continue;
       }
@@ -104,7 +105,7 @@ export class Scrubber {
       return await withFile(file, () => look(this.#paced(file)));
     } catch (error) {
       if (!isUnreadable(error)) throw error;
-      return { file: path, offset: 0, expected: 'what was written there', found: unreadable };
+      return { file: path, offset: 0, expected: 'the data that was written', found: unreadable };
     }
   }
 
@@ -128,7 +129,7 @@ export class Scrubber {
     return {
       file: path,
       offset: broken?.offset ?? mark.offset,
-      expected: `a record of sync ${mark.sync + 1}, as ${next.path} goes on after sync ${previousSync}`,
+      expected: `a record of sync ${mark.sync + 1}, because ${next.path} continues after sync ${previousSync}`,
       found: broken?.reason ?? 'zeros',
     };
   }
@@ -146,7 +147,7 @@ export class Scrubber {
   #report(damage: Damage, what: string, through: LogIndex): void {
     if (this.#stopped) return;
     this.#reported.add(damage.file);
-    const advice = 'this node writes a new snapshot and drops it; look at the disk';
+    const advice = 'this node will write a new snapshot and remove the file; check the disk';
     this.#parts.logger.error({ ...damage, through, advice }, what);
     this.#parts.damaged(damage.file, through);
   }

@@ -60,7 +60,10 @@ export function encodeHeader(header: SegmentHeader): Uint8Array {
     u32(header.previousChecksum),
   ];
   const wrapped = wrap(format, joined(fields));
-  assert(headerCopyAt[1] + wrapped.length <= nextAt, 'both copies of a header fit');
+  assert(
+    headerCopyAt[1] + wrapped.length <= nextAt,
+    'both copies of the header must fit in the block',
+  );
   const block = new Uint8Array(headerBytes);
   for (const at of headerCopyAt) block.set(wrapped, at);
   return block;

@@ -77,7 +77,7 @@ export async function listSegments(disk: Disk): Promise<(Segment | Gap)[]> {
     last.next !== null &&
     last.next.number > last.header.number
   ) {
-    places.push(missing(last.header.number + 1, `the segment that was begun after ${last.path}`));
+    places.push(missing(last.header.number + 1, `the segment that follows ${last.path}`));
   }
   return places;
 }
@@ -109,7 +109,7 @@ async function readSegment(disk: Disk, number: number): Promise<Segment | Gap> {
     file: path,
     offset: 0,
     expected: `the header of segment ${number}`,
-    found: typeof decoded === 'string' ? decoded : `that of ${decoded.header.number}`,
+    found: typeof decoded === 'string' ? decoded : `the header of segment ${decoded.header.number}`,
   };
   // An intact file from a later release must not be treated as corrupt.
   if (isLaterRelease(damage)) throw corrupt(damage);

@@ -87,7 +87,7 @@ export async function readLayout(file: ReadableFile, path: string): Promise<Snap
   });
   const seed = header.checksum;
   if (headerSum !== seed || header.bytes + storedBytes(bodyBytes, piece) !== trailerAt) {
-    throw damaged(trailerAt, 'the end of this snapshot', 'the end of another');
+    throw damaged(trailerAt, 'the end of this snapshot', 'the end of a different snapshot');
   }
   const headerBytes = header.bytes;
   return { nodeId, meta, pieceBytes: piece, headerBytes, seed, bodyBytes, confirmed };
@@ -110,8 +110,8 @@ export async function readPiece(
   throw corrupt({
     file: path,
     offset,
-    expected: `piece ${number} of the snapshot at index ${layout.meta.index}`,
-    found: isWhole ? 'bytes with another checksum' : 'the end of the file',
+    expected: `chunk ${number} of the snapshot at index ${layout.meta.index}`,
+    found: isWhole ? 'a wrong checksum' : 'the end of the file',
   });
 }
 

@@ -46,7 +46,7 @@ export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<S
       }
       const { nodeId, meta, confirmed } = layout;
       if (owner !== null && nodeId !== owner) {
-        const [expected, found] = [`a snapshot of node ${owner}`, `one of node ${nodeId}`];
+        const [expected, found] = [`a snapshot of node ${owner}`, `a snapshot of node ${nodeId}`];
         throw corrupt({ file: path, offset: 0, expected, found });
       }
       held.push({ path, meta, confirmed });

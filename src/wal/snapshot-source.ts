@@ -13,7 +13,7 @@ export function snapshotSource(
 ): SnapshotSource {
   let held = { number: -1, bytes: new Uint8Array(0) as Uint8Array };
   const read = async (position: number, length: number): Promise<Uint8Array> => {
-    assert(position >= 0 && length >= 0, 'a range to read is not negative');
+    assert(position >= 0 && length >= 0, 'the position and length of a read must not be negative');
     const end = Math.min(position + length, layout.bodyBytes);
     const out = new Uint8Array(Math.max(0, end - position));
     for (let at = position; at < end; ) {

@@ -65,7 +65,7 @@ export class Snapshots implements SnapshotStore {
   }
 
   async begin(meta: SnapshotMeta): Promise<SnapshotSink> {
-    assert(!this.#writing, 'one snapshot is written at a time');
+    assert(!this.#writing, 'only one snapshot may be written at a time');
     this.#writing = true;
     const file = await this.#parts.disk
       .remove(snapshotPartPath)
@@ -80,7 +80,7 @@ export class Snapshots implements SnapshotStore {
       await file.abort();
     };
     const finish = async () => {
-      assert(this.#writing, 'a snapshot is finished once');
+      assert(this.#writing, 'a snapshot must be finished only once');
       const confirmed = this.#parts.extent.holds(meta);
       await file.finish(confirmed);
       await this.#publish(meta, confirmed);
@@ -134,7 +134,10 @@ export class Snapshots implements SnapshotStore {
       // Retry if a newer snapshot replaced the file in the meantime. Otherwise something else
       // deleted it.
       if (this.#held.at(-1) === held) {
-        throw new ClusterError('ERR_DISK_FAILED', `Cannot open "${held.path}": it is gone`);
+        throw new ClusterError(
+          'ERR_DISK_FAILED',
+          `Cannot open "${held.path}": the file is missing`,
+        );
       }
     }
   }

@@ -4,7 +4,7 @@ import { ClusterError, joined } from '../base/index.ts';
 import type { ReadableFile } from '../ports/index.ts';
 
 /** The description of an unreadable range in messages. Also used as a sentinel value. */
-export const unreadable = 'a place that the disk cannot read (EIO)';
+export const unreadable = 'an unreadable range (EIO)';
 
 export const isUnreadable = (error: unknown): boolean =>
   error instanceof ClusterError &&

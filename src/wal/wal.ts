@@ -121,7 +121,10 @@ export class Wal {
     this.#logger = parts.logger;
     const options = { ...walDefaults, ...parts.options };
     const { segmentBytes, firstSegmentBytes } = options;
-    assert(segmentBytes >= segmentBytesMin, `a segment has at least ${segmentBytesMin} bytes`);
+    assert(
+      segmentBytes >= segmentBytesMin,
+      `a segment must have at least ${segmentBytesMin} bytes`,
+    );
     this.#clock = parts.clock ?? null;
     this.#options = {
       ...options,
@@ -162,7 +165,7 @@ export class Wal {
    * over.
    */
   async createIdentity(identity: Identity): Promise<void> {
-    assert(this.#identity === null, 'a folder has one identity');
+    assert(this.#identity === null, 'the directory must not already have an identity');
     await this.#clearUnused();
     const disk = this.#disk;
     // Mark a restore first, so that its leftovers cannot be mistaken for a node's data.
@@ -196,7 +199,7 @@ export class Wal {
     const identity = { ...this.#known(), ...change };
     assert(
       this.#known().lineage === null || identity.lineage !== null,
-      'a node does not forget its cluster',
+      'a known lineage must not be cleared',
     );
     await writeIdentity(this.#disk, identity);
     this.#identity = identity;
@@ -207,7 +210,7 @@ export class Wal {
    * number.
    */
   async recover(): Promise<Recovered> {
-    assert(this.#open === null, 'a log that is open is not recovered');
+    assert(this.#open === null, 'an open log must not be recovered again');
     const identity = this.#known();
     const disk = this.#disk;
     const free = (await disk.free?.()) ?? null;
@@ -336,12 +339,12 @@ export class Wal {
   }
 
   #known(): Identity {
-    assert(this.#identity !== null, 'a folder has an identity before it is used');
+    assert(this.#identity !== null, 'the directory must have an identity before it is used');
     return this.#identity;
   }
 
   #opened(): { readonly log: Log; readonly snapshots: Snapshots } {
-    assert(this.#open !== null, 'a log is recovered before it is used');
+    assert(this.#open !== null, 'the log must be recovered before it is used');
     return this.#open;
   }
 
@@ -367,7 +370,7 @@ export class Wal {
     if (!replay.extent.holds(snapshot)) await log.restart(snapshot);
     else if (truncatedTo !== null) await log.truncateAgain(truncatedTo);
     await snapshots.confirm(snapshot);
-    assert(replay.extent.last.index >= snapshot.index, 'D1: the log reaches its snapshot');
+    assert(replay.extent.last.index >= snapshot.index, 'D1: the log must reach its snapshot');
   }
 
   /** Rewrites the marker that names the last segment, which a crash may have left unwritten. */
@@ -386,7 +389,7 @@ export class Wal {
       throw corrupt({
         file: names.identity,
         offset: 0,
-        expected: 'the identity of the node whose log is here',
+        expected: 'the identity of the node that wrote this log',
         found: 'no file',
       });
     }

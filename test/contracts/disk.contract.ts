@@ -93,7 +93,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
     test('replaces a file on rename, while open handles still read the old one', async () => {
       await (await create('old', 'old')).close();
       await (await create('new', 'new')).close();
-      const open = must(await disk.open('old', 'read'), 'it is there');
+      const open = must(await disk.open('old', 'read'), 'the file exists');
       await disk.rename('new', 'old');
       await disk.syncFolder('');
       expect(await textAt('old')).toBe('new');
@@ -104,7 +104,7 @@ export function describeDisk(name: string, make: () => Promise<DiskUnderTest>): 
 
     test('keeps a removed file readable through an open handle', async () => {
       await (await create('a', 'text')).close();
-      const open = must(await disk.open('a', 'read'), 'it is there');
+      const open = must(await disk.open('a', 'read'), 'the file exists');
       await disk.remove('a');
       expect(await disk.open('a', 'read')).toBeNull();
       expect(textOf(await open.read(0, 10))).toBe('text');

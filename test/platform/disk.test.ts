@@ -25,7 +25,7 @@ test('rejects a path that is a file or lies below one', async () => {
   writeFileSync(file, '');
   await expect(openDisk(file)).rejects.toMatchObject({
     code: 'ERR_DISK_FAILED',
-    message: `Cannot use "${file}" as a folder: it is a file`,
+    message: `Cannot use "${file}" as a directory: it is a file`,
   });
   await expect(openDisk(join(file, 'below'))).rejects.toMatchObject({ code: 'ERR_DISK_FAILED' });
   rmSync(folder, { recursive: true });
@@ -41,7 +41,7 @@ test.runIf(process.platform === 'linux')('rejects a directory that cannot be cre
 
 test('reports the file and the cause of a failed write', async () => {
   const disk = await openDisk('/dev');
-  const file = must(await disk.open('full', 'write'), '/dev/full is there');
+  const file = must(await disk.open('full', 'write'), '/dev/full exists');
   const refused = file.write(0, [new Uint8Array(10)]);
   await expect(refused).rejects.toMatchObject({
     code: 'ERR_DISK_FAILED',

@@ -30,6 +30,6 @@ test.runIf(process.platform === 'linux')('treats an exceeded quota as a full dis
   const error = diskFailed('write', 'a', refusal);
   expect([isDiskFull(error), error.message]).toEqual([
     true,
-    'Cannot write "a": EDQUOT; the quota is reached',
+    'Cannot write "a": EDQUOT; the disk quota is exceeded',
   ]);
 });

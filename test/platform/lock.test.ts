@@ -68,7 +68,7 @@ describe('a locked directory', () => {
     const before = statSync(folder, { bigint: true }).mtimeNs;
     const touching = setInterval(() => utimesSync(path, new Date(), new Date()), 10);
     await expect(lockFile(path, { ...quick, silentMs: 5000 })).rejects.toThrow(
-      `Cannot use folder "${folder}": process ${process.pid} holds it, on host "db-2" since 2026-01-02T03:04:05.000Z;`,
+      `Cannot use directory "${folder}": process ${process.pid} holds it, on host "db-2" since 2026-01-02T03:04:05.000Z;`,
     );
     clearInterval(touching);
     expect(statSync(folder, { bigint: true }).mtimeNs).toBe(before);
@@ -125,7 +125,7 @@ describe('a paused lock holder', () => {
   test('modifies nothing after another process has taken over', async () => {
     const disk = await openDisk(folder);
     const lock = await disk.lock('lock');
-    const file = must(await disk.open('file', 'create'), 'it was made');
+    const file = must(await disk.open('file', 'create'), 'the file was created');
     await file.write(0, [new Uint8Array([1])]);
     writeFileSync(join(folder, 'next'), elsewhere());
     renameSync(join(folder, 'next'), path);
@@ -154,7 +154,7 @@ describe('a paused lock holder', () => {
     const lock = await lockFile(path, { ...patient, validMs: 0 });
     lock.assertHeld();
     rmSync(path);
-    expect(() => lock.assertHeld()).toThrow('its lock was taken away');
+    expect(() => lock.assertHeld()).toThrow('its lock file was removed');
     await lock.release();
   });
 });
@@ -182,7 +182,7 @@ describe.runIf(process.platform === 'linux')('the lock of an older release', () 
     // A shell that execs `sleep` never reaps its child.
     const script = 'cat <&3 & echo $!; exec 3<&-; exec sleep 60';
     const shell = spawn('sh', ['-c', script], { stdio: ['ignore', 'pipe', 'ignore', 'pipe'] });
-    const [line] = (await once(must(shell.stdout, 'it is a pipe'), 'data')) as [Buffer];
+    const [line] = (await once(must(shell.stdout, 'stdout is a pipe'), 'data')) as [Buffer];
     const pid = Number(line.toString());
     const soon = () => new Promise((resolve) => setImmediate(resolve));
     while (readFileSync(`/proc/${shell.pid}/comm`, 'utf8') !== 'sleep\n') await soon();

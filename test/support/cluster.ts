@@ -148,7 +148,7 @@ export class Cluster {
     cluster.store('A').fill([entry], { term: term(1), votedFor: idOf('A') });
     cluster.start('A');
     const found = cluster.propose('A', foundCommand());
-    await cluster.until(() => found.value !== null, 'the cluster is founded');
+    await cluster.until(() => found.value !== null, 'the cluster is bootstrapped');
     return cluster;
   }
 
@@ -169,7 +169,7 @@ export class Cluster {
       await this.write(this.leader() ?? 'A', `/ctl/cal/${slots}`, '');
     }
     const isVoter = () => this.voters().includes(letter);
-    await this.until(isVoter, `${letter} votes`);
+    await this.until(isVoter, `${letter} is a voter`);
     await this.converge();
   }
 
@@ -234,7 +234,7 @@ export class Cluster {
 
   life(letter: string): Life {
     const life = this.#lives.get(letter);
-    if (life === undefined) throw new Error(`${letter} does not run`);
+    if (life === undefined) throw new Error(`node ${letter} is not running`);
     return life;
   }
 
@@ -271,11 +271,13 @@ export class Cluster {
       const { diverged, outvoted, dispute } = digests;
       const isAlarmed = outvoted.length > 0 || dispute !== null;
       if (diverged !== null || (isAlarmed && this.wrong.size === 0)) {
-        throw new Error(`C1: nobody is wrong, and ${letter} says so: ${JSON.stringify(digests)}`);
+        throw new Error(
+          `C1: ${letter} reports a divergence, but no node is corrupted: ${JSON.stringify(digests)}`,
+        );
       }
       const digest = digestText(this.node(letter).view());
       const known = this.#digests.get(appliedIndex) ?? digest;
-      if (known !== digest) throw new Error(`T2: equal index ${appliedIndex}, equal digest`);
+      if (known !== digest) throw new Error(`T2: digests differ at index ${appliedIndex}`);
       this.#digests.set(appliedIndex, known);
     }
   }
@@ -298,7 +300,7 @@ export class Cluster {
       const { appliedIndex, raft } = this.status(leader);
       if (appliedIndex !== raft.last.index) return false;
       return this.running().every((letter) => this.status(letter).appliedIndex === appliedIndex);
-    }, 'all nodes hold the same');
+    }, 'all nodes have converged');
   }
 
   // --- requests ---
@@ -325,13 +327,13 @@ export class Cluster {
   /** Writes and waits for the response, whether it is a success or an error. */
   async write(letter: string, path: string, body: string, guard = -1): Promise<Outcome<Reply>> {
     const outcome = this.set(letter, path, body, guard);
-    await this.until(() => outcome.calls > 0, `an answer to ${path}`);
+    await this.until(() => outcome.calls > 0, `a response for ${path}`);
     return outcome;
   }
 
   async remove(letter: string, path: string): Promise<void> {
     const outcome = this.propose(letter, { kind: 'delete', path: pathOf(path), guard: -1 });
-    await this.until(() => outcome.calls > 0, `an answer to ${path}`);
+    await this.until(() => outcome.calls > 0, `a response for ${path}`);
   }
 
   read(letter: string): Outcome<View> {
@@ -437,13 +439,13 @@ export class Cluster {
 
 export function pathOf(text: string) {
   const path = parsePath(text);
-  if (path === null) throw new Error(`no path: ${text}`);
+  if (path === null) throw new Error(`invalid path: ${text}`);
   return path;
 }
 
 export function globOf(text: string) {
   const glob = compileGlob(text);
-  if (glob === null) throw new Error(`no glob: ${text}`);
+  if (glob === null) throw new Error(`invalid glob: ${text}`);
   return glob;
 }
 

@@ -36,7 +36,7 @@ test.each([
     'words, arguments and input lines',
     '# Plot.\n\nsay /a=b hello times=3 to="two words"\nline\n----\n/a=b hello times:3 to:two words line\n',
   ],
-  ['nothing said', 'hush\n----\n\nhush\n----\n'],
+  ['empty output', 'hush\n----\n\nhush\n----\n'],
   ['doubled dashes', 'lines\n----\n----\nfirst\n\nthird\n----\n----\n\nsay x\n----\nx\n'],
   ['quotes and escapes', 'words "a\\tb" ""\n----\n["a\\tb",""]\n'],
 ])('accepts a scenario with %s', (_, text) => run(text));
@@ -54,23 +54,31 @@ test('runs directives in order, one at a time', async () => {
 });
 
 test.each([
-  ['a difference', 'say x\n----\ny\n', '1: say'],
-  ['something said where nothing was', 'say boo\n----\n', '1: say'],
-  ['an unknown directive', 'say x\n----\nx\n\nyell x\n----\n', '5: yell: it is unknown; known'],
-  ['an inherited name', 'toString\n----\n', '1: toString: it is unknown'],
-  ['an argument nobody asked for', 'wait tick=3\n----\n', '1: wait: it does not know tick='],
-  ['a word nobody asked for', '# Plot.\nhush now\n----\n', '2: hush: it does not know now'],
-  ['input nobody asked for', 'hush\nmore\n----\n', '1: hush: it does not know input lines'],
+  ['a mismatch', 'say x\n----\ny\n', '1: say'],
+  ['unexpected output', 'say boo\n----\n', '1: say'],
+  [
+    'an unknown directive',
+    'say x\n----\nx\n\nyell x\n----\n',
+    '5: yell: unknown directive; expected one of',
+  ],
+  ['an inherited name', 'toString\n----\n', '1: toString: unknown directive'],
+  ['an unused argument', 'wait tick=3\n----\n', '1: wait: the handler did not use tick='],
+  ['an unused word', '# Plot.\nhush now\n----\n', '2: hush: the handler did not use now'],
+  ['unused input', 'hush\nmore\n----\n', '1: hush: the handler did not use input lines'],
   ['an argument given twice', 'say a=1 a=2\n----\n', '1: "a=" is given twice'],
-  ['a directive without dashes', 'say x\n\nsay y\n----\ny\n', '1: a directive and ---- belong'],
-  ['dashes without a directive', '----\nx\n', '1: a directive and ---- belong'],
-  ['doubled dashes left open', 'say x\n----\n----\nx\n', '3: dashes that are never closed'],
+  [
+    'a directive without dashes',
+    'say x\n\nsay y\n----\ny\n',
+    '1: expected a directive followed by ----',
+  ],
+  ['dashes without a directive', '----\nx\n', '1: expected a directive followed by ----'],
+  ['unclosed doubled dashes', 'say x\n----\n----\nx\n', '3: unclosed doubled dashes'],
   [
     'text right after doubled dashes',
     'say x\n----\n----\nx\n----\n----\nsay y\n',
     '7: a blank line must follow',
   ],
-  ['an open quote', 'say "x\n----\n', '1: cannot read "x'],
+  ['an unclosed quote', 'say "x\n----\n', '1: cannot read "x'],
   ['a handler that throws', '\nboom\n----\n', '2: boom: the handler broke'],
 ])('rejects %s with file and line', async (_, text, message) => {
   await expect(run(text)).rejects.toThrow(`story.txt:${message}`);
@@ -90,6 +98,6 @@ test('replaces the expected output with the actual output under REWRITE=1', asyn
 
 test('leaves a failing scenario unchanged under REWRITE=1', async () => {
   vi.stubEnv('REWRITE', '1');
-  await expect(run('say new\n----\nold\n\nyell\n----\n')).rejects.toThrow('it is unknown');
+  await expect(run('say new\n----\nold\n\nyell\n----\n')).rejects.toThrow('unknown directive');
   expect(readFileSync(file, 'utf8')).toContain('old');
 });

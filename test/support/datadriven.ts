@@ -78,7 +78,9 @@ export async function runScenario(file: string, handlers: Handlers): Promise<voi
 async function answer(block: Block, handlers: Handlers): Promise<string> {
   const handle = Object.hasOwn(handlers, block.name) ? handlers[block.name] : undefined;
   if (handle === undefined) {
-    throw new Error(`it is unknown; known are ${Object.keys(handlers).sort().join(', ')}`);
+    throw new Error(
+      `unknown directive; expected one of ${Object.keys(handlers).sort().join(', ')}`,
+    );
   }
   const args = new Arguments(block.args);
   const unread = new Set([...block.words, ...(block.input === '' ? [] : ['input lines'])]);
@@ -95,7 +97,7 @@ async function answer(block: Block, handlers: Handlers): Promise<string> {
     },
   });
   const left = [...args.unread, ...unread];
-  if (left.length > 0) throw new Error(`it does not know ${left.join(', ')}`);
+  if (left.length > 0) throw new Error(`the handler did not use ${left.join(', ')}`);
   return text.replace(/^\n+/, '').trimEnd();
 }
 
@@ -141,7 +143,7 @@ function parse(text: string, file: string): { blocks: Block[]; end: string[] } {
   const until = (holds: (line: string) => boolean): string[] => {
     const from = at;
     while (!holds(lines[at] ?? '')) {
-      if (at++ >= lines.length) throw new Error(`${file}:${from}: dashes that are never closed`);
+      if (at++ >= lines.length) throw new Error(`${file}:${from}: unclosed doubled dashes`);
     }
     return lines.slice(from, at);
   };
@@ -152,7 +154,7 @@ function parse(text: string, file: string): { blocks: Block[]; end: string[] } {
     const line = at + 1;
     const [command = '', ...input] = until((it) => it === dashes || it === '');
     if (command === '' || lines[at] !== dashes) {
-      throw new Error(`${file}:${line}: a directive and ${dashes} belong together`);
+      throw new Error(`${file}:${line}: expected a directive followed by ${dashes}`);
     }
     at++;
     let expected: string[];

@@ -46,7 +46,7 @@ export class FakeBoot {
       const file = files.get(compare.path);
       if (compare.kind === 'exists') return (file !== undefined) === compare.exists;
       if (compare.kind === 'created') return (file?.created ?? 0) === compare.revision;
-      throw new Error(`no ${compare.kind} here`);
+      throw new Error(`unsupported comparison: ${compare.kind}`);
     });
     if (!holds) return false;
     this.#change((next, revision) => {
@@ -58,7 +58,7 @@ export class FakeBoot {
           const created = next.get(operation.path)?.created ?? revision;
           const { body, lease } = operation;
           next.set(operation.path, { body, created, revision, lease });
-        } else throw new Error(`no ${operation.kind} here`);
+        } else throw new Error(`unsupported operation: ${operation.kind}`);
       }
     });
     return true;

@@ -35,7 +35,8 @@ export class FakeClock implements Clock {
   /** Runs `soon` callbacks and microtasks until none are left. */
   async quiet(): Promise<void> {
     for (let rounds = 0; ; rounds++) {
-      if (rounds > 10_000) throw new Error('something never becomes quiet');
+      if (rounds > 10_000)
+        throw new Error('callbacks are still being scheduled after 10,000 rounds');
       await settled();
       if (this.#soon.length === 0) return;
       this.turn();

@@ -51,7 +51,7 @@ export class KeptStore {
 
   readonly log: LogStore = {
     save: async (batch) => {
-      assert(!this.#saving, 'one save at a time');
+      assert(!this.#saving, 'saves must not overlap');
       this.#saving = true;
       await this.#wait();
       while (this.isStuck) await new Promise<void>((resolve) => this.#clock.after(10, resolve));
@@ -62,7 +62,10 @@ export class KeptStore {
     },
     compact: async (through) => {
       await this.#wait();
-      assert(through <= (this.#snapshot?.meta.index ?? 0), 'only what a snapshot covers may go');
+      assert(
+        through <= (this.#snapshot?.meta.index ?? 0),
+        'compaction must not go beyond the snapshot',
+      );
     },
     stop: async () => {},
     // Compaction removes nothing, so all saved entries stay readable.
@@ -84,7 +87,7 @@ export class KeptStore {
 
   readonly snapshots: SnapshotStore = {
     begin: async (meta) => {
-      assert(!this.#writing, 'one snapshot is written at a time');
+      assert(!this.#writing, 'only one snapshot may be written at a time');
       this.#writing = true;
       const parts: Uint8Array[] = [];
       return {
@@ -184,7 +187,10 @@ export class KeptStore {
 
   #save({ snapshot, hardState, truncateFrom, entries, through }: Persist): void {
     if (snapshot !== null) {
-      assert(snapshot.index === this.#snapshot?.meta.index, 'the snapshot is durable before');
+      assert(
+        snapshot.index === this.#snapshot?.meta.index,
+        'the snapshot must be durable before the save',
+      );
       this.#entries = [];
     }
     if (hardState !== null) this.#hardState = hardState;
@@ -193,11 +199,11 @@ export class KeptStore {
     }
     for (const entry of entries) {
       const last = this.#entries.at(-1)?.index ?? logIndex(entry.index - 1);
-      assert(entry.index === last + 1, 'the log has no gap');
+      assert(entry.index === last + 1, 'appended entries must be consecutive');
       this.#entries.push(entry);
     }
     const last = this.#entries.at(-1);
-    assert(last === undefined || last.index === through.index, 'all that was asked for is held');
+    assert(last === undefined || last.index === through.index, 'the whole batch must be stored');
   }
 
   /** Yields for one loop iteration, so that other work can interleave with disk operations. */

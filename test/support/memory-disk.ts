@@ -140,7 +140,7 @@ export function memoryDisk(name = 'memory'): MemoryDisk {
 
   const inodeAt = (path: string): Inode => {
     const inode = now.files.get(path);
-    assert(inode !== undefined, `the file ${path} is there`);
+    assert(inode !== undefined, `the file ${path} must exist`);
     return inode;
   };
 
@@ -231,8 +231,9 @@ function memoryFile(
 ): DiskFile {
   let open = true;
   const use = (operation: string | null): void => {
-    if (!alive()) throw failed(`Cannot use "${inode.name}": the power went`);
-    assert(open, 'a closed file is not used');
+    if (!alive())
+      throw failed(`Cannot use "${inode.name}": it was opened before the power failure`);
+    assert(open, 'a closed file must not be used');
     if (operation !== null) disk.watch(operation);
   };
   return {

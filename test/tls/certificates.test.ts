@@ -69,7 +69,7 @@ it('keeps the old certificate and raises an alarm with the reason while a file s
   for (let i = 0; i < 5; i++) look(clock);
   const errors = log.filter((line) => line.startsWith('raised'));
   expect(errors).toHaveLength(1);
-  expect(errors[0]).toContain('a certificate in it is cut off');
+  expect(errors[0]).toContain('a certificate in it is truncated');
   expect([changes.count, shown()]).toEqual([0, pem('node')]);
   rmSync(at('cert'));
   for (let i = 0; i < 5; i++) look(clock);
@@ -110,11 +110,11 @@ it('raises an alarm while the certificate is within thirty days of expiry', () =
   for (let i = 0; i < 10; i++) look(clock);
   const raised = () => log.filter((line) => line.startsWith('raised'));
   expect(raised()).toEqual([
-    `raised certificate-ends: the certificate in ${at('cert')} ends at 2126-01-01T00:00:00.000Z`,
+    `raised certificate-ends: the certificate in ${at('cert')} expires at 2126-01-01T00:00:00.000Z`,
   ]);
   today = Date.parse('2126-01-02');
   look(clock);
-  expect(raised().at(-1)).toContain('has ended at 2126-01-01');
+  expect(raised().at(-1)).toContain('expired at 2126-01-01');
   today = Date.parse('2125-11-01');
   look(clock);
   expect(standing()).toEqual([]);

@@ -37,9 +37,9 @@ describe('TLS files', () => {
     const { cert, ca } = texts('node', 'ca');
     const { key } = texts('node-b');
     expect(verdict({ cert, key, ca })).toBe(
-      `Cannot use "${key?.path}" for TLS: it is not the key of the certificate in "${cert?.path}": give the two that were made together`,
+      `Cannot use "${key?.path}" for TLS: it is not the key of the certificate in "${cert?.path}"; use a matching certificate and key`,
     );
-    expect(verdict({ cert, key: null, ca })).toContain('need each other');
+    expect(verdict({ cert, key: null, ca })).toContain('must be given together');
     expect(verdict(texts('chained', 'ca2'))).toContain('no CA in');
     expect(verdict({ ...texts('node'), ca }, { ...node, address: '10.0.0.1:1' })).toContain(
       'needs the alternative name IP:10.0.0.1',
@@ -71,13 +71,19 @@ describe('TLS files', () => {
     const pem = readFileSync(pemFile('node'), 'latin1');
     const key = readFileSync(pemFile('node-key'), 'latin1');
     const rows: [Partial<ReadFiles>, string][] = [
-      [{ cert: text('/c', '') }, '"/c" for TLS: a PEM file is wanted'],
-      [{ cert: text('/c', key) }, '"/c" for TLS: a PEM file is wanted'],
-      [{ cert: text('/c', pem.slice(0, -40)) }, '"/c" for TLS: a certificate in it is cut off'],
+      [{ cert: text('/c', '') }, '"/c" for TLS: expected a PEM file'],
+      [{ cert: text('/c', key) }, '"/c" for TLS: expected a PEM file'],
+      [{ cert: text('/c', pem.slice(0, -40)) }, '"/c" for TLS: a certificate in it is truncated'],
       [{ cert: text('/c', pem.replace(/MII.{20}/, 'MIIx')) }, 'certificate 1 in it cannot be read'],
-      [{ ca: text('/a', 'hello') }, '"/a" for TLS: a PEM file is wanted'],
-      [{ key: text('/k', pem) }, '"/k" for TLS: a PEM file is wanted, with "-----BEGIN PRIVATE'],
-      [{ key: text('/k', key.slice(0, 90)) }, '"/k" for TLS: its key cannot be read: it is cut'],
+      [{ ca: text('/a', 'hello') }, '"/a" for TLS: expected a PEM file'],
+      [
+        { key: text('/k', pem) },
+        '"/k" for TLS: expected a PEM file containing "-----BEGIN PRIVATE',
+      ],
+      [
+        { key: text('/k', key.slice(0, 90)) },
+        '"/k" for TLS: its key cannot be read: it is truncated',
+      ],
       [
         { key: text('/k', key.replaceAll('PRIVATE', 'ENCRYPTED PRIVATE')) },
         '"/k" for TLS: its key has a passphrase',
@@ -86,8 +92,8 @@ describe('TLS files', () => {
     for (const [changed, expected] of rows) {
       expect(verdict({ ...good, ...changed })).toContain(expected);
     }
-    expect(verdict(texts('expired', 'ca'))).toContain('has expired at 2021-01-01');
-    expect(verdict(good, node, Date.parse('2019-06-01'))).toContain('begins at 2020-01-01');
+    expect(verdict(texts('expired', 'ca'))).toContain('expired at 2021-01-01');
+    expect(verdict(good, node, Date.parse('2019-06-01'))).toContain('not valid before 2020-01-01');
   });
 
   it('are rejected with the path if they are missing or are directories', () => {

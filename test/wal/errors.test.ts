@@ -35,7 +35,7 @@ async function laterVersion(
   path: string,
   places: readonly number[],
 ): Promise<void> {
-  const file = must(await disk.open(path, 'write'), 'it is there');
+  const file = must(await disk.open(path, 'write'), 'the file exists');
   for (const at of places) {
     const head = await file.read(at, 16);
     const view = new DataView(head.buffer, head.byteOffset, 16);
@@ -96,7 +96,7 @@ const cases: readonly Case[] = [
     lost: true,
   },
   {
-    name: 'the last header',
+    name: 'the header of the last segment',
     damage: (disk) => {
       disk.rot('log/00000004.seg', 30);
       disk.rot('log/00000004.seg', 2048 + 30);
@@ -117,21 +117,21 @@ const cases: readonly Case[] = [
     lost: true,
   },
   {
-    name: 'the head of the only snapshot',
+    name: 'the header of the only snapshot',
     damage: (disk) => disk.rot(snapshot, 30),
     says: /"snapshots\S+snap" at byte 0: expected the header of a snapshot, found checksum/,
     lost: true,
   },
   {
-    name: 'a piece of the only snapshot',
+    name: 'a chunk of the only snapshot',
     damage: (disk) => disk.rot(snapshot, 300_000),
     says: /"snapshots\S+snap" at byte 2\d+: expected piece 1 of the snapshot at index 3, found bytes with another checksum/,
     lost: true,
   },
   {
-    name: 'the end of the only snapshot',
+    name: 'the trailer of the only snapshot',
     damage: async (disk) => {
-      const file = must(await disk.open(snapshot, 'write'), 'it is there');
+      const file = must(await disk.open(snapshot, 'write'), 'the file exists');
       await file.truncate(300_000);
       await file.sync();
       await file.close();
@@ -140,7 +140,7 @@ const cases: readonly Case[] = [
     lost: true,
   },
   {
-    name: 'the only snapshot, which the disk cannot read',
+    name: 'a read error in the only snapshot',
     damage: (disk) => makeUnreadable(disk, snapshot),
     says: /"snapshots\S+snap" at byte 0: .* cannot read \(EIO\); start again if the disk reads it after all; else a part of/,
     lost: true,
@@ -152,7 +152,7 @@ const cases: readonly Case[] = [
     lost: false,
   },
   {
-    name: 'the note of a removed node',
+    name: 'the rejoin note',
     damage: (disk) => disk.rot('rejoin', 30),
     says: /"rejoin" at byte 0: expected the note of a removed node, found checksum .*; move the whole data folder away and attach a new node$/,
     lost: false,

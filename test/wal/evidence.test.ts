@@ -35,7 +35,7 @@ test('never uses a diverged state as a snapshot, even after a restart', async ()
   );
   await writeSnapshot(wal.snapshots, metaAt(1, 1), utf8('right'));
   expect(await keep(wal.snapshots, 2, 'wrong')).toBe(true);
-  const before = must(await wal.snapshots.newest(), 'there is one');
+  const before = must(await wal.snapshots.newest(), 'a snapshot exists');
   expect(before.meta.index).toBe(1);
   await before.close();
   await wal.stop();
@@ -83,7 +83,10 @@ test('copies the readable parts of a damaged segment and starts', async () => {
 
 test('leaves no file behind after an abort', async () => {
   const { disk, wal } = await begun();
-  const sink = must((await wal.snapshots.setAside?.(metaAt(3, 1))) ?? null, 'there is room');
+  const sink = must(
+    (await wal.snapshots.setAside?.(metaAt(3, 1))) ?? null,
+    'the limit is not reached',
+  );
   await sink.write(utf8('half'));
   await sink.abort();
   expect(await disk.list('damaged')).toEqual([]);

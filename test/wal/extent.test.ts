@@ -23,8 +23,8 @@ describe('LogExtent', () => {
 
   test('rejects a gap, a decreasing term and a truncation below its floor', () => {
     const extent = new LogExtent(at(5, 3));
-    expect(() => extent.append(logIndex(7), term(3))).toThrow('no gap');
+    expect(() => extent.append(logIndex(7), term(3))).toThrow('must be consecutive');
     expect(() => extent.append(logIndex(6), term(2))).toThrow('R2');
-    expect(() => extent.truncateFrom(logIndex(5))).toThrow('never truncated');
+    expect(() => extent.truncateFrom(logIndex(5))).toThrow('must not be truncated');
   });
 });

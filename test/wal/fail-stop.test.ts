@@ -21,10 +21,10 @@ const refused = () => new ClusterError('ERR_DISK_FAILED', 'Cannot sync: EIO');
 type Change = { readonly name: string; readonly run: (wal: Wal) => Promise<unknown> };
 
 const changes: readonly Change[] = [
-  { name: 'a save of entries', run: (wal) => save(wal, 3, 'x') },
-  { name: 'a save into the next segment', run: (wal) => save(wal, 3, 'x'.repeat(9000)) },
+  { name: 'saving entries', run: (wal) => save(wal, 3, 'x') },
+  { name: 'saving into the next segment', run: (wal) => save(wal, 3, 'x'.repeat(9000)) },
   {
-    name: 'a save of a vote',
+    name: 'saving a vote',
     run: (wal) => wal.log.save(persist({ hardState: hard(2, other), before: entry(2, 1, '') })),
   },
   {

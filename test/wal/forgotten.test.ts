@@ -6,7 +6,7 @@ import { memoryDisk } from '../support/memory-disk.ts';
 import { at, begun, entry, fresh, hard, metaAt, open, persist, writeSnapshot } from './support.ts';
 
 async function put(disk: Disk, path: string, how: 'create' | 'write', bytes: Uint8Array) {
-  const file = must(await disk.open(path, how), 'it is there');
+  const file = must(await disk.open(path, how), 'the file exists');
   await file.write(0, [bytes]);
   await file.sync();
   await file.close();

@@ -123,7 +123,7 @@ describe('a full disk', () => {
     // The first segment, the prepared one, and the reserve: 4 KiB, 4 KiB and 20 KiB of records.
     expect(index).toBeGreaterThan(25);
     expect(logger.told.map(({ message }) => message)).toContain(
-      'disk is full: the log goes on in its reserve; make room',
+      'disk is full: the log is using its reserve; free up disk space',
     );
     // The failure is permanent and nothing is retried.
     const before = cupboard.memory.paths();
@@ -198,7 +198,7 @@ describe('a full disk', () => {
     await append(wal, 1, 6);
     for (let i = 0; i < 4; i++) await turnOfTheLoop();
     cupboard.freeBytes = limits.diskClearBytes;
-    expect(await look(wal), 'what is lacking counts, whatever is said to be free').toBe(true);
+    expect(await look(wal), 'a failed allocation overrides the reported free space').toBe(true);
     cupboard.clear();
     await look(wal);
     for (let i = 0; i < 8; i++) await turnOfTheLoop();

@@ -6,7 +6,7 @@ import { memoryDisk } from '../support/memory-disk.ts';
 import { at, entry, fresh, hard, metaAt, persist, readAll, writeSnapshot } from './support.ts';
 
 describe.each([
-  ['the log on a disk', () => fresh(memoryDisk())],
+  ['the log on disk', () => fresh(memoryDisk())],
   ['memoryLog()', async () => memoryLog()],
 ])('%s', (_, make) => {
   let log;
@@ -18,7 +18,7 @@ describe.each([
     await log.save(persist({ hardState: hard(1), entries }));
   });
 
-  const newest = async () => must(await snapshots.newest(), 'it is finished');
+  const newest = async () => must(await snapshots.newest(), 'a snapshot exists');
 
   test('has no snapshot until one is finished', async () => {
     expect(await snapshots.newest()).toBeNull();

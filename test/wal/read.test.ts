@@ -80,7 +80,7 @@ class Shelf {
 
   async read(after: Position, bytesMax = 1000, through = this.committed): Promise<LogPiece> {
     const { log } = this.wal;
-    return must(log.read?.(after, logIndex(through), bytesMax), 'there is a disk');
+    return must(log.read?.(after, logIndex(through), bytesMax), 'the log supports reads');
   }
 
   /** Reads batch by batch to the end. */
@@ -195,7 +195,7 @@ describe('reading the log', () => {
   test('reports a corrupt segment as compacted without failing the log', async () => {
     await shelf.compact(60);
     await shelf.restart();
-    const rotten = must(shelf.segments()[3], 'there are more');
+    const rotten = must(shelf.segments()[3], 'the segment exists');
     shelf.memory.rot(rotten, 12_288 + 100);
     expect(await shelf.readAll(origin)).toBe('compacted');
     expect(await shelf.readAll(at(50, 1))).toEqual(texts(51, 60));
@@ -207,15 +207,15 @@ describe('reading the log', () => {
   test('starts after segments whose marker lacks the lowest index', async () => {
     await shelf.compact(60);
     const [first = '', ...others] = shelf.segments();
-    const last = must(others.at(-1), 'there are more');
+    const last = must(others.at(-1), 'the segment exists');
     await shelf.wal.stop();
     const file = must(
-      await shelf.disk.open(must(others[3], 'it is there'), 'write'),
-      'it is there',
+      await shelf.disk.open(must(others[3], 'the segment exists'), 'write'),
+      'the file exists',
     );
     // The marker as 0.1.0 wrote it, with only the segment number.
     const block = await file.read(0, 4096);
-    const { number } = must(decodeNext(block), 'it names the next');
+    const { number } = must(decodeNext(block), 'the segment has a marker');
     await file.write(3584, [encodeNext({ number, lowest: null })]);
     await file.close();
     await shelf.open();
@@ -323,7 +323,7 @@ async function live(chance: Prng): Promise<void> {
     for (let reader = 0; reader < 4; reader++) served += await readOnce(shelf, chance);
   }
   await shelf.wal.stop();
-  expect(served, 'readers got something').toBeGreaterThan(0);
+  expect(served, 'some entries were read').toBeGreaterThan(0);
 }
 
 /** Installs a leader's snapshot beyond the end of the log. */

@@ -195,7 +195,7 @@ class Story {
 
   async #shorten(d: Directive): Promise<string> {
     this.#disk.watch = () => {};
-    const file = must(await this.#disk.open(d.words[0] ?? '', 'write'), 'the file is there');
+    const file = must(await this.#disk.open(d.words[0] ?? '', 'write'), 'the file exists');
     await file.truncate(Number(d.args.get('at')));
     await file.sync();
     await file.close();

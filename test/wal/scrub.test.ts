@@ -44,7 +44,9 @@ class Place {
     const entries = [1, 2, 3, 4].map((i) => entry(i, 1, 'x'.repeat(3000)));
     await this.wal.log.save(persist({ hardState: hard(1), entries }));
     await writeSnapshot(this.wal.snapshots, metaAt(2, 1), utf8('s'.repeat(600_000)));
-    must(this.wal.log.upkeep, 'there is a disk').watch((through) => this.rotten.push(through));
+    must(this.wal.log.upkeep, 'the log has disk maintenance').watch((through) =>
+      this.rotten.push(through),
+    );
   }
 
   /** Advances time through the idle interval and one scrub pass. */
@@ -79,7 +81,7 @@ test('locates corruption in a closed segment and reports it once', async () => {
   await place.pass();
   expect(place.errors).toHaveLength(1);
   expect(place.errors[0]).toMatchObject({ file: 'log/00000002.seg', offset: 12_288, through: 2 });
-  expect(place.errors[0]?.['found']).toBe('a record whose checksum is wrong');
+  expect(place.errors[0]?.['found']).toBe('a record with a wrong checksum');
   expect(place.rotten).toEqual([2]);
   await place.wal.stop();
 });
@@ -136,7 +138,7 @@ test('stops serving a corrupt snapshot until a new one replaces it', async () =>
   expect(await wal.snapshots.newest()).toBeNull();
   // The new snapshot has the same index, because nothing was applied in between.
   await writeSnapshot(wal.snapshots, metaAt(2, 1), utf8('good'));
-  const source = must(await wal.snapshots.newest(), 'there is one again');
+  const source = must(await wal.snapshots.newest(), 'a snapshot exists again');
   expect(source.bytes).toBe(4);
   await source.close();
   await wal.log.compact(logIndex(2));

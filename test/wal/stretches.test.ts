@@ -21,7 +21,7 @@ test('bounds the number of spans in a long log and still locates every entry', (
   const syncs = 50_000;
   for (let sync = 1; sync <= syncs; sync++) stretches.synced(markAt(sync), at(sync, 1));
   for (const index of [0, 1, 16_383, 16_384, 30_001, syncs - 1]) {
-    const passage = must(stretches.passageAfter(logIndex(index), 1), 'it is there');
+    const passage = must(stretches.passageAfter(logIndex(index), 1), 'the range exists');
     expect(passage.start.index).toBeLessThanOrEqual(index);
     expect(passage.through).toBeGreaterThan(index);
     // Spans have grown to four times their size, because 50,000 spans of 64 KiB exceed the limit of

@@ -84,7 +84,7 @@ describe('the identity', () => {
     await wal.createIdentity({ ...identity, nodeId: other });
     await wal.stop();
     const move = async (path: string) => {
-      const file = must(await mine.open(path, 'write'), 'it is there');
+      const file = must(await mine.open(path, 'write'), 'the file exists');
       await file.write(0, [theirs.peek(path)]);
       await file.close();
     };
@@ -106,7 +106,7 @@ describe('the identity', () => {
     await before.log.save(persist({ hardState: hard(1), entries: [entry(1, 1, 'mine')] }));
     await before.stop();
     const path = snapshotPath(1, 1);
-    const file = must(await disk.open(path, 'create'), 'it is made');
+    const file = must(await disk.open(path, 'create'), 'the file was created');
     await file.write(0, [theirs.peek(path)]);
     await file.close();
     const logger = listener();
@@ -149,7 +149,7 @@ describe('a removed node', () => {
       disk.watch = () => {};
       disk.crash(operations % 2 === 0 ? allKept : allLost);
       const again = await open(disk);
-      const found = must(await again.readRejoinNote(), 'the note stays');
+      const found = must(await again.readRejoinNote(), 'the note survives');
       expect([null, me]).toContain(again.identity?.nodeId ?? null);
       await again.setAside();
       await again.createIdentity({ ...identity, nodeId: found.nodeId, lineage: found.lineage });
@@ -230,7 +230,9 @@ describe('the log', () => {
   test('rejects a gap', async () => {
     const wal = await fresh(memoryDisk());
     await wal.log.save(persist({ hardState: hard(1), entries: [entry(1, 1, 'a')] }));
-    await expect(wal.log.save(persist({ entries: [entry(3, 1, 'b')] }))).rejects.toThrow('no gap');
+    await expect(wal.log.save(persist({ entries: [entry(3, 1, 'b')] }))).rejects.toThrow(
+      'must be consecutive',
+    );
   });
 
   test('rejects a decreasing term', async () => {
@@ -244,9 +246,9 @@ describe('the log', () => {
     const before = disk.peek('state');
     await wal.log.save(persist({ hardState: hard(9), entries: [entry(1, 9, 'a')] }));
     await wal.stop();
-    const state = must(await disk.open('state', 'write'), 'it is there');
+    const state = must(await disk.open('state', 'write'), 'the file exists');
     await state.write(0, [before]);
-    await expect((await open(disk)).recover()).rejects.toThrow('must not come back under its id');
+    await expect((await open(disk)).recover()).rejects.toThrow('must not restart under its id');
   });
 
   test('marks the node as suspect if a middle segment is missing', async () => {
@@ -261,7 +263,7 @@ describe('the log', () => {
     expect(found.suspect).toEqual(at(4, 1));
     expect(logger.told).toContainEqual({
       level: 'error',
-      message: 'log is damaged: entries once durable cannot be read',
+      message: 'log is damaged: durable entries cannot be read',
     });
   });
 
@@ -272,14 +274,14 @@ describe('the log', () => {
     await wal.stop();
     await disk.remove('log/00000001.seg');
     const again = await open(disk);
-    await expect(again.recover()).rejects.toThrow('a log that begins at index 1');
-    await expect(again.recover()).rejects.toThrow('a part of what this node held is lost');
+    await expect(again.recover()).rejects.toThrow('a log that starts at index 1');
+    await expect(again.recover()).rejects.toThrow('some data of this node is lost');
   });
 
   test('rejects the format of a later release', async () => {
     const disk = memoryDisk();
     await (await fresh(disk)).stop();
-    const file = must(await disk.open('node', 'write'), 'it is there');
+    const file = must(await disk.open('node', 'write'), 'the file exists');
     const bytes = disk.peek('node');
     const view = new DataView(bytes.buffer);
     view.setUint32(8, 99, true);
@@ -329,7 +331,7 @@ describe('snapshots', () => {
     const found = await again.recover();
     expect(found.snapshot).toEqual(metaAt(1, 1));
     expect(found.entries.map(textIn)).toEqual(['b']);
-    const source = must(await again.snapshots.newest(), 'it is durable');
+    const source = must(await again.snapshots.newest(), 'the snapshot is durable');
     expect(sameBytes(await readAll(source), body)).toBe(true);
     expect(disk.paths().some((path) => path.endsWith('.part'))).toBe(false);
   });
