@@ -50,7 +50,10 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
 
   await restartAll(scratch, story, places, uri);
   const { status, stderr } = await scratch.doozer(uriOf(places, first.file), ['rev']);
-  expect(status !== 0 && stderr.includes('not signed by a CA'), `the first CA is out: ${stderr}`);
+  expect(
+    status !== 0 && stderr.includes('not signed by a trusted CA'),
+    `the first CA is out: ${stderr}`,
+  );
   story.tell(`a client of the first CA hears: ${stderr.trim()}`);
 }
 

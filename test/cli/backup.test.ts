@@ -187,7 +187,7 @@ describe('doozerd restore', () => {
     writeFileSync(join(folder, 'file'), 'x');
     expect(await restore(':one -from :one -c prod')).toMatchObject({
       status: 1,
-      errors: expect.stringContaining('name an empty folder'),
+      errors: expect.stringContaining('choose an empty directory'),
     });
     expect(await restore(':file -from :one -c prod')).toMatchObject({ status: 1 });
     expect(readFileSync(join(folder, 'file'), 'utf8')).toBe('x');

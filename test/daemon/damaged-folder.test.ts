@@ -66,7 +66,7 @@ describe('a node that lost its vote and term', () => {
     await expect(town.start('0')).rejects.toMatchObject({
       code: 'ERR_DISK_CORRUPT',
       message: expect.stringMatching(
-        /"state" at byte 0: expected the term and vote of this node, found .*; what this node promised is lost.*no other member is known.*doozerd -c test -data \S+ -a HOST:PORT/,
+        /"state" at byte 0: expected the term and vote of this node, found .*; the term and vote of this node are lost.*no other member is known.*doozerd -c test -data \S+ -a HOST:PORT/,
       ),
     });
     expect(existsSync(join(town.data('0'), 'aside'))).toBe(false);
@@ -157,7 +157,7 @@ describe('doozerd check', () => {
     expect(one.output).toMatch(
       /problem +state at byte 0: expected the term and vote of this node, found checksum/,
     );
-    expect(one.output).toContain('the other slot is good');
+    expect(one.output).toContain('the other slot is intact');
     flip(join(town.data('0'), 'state'), stateSlots[1]);
     const both = await inFolder('check', '--json', town.data('0'));
     expect(both.status).toBe(2);
@@ -188,7 +188,7 @@ describe('doozerd check', () => {
     expect(existsSync(nowhere)).toBe(false);
     const empty = await inFolder('check', town.folder);
     expect(empty.status).toBe(2);
-    expect(empty.output).toContain('this is no data folder of a node');
+    expect(empty.output).toContain('this is not a data directory');
   });
 
   test.each([[[]], [['--json']], [['a', 'b']], [['-x', 'a']]])(

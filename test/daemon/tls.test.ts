@@ -126,8 +126,8 @@ describe('three nodes with mutual TLS', () => {
 // Side by side: a client tries until its time is up.
 describe('who does not fit is told why, and soon', { concurrent: true }, () => {
   it.each([
-    ['ca2', 'its certificate is not signed by a CA that is trusted here: is it the right CA?'],
-    [null, 'its certificate is not signed by a CA that is trusted here: is it the right CA?'],
+    ['ca2', 'its certificate is not signed by a trusted CA: check the CA file'],
+    [null, 'its certificate is not signed by a trusted CA: check the CA file'],
   ])('a client with the CA %s', async (ca, why) => {
     const [node] = nodes as [Daemon];
     const file = ca === null ? '' : `&tlsca=${pemFile(ca)}`;
@@ -174,7 +174,7 @@ describe('who does not fit is told why, and soon', { concurrent: true }, () => {
   it.each([
     ['no certificate', {}, 'This node wants a certificate of its clients'],
     ['one of another CA', pemFiles('client2'), 'This node wants a certificate of its clients'],
-    ['an expired one', pemFiles('expired'), 'has expired at 2021-01-01'],
+    ['an expired one', pemFiles('expired'), 'expired at 2021-01-01'],
     ['one of its CA', pemFiles('client'), 'it is connected'],
   ])('a client with %s at a node with -tlsclients', async (_, files, why) => {
     demanding ??= town.start('demanding', { tls: nodeTls('node', 'ca', true) });
@@ -188,7 +188,7 @@ describe('who does not fit is told why, and soon', { concurrent: true }, () => {
   it('a node of another CA, and one without TLS, that attach: each is told why', async () => {
     const [node] = nodes as [Daemon];
     const strangers = [
-      ['another CA', { tls: nodeTls('node2', 'ca2') }, 'not signed by a CA that is trusted here'],
+      ['another CA', { tls: nodeTls('node2', 'ca2') }, 'not signed by a trusted CA'],
       ['no TLS', {}, 'This node speaks TLS only'],
     ] as const;
     // Each tries for ten seconds: both at once.
@@ -203,10 +203,14 @@ describe('who does not fit is told why, and soon', { concurrent: true }, () => {
     [
       'elsewhere',
       'ca',
-      /for IP Address:192\.0\.2\.1, DNS:elsewhere\.example, and this node is reached at "127.*needs the alternative name IP:127\.0\.0\.1/,
+      /for IP Address:192\.0\.2\.1, DNS:elsewhere\.example, but this node's address is "127.*needs the alternative name IP:127\.0\.0\.1/,
     ],
-    ['expired', 'ca', /has expired at 2021-01-01T00:00:00.000Z: put a new one there/],
-    ['client', 'ca', /may not be used as a server's.*extendedKeyUsage=serverAuth,clientAuth/],
+    ['expired', 'ca', /expired at 2021-01-01T00:00:00.000Z; replace it/],
+    [
+      'client',
+      'ca',
+      /does not allow server authentication.*extendedKeyUsage=serverAuth,clientAuth/,
+    ],
     [
       'node2',
       'ca',

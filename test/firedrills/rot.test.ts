@@ -57,5 +57,5 @@ test('a last sync whose slot was not written any more is left out: it is a torn 
   }
   expect(completeRecords(bytesOf(disk))).toEqual(whole.slice(0, 4));
   const last = must(whole[4], 'it is there');
-  expect(await saidAfterFlip(disk, last.from + 45)).toContain('torn end of the log was cut');
+  expect(await saidAfterFlip(disk, last.from + 45)).toContain('torn end of the log was truncated');
 });

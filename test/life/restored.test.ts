@@ -44,7 +44,7 @@ test('a restore that was interrupted anywhere can be made again, and no node sta
     disk.crash(operations % 2 === 0 ? allKept : allLost);
     const found = await startOn(disk).catch((error) => error.message);
     if (typeof found === 'string') {
-      expect(found).toContain('type that "doozerd restore" again');
+      expect(found).toContain('run the same "doozerd restore" again');
       refused.push(operations);
     }
     // Only the last sync can leave it open whether the restore had ended.
@@ -59,7 +59,7 @@ test('a restore leaves a folder alone that holds anything else', async () => {
   await restoreOn(disk);
   const before = disk.paths();
   await expect(restoreOn(disk)).rejects.toThrow(
-    'of cluster "prod"; start that, or name an empty folder',
+    'of cluster "prod"; start that node, or choose an empty directory',
   );
   expect(disk.paths()).toEqual(before);
 });
@@ -78,6 +78,6 @@ test('into the folder of a node that waits for its cluster: the way is to empty 
   await wal.createIdentity(identity);
   await wal.stop();
   await expect(restoreOn(disk)).rejects.toThrow(
-    'joined no cluster yet; empty it, and type this again',
+    'not joined a cluster yet; empty it and run this command again',
   );
 });

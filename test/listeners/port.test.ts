@@ -212,7 +212,7 @@ test('addresses are read as Go reads them', () => {
     'h:8o',
     '[::1]',
   ]) {
-    expect(() => parseHostPort(bad), bad).toThrow(/Cannot listen on ".*": an address is HOST:PORT/);
+    expect(() => parseHostPort(bad), bad).toThrow(/Cannot listen on ".*": expected HOST:PORT/);
   }
 });
 

@@ -57,7 +57,7 @@ test('without a CA nodes that share one certificate trust it, and nobody with an
   const other = await station(nodeA, 'node', undefined);
   other.links.setPeers(peersOf(b));
   await until(() => other.closed.length > 0);
-  expect(other.log[0]).toContain('its certificate is not signed by a CA that is trusted here');
+  expect(other.log[0]).toContain('its certificate is not signed by a trusted CA');
 });
 
 // The one that dials, its certificate and CA; the one that listens; what each says.
@@ -68,8 +68,8 @@ test.each<[string, string | null, string, string, string, RegExp, RegExp | null]
     'both-cas',
     'node',
     'ca',
-    /certificate: peer's is not signed/,
-    /certificate: peer's is not signed/,
+    /certificate: peer certificate is not signed/,
+    /certificate: peer certificate is not signed/,
   ],
   [
     'that trusts another CA',
@@ -77,7 +77,7 @@ test.each<[string, string | null, string, string, string, RegExp, RegExp | null]
     'both-cas',
     'node2',
     'ca2',
-    /certificate: peer's is not signed/,
+    /certificate: peer certificate is not signed/,
     /not signed/,
   ],
   ['without TLS', null, 'ca', 'node', 'ca', /hang up|closed|disconnected/, null],
@@ -87,8 +87,8 @@ test.each<[string, string | null, string, string, string, RegExp, RegExp | null]
     'ca',
     'node',
     'ca',
-    /certificate: peer says it is at 127\.0\.0\.1:1, and its is for IP Address:192\.0\.2\.1/,
-    /peer says it is at/,
+    /certificate: peer claims the address 127\.0\.0\.1:1, but its certificate is for IP Address:192\.0\.2\.1/,
+    /peer claims the address/,
   ],
 ])(
   'a node %s is not linked, and why is told',
@@ -110,8 +110,8 @@ test("a client's certificate, though of the right CA, makes no node", async () =
   });
   client.links.setPeers(peersOf(b));
   await until(() => b.log.length > 0 && client.closed.length > 0);
-  expect(b.log[0]).toContain("certificate: peer's is for clients only");
-  expect(client.log[0]).toContain("403 certificate: peer's is for clients only");
+  expect(b.log[0]).toContain('certificate: peer certificate is for clients only');
+  expect(client.log[0]).toContain('403 certificate: peer certificate is for clients only');
 });
 
 test('a node that listens somewhere its certificate is not for is not dialled', async () => {

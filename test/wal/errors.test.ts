@@ -50,7 +50,7 @@ async function laterVersion(
 }
 
 const asNew =
-  /must not come back under its id: set the data folder aside and attach this node as a new one$/;
+  /must not restart under its id: move the data directory aside and attach this node as a new one$/;
 const runLater = /; run the release that wrote it, or a later one$/;
 
 const cases: readonly Case[] = [
@@ -63,7 +63,7 @@ const cases: readonly Case[] = [
   {
     name: 'identity missing',
     damage: (disk) => disk.remove('node'),
-    says: /"node" at byte 0: expected the identity of the node whose log is here, found no file/,
+    says: /"node" at byte 0: expected the identity of the node that wrote this log, found no file/,
     lost: false,
   },
   {
@@ -113,7 +113,7 @@ const cases: readonly Case[] = [
   {
     name: 'the last segment missing',
     damage: (disk) => disk.remove('log/00000004.seg'),
-    says: /"log\/00000004.seg" at byte 0: expected the segment that was begun after log\/00000003.seg, found no file/,
+    says: /"log\/00000004.seg" at byte 0: expected the segment that follows log\/00000003.seg, found no file/,
     lost: true,
   },
   {
@@ -125,7 +125,7 @@ const cases: readonly Case[] = [
   {
     name: 'a chunk of the only snapshot',
     damage: (disk) => disk.rot(snapshot, 300_000),
-    says: /"snapshots\S+snap" at byte 2\d+: expected piece 1 of the snapshot at index 3, found bytes with another checksum/,
+    says: /"snapshots\S+snap" at byte 2\d+: expected chunk 1 of the snapshot at index 3, found a wrong checksum/,
     lost: true,
   },
   {
@@ -142,7 +142,7 @@ const cases: readonly Case[] = [
   {
     name: 'a read error in the only snapshot',
     damage: (disk) => makeUnreadable(disk, snapshot),
-    says: /"snapshots\S+snap" at byte 0: .* cannot read \(EIO\); start again if the disk reads it after all; else a part of/,
+    says: /"snapshots\S+snap" at byte 0: .* unreadable range \(EIO\); restart the node if the read error was temporary; otherwise some data/,
     lost: true,
   },
   {
@@ -154,7 +154,7 @@ const cases: readonly Case[] = [
   {
     name: 'the rejoin note',
     damage: (disk) => disk.rot('rejoin', 30),
-    says: /"rejoin" at byte 0: expected the note of a removed node, found checksum .*; move the whole data folder away and attach a new node$/,
+    says: /"rejoin" at byte 0: expected the rejoin note of a removed node, found checksum .*; move the whole data directory aside and attach a new node$/,
     lost: false,
   },
 ];
