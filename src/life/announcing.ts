@@ -1,4 +1,4 @@
-// What a node tells the boot cluster of itself.
+// Announces this node in the boot cluster.
 import type { Lineage } from '../base/index.ts';
 import { isVoter } from '../base/index.ts';
 import { Announcer } from '../naming/index.ts';
@@ -6,7 +6,7 @@ import type { Node } from '../node/index.ts';
 import { bootOf } from './boot.ts';
 import type { BootClaim, LifeParts } from './types.ts';
 
-/** `null`: there is no boot cluster. */
+/** Returns `null` if no boot cluster is configured. */
 export function announcerOf(
   { options, world, address, logger }: LifeParts,
   node: Node,

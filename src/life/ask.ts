@@ -1,19 +1,23 @@
-// A node asks others as any client does: it connects, asks, and closes the connection whatever comes of it.
+// Helpers for querying other nodes as an ordinary client. Each query opens a connection and always
+// closes it afterwards.
 import { ClusterError, type NodeId } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import type { ClientWanted, LifeParts } from './types.ts';
 
-/** Which nodes are asked, and for how long. */
+/** The addresses to query, and the timeouts. */
 export type Wanted = Omit<ClientWanted, 'clusterName' | 'secret' | 'client'>;
 type Asker = Pick<LifeParts, 'world' | 'options'>;
 
-/** How long a node may take to say whether it knows a leader. */
+/** Timeout for a node to report whether it knows a leader. */
 const lookWithinMs = 1500;
 
 const connect = (asker: Asker, self: NodeId, wanted: Wanted): Promise<Client> =>
   connectAs(`doozerd ${self}`, asker, wanted);
 
-/** While the secret is changed a node that was not started again yet knows only the old one. */
+/**
+ * Connects with the current secret and falls back to the old one. During a secret rotation, nodes
+ * that have not been restarted know only the old secret.
+ */
 export async function connectAs(
   client: string,
   { world, options }: Asker,
@@ -38,7 +42,7 @@ async function askThrough<T>(client: Client, question: (client: Client) => Promi
   }
 }
 
-/** Asks through whichever of `wanted.addresses` answers. */
+/** Runs `query` against any reachable node in `target.addresses`. */
 export async function ask<T>(
   asker: Asker,
   self: NodeId,
@@ -48,7 +52,7 @@ export async function ask<T>(
   return askThrough(await connect(asker, self, wanted), question);
 }
 
-/** Asks the node at `address`, and none that it names. */
+/** Runs `query` against the node at `address` only, without failing over to other members. */
 export function askOnly<T>(
   asker: Asker,
   self: NodeId,
@@ -63,11 +67,12 @@ export function askOnly<T>(
 }
 
 /**
- * Asks the part of the cluster that has a leader: a node that is cut off answers too, and would keep the asker
- * waiting. All of `wanted.addresses` are tried at once, and the first whose node knows who leads is asked.
+ * Runs `query` against a node that knows a leader. A partitioned node accepts connections too but
+ * would stall the request, so all of `target.addresses` are probed in parallel and the first node
+ * that reports a leader is used.
  *
- * @throws ERR_NO_LEADER when nodes answered and none knows a leader; else ERR_WRONG_CLUSTER, ERR_ACCESS_DENIED,
- *   and when nobody answered at all ERR_UNREACHABLE.
+ * @throws ERR_NO_LEADER if nodes responded but none knows a leader; otherwise ERR_WRONG_CLUSTER,
+ * ERR_ACCESS_DENIED, or ERR_UNREACHABLE if no node responded.
  */
 export async function askLed<T>(
   asker: Asker,
@@ -103,7 +108,10 @@ async function connectIfLed(asker: Asker, self: NodeId, wanted: Wanted): Promise
   }
 }
 
-/** What a person must know first: that nodes are there, then that they refuse, then that none answers. */
+/**
+ * Error codes, most informative first. Any of them is reported in preference to an unreachable
+ * node.
+ */
 const gravity = ['ERR_NO_LEADER', 'ERR_WRONG_CLUSTER', 'ERR_ACCESS_DENIED'] as const;
 
 function gravest(error: unknown): never {

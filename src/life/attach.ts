@@ -12,13 +12,22 @@ import type { LifeParts } from './types.ts';
 
 export type AttachPlan = {
   readonly nodeId: NodeId;
-  /** The cluster this node must belong to; `null`: any of its name. */
+  /**
+   * The cluster that this node must belong to, or `null` to accept any cluster with the configured
+   * name.
+   */
   readonly lineage: Lineage | null;
-  /** Any nodes of the cluster, host:port. */
+  /** Addresses (host:port) of any nodes of the cluster. */
   readonly through: readonly string[];
-  /** How long to try. A cluster that starts together with this node needs a moment. */
+  /**
+   * How long to keep retrying. A cluster that starts at the same time as this node is not ready
+   * immediately.
+   */
   readonly withinMs: number;
-  /** Then it is about to leave the cluster under this id. */
+  /**
+   * Returns true if the data directory was rolled back. The node is then about to leave the cluster
+   * and must not attach under this id.
+   */
   readonly isOlderCopy: () => boolean;
 };
 
@@ -27,7 +36,7 @@ const attemptMsMin = 1000;
 const betweenMs = 100;
 const betweenMsMax = 2000;
 
-/** Told at once: trying again will not change the answer. */
+/** Returns true for errors that a retry cannot fix. */
 const isFinal = (error: unknown): error is ClusterError =>
   error instanceof ClusterError &&
   (error.code === 'ERR_WRONG_CLUSTER' ||
@@ -35,11 +44,11 @@ const isFinal = (error: unknown): error is ClusterError =>
     error.code === 'ERR_QUOTA_EXCEEDED');
 
 /**
- * Asks the cluster behind the addresses to take this node in as a learner, again and again until it
- * did, `withinMs` passed, or `signal` ends it. Asking twice does no harm: a member is added once.
+ * Asks the cluster to add this node as a learner. Retries until it succeeds, `withinMs` elapses or
+ * `signal` aborts. The request is idempotent.
  *
- * @throws ERR_WRONG_CLUSTER with both names; ERR_ACCESS_DENIED; ERR_UNREACHABLE with what was
- *   tried and heard last.
+ * @throws ERR_WRONG_CLUSTER with both cluster names; ERR_ACCESS_DENIED; ERR_UNREACHABLE with the
+ * addresses tried and the last error.
  */
 export async function attach(
   life: LifeParts,
@@ -90,7 +99,8 @@ const join = (
   return askLed(life, nodeId, wanted, async (client) => {
     const { address, options } = life;
     const { clusterName } = options;
-    // One that comes late, after this node was dropped again, must not bring it back: it names what it saw.
+    // Send the observed membership index, so that a delayed request cannot add the node again after
+    // it has been removed.
     const { membershipAt } = await client.members({ timeoutMs, signal });
     const quotaBytes = options.memory?.quotaBytes ?? Number.POSITIVE_INFINITY;
     if (lineage === null && Number.isFinite(quotaBytes)) {

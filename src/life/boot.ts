@@ -1,4 +1,4 @@
-// A node that holds nothing and knows a boot cluster: it finds its cluster there, or founds it.
+// Discovery through a boot cluster: an empty node either finds its cluster there or bootstraps it.
 import { ClusterError, errorMessage, type NodeId } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import { claimFounding, type NameEntry, type Names, parseUri, readNames } from '../naming/index.ts';
@@ -16,7 +16,7 @@ import {
 } from './discovery.ts';
 import type { LifeOptions } from './types.ts';
 
-/** Where the boot cluster is, and the secret for it. */
+/** Connection settings for the boot cluster. */
 export type BootCluster = {
   readonly addresses: readonly string[];
   readonly secret: string;
@@ -27,25 +27,26 @@ type BootPlan = {
   readonly nodeId: NodeId;
   readonly address: string;
   readonly clusterName: string;
-  /** It belongs to a cluster already and only looks for its nodes. */
+  /** True if the node already belongs to a cluster and only needs the addresses of its members. */
   readonly attachOnly: boolean;
 };
 
 type BootVerdict =
   | Verdict
-  /** The right to found is this node's already. */
+  /** This node already holds the right to bootstrap. */
   | { readonly kind: 'found' }
   | { readonly kind: 'claim'; readonly gone: readonly NameEntry[] };
 
 const openMs = 3000;
-/** Answers that are older are asked for again before anything is decided on them. */
+/** A discovery round that took longer than this is repeated, because its responses may be stale. */
 const freshMs = 5000;
 
 /**
- * Looks into the boot cluster until a cluster takes this node in (`null`), or it may found one. A boot cluster
- * that is out of reach is waited for.
+ * Polls the boot cluster until this node has joined a cluster (returns `null`) or may bootstrap
+ * one. Keeps retrying while the boot cluster is unreachable.
  *
- * @throws ERR_ACCESS_DENIED, ERR_UNKNOWN_VERB when the boot cluster has no leases, ERR_CANCELLED.
+ * @throws ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the boot cluster does not support leases;
+ * ERR_CANCELLED.
  */
 export async function discoverByNames(
   newcomer: Newcomer,
@@ -63,7 +64,8 @@ export async function discoverByNames(
     } catch (error) {
       throwIfAborted(signal);
       if (!mayPass(error)) throw refusedBy(boot, error);
-      // Another boot cluster may answer there by now, which a client takes for a stranger.
+      // Use a new client next time. The boot cluster may have been replaced, and this client would
+      // reject it as the wrong cluster.
       await client?.close();
       client = null;
       return wait(outOfReach(boot, life.address, error));
@@ -105,12 +107,14 @@ async function lookInto(
 }
 
 /**
- * What a node without data does, given what the boot cluster holds and what the nodes named there answered. Pure.
+ * Decides what an empty node does, given the boot cluster's entries and the responses of the nodes
+ * that they list. Pure.
  *
- * - One of them belongs to the cluster: attach through it.
- * - An entry is of nobody any more when another node, an empty one, answers at its address: the process that
- *   made it is dead and its folder gone. When all entries are, or there are none: claim the founding.
- * - Else wait: who does not answer may hold the data.
+ * - If a listed node belongs to the cluster, attach through it.
+ * - An entry is stale if a different, empty node responds at its address: the process that wrote it
+ *   is dead and its data directory is gone. If all entries are stale, or there are none, claim the
+ *   right to bootstrap.
+ * - Otherwise wait, because an unresponsive node may hold the data.
  */
 export function judgeNames(
   plan: BootPlan,
@@ -145,7 +149,7 @@ export function judgeNames(
   );
 }
 
-/** Whom it is waited for, why, and the way out if that one never comes. */
+/** Describes the node being waited for, the reason, and what to do if it never returns. */
 function whyLeft(entry: NameEntry, answers: ReadonlyMap<string, Answer>): string {
   const { address, id, isLeased, path } = entry;
   const answer = address === null ? undefined : answers.get(address);
@@ -159,7 +163,10 @@ function whyLeft(entry: NameEntry, answers: ReadonlyMap<string, Answer>): string
   return `${id} at ${address ?? '?'} (${why}${wayOut})`;
 }
 
-/** Everything else than a refusal: its leader may be gone, its nodes down, the network cut. */
+/**
+ * Returns true for errors that may clear up, such as a lost leader, stopped nodes or a network
+ * partition.
+ */
 const mayPass = (error: unknown): boolean =>
   error instanceof ClusterError &&
   !['ERR_ACCESS_DENIED', 'ERR_UNKNOWN_VERB', 'ERR_CANCELLED'].includes(error.code);
@@ -183,7 +190,7 @@ function refusedBy({ addresses }: BootCluster, error: unknown): unknown {
   return new ClusterError(error.code, message, { cause: error });
 }
 
-/** What the options say of the boot cluster; `null`: there is none. @throws ERR_BAD_ARGUMENT */
+/** Parses the boot URI in the options. Returns `null` if there is none. @throws ERR_BAD_ARGUMENT */
 export function bootOf({ bootUri, secrets }: LifeOptions): BootCluster | null {
   if (bootUri === null) return null;
   const uri = parseUri(bootUri);
@@ -191,7 +198,7 @@ export function bootOf({ bootUri, secrets }: LifeOptions): BootCluster | null {
   if (uri.kind === 'invalid' || uri.addresses.length === 0) {
     throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot use the boot URI: invalid uri: ${reason}`);
   }
-  // Its own URI says whether it has TLS, whatever this node's cluster has.
+  // The boot URI has its own TLS setting, independent of this node's cluster.
   return {
     addresses: uri.addresses,
     secret: uri.secret ?? secrets.rw,

@@ -1,33 +1,41 @@
-// A node that holds nothing looks for its cluster, until one has taken it in or it may found one.
+// The discovery loop: an empty node searches for its cluster until it has joined one or may
+// bootstrap one.
 import { ClusterError, limits, type NodeId } from '../base/index.ts';
 import { pause } from '../client/index.ts';
 import { askOnly } from './ask.ts';
 import { Awaited } from './patience.ts';
 import type { BootClaim, LifeParts, Return } from './types.ts';
 
-/** To found a cluster. */
 export type FoundingPermission = {
-  /** Asked right before it is used: a process may have stood still since. */
+  /**
+   * Returns true while the permission is valid. Check it immediately before use, because the
+   * process may have been paused.
+   */
   readonly isGood: () => boolean;
-  /** The boot cluster that gave it. Whoever gets it closes the client. */
+  /** The boot cluster that granted the permission. The receiver must close the client. */
   readonly boot?: BootClaim;
-  /** The cluster is in the backup, and comes back instead. */
+  /** Set if the cluster exists in the backup store. It is then restored instead of bootstrapped. */
   readonly back?: Return;
 };
 
 export type Newcomer = {
   readonly life: LifeParts;
   readonly nodeId: NodeId;
-  /** Asks these nodes for a while to take this one in. @throws ERR_UNREACHABLE */
+  /** Tries for a limited time to attach through these nodes. @throws ERR_UNREACHABLE */
   readonly attach: (through: readonly string[]) => Promise<void>;
-  /** Something has come into this node meanwhile: a cluster has taken it in unseen. */
+  /**
+   * Returns true if the node has received cluster data in the meantime, which means that a cluster
+   * has added it.
+   */
   readonly belongs: () => boolean;
   readonly mayFound: () => boolean;
-  /** What there is of the cluster already; `null`: nothing. */
+  /**
+   * Searches the backup store for the cluster. Resolves to `null` if the store has no record of it.
+   */
   readonly lookForBackup: () => Promise<Return | Verdict | null>;
 };
 
-/** What came of asking one address. */
+/** The result of querying one address. */
 export type Answer =
   | {
       readonly kind: 'home';
@@ -37,12 +45,12 @@ export type Answer =
     }
   | { readonly kind: 'failed'; readonly error: ClusterError };
 
-/** What follows from the answers. */
+/** The next step, derived from the responses. */
 export type Verdict =
   | { readonly kind: 'attach'; readonly through: readonly string[] }
   /**
-   * `isWrong`: it will not pass unless somebody changes something. `isSilent`: those that are waited for do not answer, and
-   * may be gone for good.
+   * `isWrong` means that the wait cannot end without operator action. `isSilent` means that the
+   * awaited nodes are unresponsive and may be permanently gone.
    */
   | {
       readonly kind: 'wait';
@@ -51,7 +59,10 @@ export type Verdict =
       readonly isSilent?: true;
     };
 
-/** What a look around came to; `again`: too much may have changed since it began. */
+/**
+ * The result of one discovery round. `again` means that its information may be stale and the round
+ * must be repeated.
+ */
 export type Look =
   | Verdict
   | { readonly kind: 'belongs' | 'again' }
@@ -61,13 +72,14 @@ export const wait = (why: string, isWrong = false): Verdict => ({ kind: 'wait', 
 
 const askWithinMs = 1500;
 const lookAgainMs = 250;
-/** Nodes that are only slower to start answer by then. */
+/** Grace period for nodes that are merely slow to start. */
 const silentMs = 10_000;
 
 /**
- * Looks around again and again. `null`: a cluster has taken the node in.
+ * Polls until the node may bootstrap a cluster, or has joined one (returns `null`).
  *
- * @throws ERR_WRONG_CLUSTER when the folder was promised to another cluster; ERR_CANCELLED by the signal.
+ * @throws ERR_WRONG_CLUSTER if the data directory belongs to another cluster; ERR_CANCELLED if the
+ * signal aborts.
  */
 export async function discover(
   { life, attach, lookForBackup }: Newcomer,
@@ -87,7 +99,8 @@ export async function discover(
       seen = back;
       pauseMs = limits.backupLookMs;
     } else if (seen.kind === 'wait' && seen.isSilent && clock.now() >= backupAtMs) {
-      // The backup also knows where the cluster is now, and how a person brings it back.
+      // The backup store also records the cluster's current address, and can tell the operator how
+      // to restore it.
       const back = await lookForBackup();
       if (back !== null && !('restored' in back)) {
         seen = back;
@@ -113,7 +126,7 @@ export async function discover(
   }
 }
 
-/** `null`: it succeeded. Why it did not, if it may yet. */
+/** Runs `action`. Returns `null` on success, or the error message if the failure is retryable. */
 export async function attempt(
   act: () => Promise<void>,
   signal: AbortSignal,

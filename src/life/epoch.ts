@@ -1,4 +1,5 @@
-// The quorum is lost for good: one folder goes on as the sole voter of a new epoch of its cluster.
+// Recovery from permanent loss of quorum: one data directory continues as the sole voter of a new
+// epoch of its cluster.
 import {
   assert,
   base32Of,
@@ -46,62 +47,73 @@ export type EpochParts = {
   readonly disk: Disk;
   readonly random: Random;
   readonly logger: Logger;
-  /** The last epoch that others know of, and what they know all came to. Default: what this folder knows. */
+  /**
+   * Returns the latest epoch, index and revision known outside this data directory. By default only
+   * local information is used.
+   */
   readonly known?: (from: Lineage, last: Position) => Promise<KnownEpochs>;
 };
 
-/** What others know of a cluster's epochs. */
+/** What is known about a cluster's epochs outside this data directory. */
 export type KnownEpochs = {
   readonly epoch: number;
   readonly index: number;
   readonly revision: number;
   /**
-   * Takes the next one, so that nobody else begins it too.
+   * Claims the next epoch, so that no other node starts it too.
    *
-   * @returns what is known of the keys that were given before it; `null`: not enough.
-   * @throws ERR_BAD_ARGUMENT when somebody else was quicker.
+   * @returns the unique keys known to have been issued before it, or `null` if that information is
+   * incomplete.
+   * @throws ERR_BAD_ARGUMENT if another node claimed it first.
    */
   readonly claim: (claim: EpochClaim) => Promise<readonly KeysKnown[] | null>;
 };
 
-/** What a folder holds, and what would become of it. */
+/** The contents of a data directory and the effect of starting a new epoch from it. */
 export type EpochPlan = {
   readonly nodeId: NodeId;
   readonly clusterName: string;
   readonly from: Lineage;
   readonly to: Lineage;
-  /** The end of the log; all of it is kept, whether it was ever acknowledged or not. */
+  /** The end of the log. Every entry is kept, including entries that were never acknowledged. */
   readonly lastIndex: number;
   readonly lastTerm: number;
   readonly revision: number;
   readonly revisionAfter: number;
-  /** Up to where this node itself promised more than it can show; `null`: it can show all it promised. */
+  /**
+   * The position up to which this node may have acknowledged entries that it has lost, or `null` if
+   * it lost none.
+   */
   readonly suspect: { readonly index: number; readonly term: number } | null;
-  /** Who voted when the log ended, this node included if it did. */
+  /** The voters at the end of the log, including this node if it was one. */
   readonly voters: readonly NodeId[];
-  /** The members that the folder knows besides this node; none of them may be there any more. */
+  /** The other members recorded in the data directory. None of them may still be running. */
   readonly others: readonly { readonly nodeId: NodeId; readonly address: string }[];
   /**
-   * No majority was without this node, and it can show all it promised: everything that was ever acknowledged
-   * is here. `false`: nobody knows.
+   * True if this directory has every acknowledged write: the node was part of every majority and
+   * lost no entries. False means unknown.
    */
   readonly holdsAll: boolean;
-  /** Key spaces that give nothing then until somebody says where they begin. */
+  /**
+   * Key spaces that will issue no keys in the new epoch until an operator sets their starting
+   * point.
+   */
   readonly heldSpaces: readonly string[];
 };
 
 const idBytes = 10;
 
 /**
- * Opens a folder that no node runs on, with the repairs that a start makes, lets `decide` look at the plan, and if it
- * says so makes it durable: a snapshot of a new epoch whose sole voter this node is. Index and revision jump by
- * `limits.epochJump`, past all that a lost member may have told anybody, so that no lease, session or fencing
- * token of before is given out twice, and no watch goes on across what is missing.
+ * Starts a new epoch from the data directory of a stopped node. Opens the directory with the usual
+ * startup repairs and passes the plan to `decide`. If `decide` approves, writes a snapshot in which
+ * this node is the sole voter.
  *
- * A crash on the way leaves the old epoch or the new one.
+ * Index and revision jump by `limits.epochJump`, past any value that a lost member may have
+ * returned. No lease, session or fencing token is therefore issued twice, and no watch resumes
+ * across the gap. A crash leaves either the old epoch or the new one.
  *
- * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED; ERR_BAD_ARGUMENT for a folder of which no cluster can be
- *   made; what `decide` throws.
+ * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED; ERR_BAD_ARGUMENT if the directory cannot
+ * form a cluster; any error from `decide`.
  */
 export async function beginEpoch(
   parts: EpochParts,
@@ -180,7 +192,9 @@ async function ownerOf(wal: Wal): Promise<{ clusterName: string; nodeId: NodeId 
 const useless = (why: string): ClusterError =>
   new ClusterError('ERR_BAD_ARGUMENT', `Cannot begin a new epoch with this folder: ${why}`);
 
-/** The state at the end of the log: entries nobody may ever have committed are taken in as well. */
+/**
+ * Returns the state at the end of the log, including entries that may never have been committed.
+ */
 async function stateOf(wal: Wal, recovered: Recovered): Promise<TreeState> {
   let state = await loadState({ recovered, snapshots: wal.snapshots });
   for (const entry of recovered.entries) state = apply(state, changeOf(entry)).state;
@@ -193,13 +207,19 @@ function lineageOf({ lineage }: TreeState, membership: Membership, nodeId: NodeI
   return lineage;
 }
 
-/** The last two memberships known here: of the newest nobody knows whether it was ever committed. */
+/**
+ * Returns the last two memberships in the log. Both matter because the latest may never have been
+ * committed.
+ */
 function newestIn({ snapshot, entries }: Recovered): Membership[] {
   const all = entries.flatMap((entry) => (entry.kind === 'membership' ? [entry.membership] : []));
   return [snapshot.membership, ...all].filter((m) => m.voters.length > 0).slice(-2);
 }
 
-/** Every majority under `m` has `nodeId` in it. With joint changes that holds for what followed unseen, too. */
+/**
+ * Returns true if every majority of the membership includes `nodeId`. Joint consensus extends this
+ * to later changes that this node never saw.
+ */
 function needs({ voters, outgoing }: Membership, nodeId: NodeId): boolean {
   const inAll = (set: readonly NodeId[]) => set.includes(nodeId) && set.length <= 2;
   return inAll(voters) || (outgoing !== null && inAll(outgoing));
@@ -211,21 +231,27 @@ function othersOf(recovered: Recovered, nodeId: NodeId): EpochPlan['others'] {
   return [...addresses].map(([id, address]) => ({ nodeId: id, address }));
 }
 
-/** What is new in an epoch. */
 export type NextEpoch = {
-  /** The highest that anybody may have voted in. */
+  /** The highest term in which any member may have voted. */
   readonly term: Term;
   readonly membership: Membership;
   readonly lineage: Lineage;
-  /** Both are passed by far, and so is what `before` holds. Absent: nobody knows more than that. */
+  /**
+   * The highest index and revision known elsewhere, if any. The new epoch starts far beyond both
+   * these and those of `before`.
+   */
   readonly after?: { readonly index: number; readonly revision: number };
-  /** What is known of the keys that were given before; `null`: others may have given the next ones, or will. */
+  /**
+   * The unique keys known to have been issued, or `null` if other nodes may have issued further
+   * keys or may still do so.
+   */
   readonly keys: readonly KeysKnown[] | null;
 };
 
 /**
- * The old members leave as a removal makes them leave: slots, addresses and their own files go, and the names by which they
- * were found. Old leases last once more, and no old session goes on.
+ * Returns the first state of the next epoch. Old members are dropped as in a normal removal, with
+ * their slots, addresses, node files and name service entries. Existing leases get one more full
+ * lifetime, and all sessions end.
  */
 export function nextEpoch(before: TreeState, next: NextEpoch): TreeState {
   const { membership, lineage, after = { index: 0, revision: 0 } } = next;
@@ -273,10 +299,13 @@ export function nextEpoch(before: TreeState, next: NextEpoch): TreeState {
   };
 }
 
-/** Where a state is written down, for a log that begins with it. */
+/** The storage that receives the state with which a log starts. */
 export type Target = Pick<Store, 'log' | 'snapshots' | 'belongsTo'>;
 
-/** Durable when the promise resolves; a crash before leaves what was there. @returns what a recovery would find. */
+/**
+ * Saves `state` as the start of the log. It is durable when the promise resolves; an earlier crash
+ * leaves the previous contents. @returns the hard state and snapshot that recovery would read.
+ */
 export async function saveState(
   { log, snapshots, belongsTo }: Target,
   state: TreeState,
@@ -296,7 +325,7 @@ export async function saveState(
     throw error;
   }
   const hardState = { term: appliedTerm, votedFor: voter };
-  // From here on it is the new epoch: the log begins with the snapshot.
+  // This write commits the new epoch: the log now starts at the snapshot.
   await log.save({
     snapshot: meta,
     hardState,

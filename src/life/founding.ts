@@ -24,16 +24,19 @@ import { BackupSearch, comeBack } from './returning.ts';
 import type { Store } from './store.ts';
 import { hintsOf, type LifeParts, type Return } from './types.ts';
 
-/** The rules `apply` follows in a cluster that is founded by this release. */
+/** The behaviour version of clusters that this release bootstraps. */
 const behaviourVersion = newestVersion;
 const idBytes = 10;
 const foundAgainMs = 50;
 
-/** Nothing was ever in this log. */
+/** Returns true if the log has never had an entry. */
 export const isEmpty = ({ snapshot, entries }: Recovered): boolean =>
   snapshot.index === 0 && entries.length === 0;
 
-/** A node without any log founds a cluster at once, unless it was told of others. */
+/**
+ * Bootstraps a cluster immediately if the log is empty and no other nodes are configured. Returns
+ * the resulting log contents.
+ */
 export async function withFirstEntry(life: LifeParts, store: Store): Promise<Recovered> {
   const { options, mustAttach, through } = life;
   const { recovered, note } = store;
@@ -56,7 +59,10 @@ export async function withFirstEntry(life: LifeParts, store: Store): Promise<Rec
   }
 }
 
-/** Where nobody else has to be asked. `null`: the backup knows nothing of this cluster. */
+/**
+ * Polls the backup store when there are no other nodes to query. Returns `null` if the store has no
+ * record of this cluster.
+ */
 async function waitForBackup(life: LifeParts, { nodeId }: Store): Promise<Return | null> {
   const { clock } = life.world;
   const awaited = new Awaited(clock, life.logger);
@@ -72,8 +78,9 @@ async function waitForBackup(life: LifeParts, { nodeId }: Store): Promise<Return
 }
 
 /**
- * Writes the first entry of a new cluster's log: its sole voter, or all of them. It is committed by being there, as
- * each voter holds it durably; a crash before this leaves an empty log, and it is done again.
+ * Writes the first log entry of a new cluster: the membership with its initial voters. The entry
+ * counts as committed because every voter stores it durably. An earlier crash leaves an empty log,
+ * and the bootstrap is repeated.
  *
  * @throws ERR_DISK_FAILED
  */
@@ -89,31 +96,37 @@ export async function saveFirstEntry(
   return { ...recovered, hardState, entries };
 }
 
-/** Uses the permission, if it is good still: for a new cluster, or one that comes back from its backup. */
+/**
+ * Restores the cluster from its backup, or bootstraps a new one if the permission is still valid.
+ */
 export async function founded(
   { isGood, back }: FoundingPermission,
   life: LifeParts,
   store: Store,
 ): Promise<Recovered | null> {
-  // Who restores is decided by the backup: it may take longer than the permission is good.
+  // The backup store decides which node restores, because a restore may outlast the permission.
   if (back !== undefined) return comeBack(back, life, store);
   const membership = soleMembership(store.nodeId, life.address);
   return isGood() ? saveFirstEntry(membership, store) : null;
 }
 
-/** Founds the cluster's tree, once; tried until it is there. */
+/** Proposes the command that initialises the tree, and retries until it is applied. */
 export function found(node: NodeHandle, life: LifeParts, isOver: () => boolean): void {
   const command = foundCommand(node.id, life);
   const propose = (): void => {
     if (isOver() || node.view().lineage !== null) return;
-    // Not at once: a node that has just failed refuses on the spot, and would for ever.
+    // Retry after a delay. A failed node rejects proposals synchronously, so an immediate retry
+    // would loop forever.
     const failed = () => life.world.clock.after(foundAgainMs, propose);
     node.propose(command, { applied: () => {}, failed });
   };
   propose();
 }
 
-/** The tree's first command: revisions 1 to 6 as doozerd wrote them, with more slots if there are to be. */
+/**
+ * Builds the tree's first command: revisions 1 to 6 as the legacy doozerd wrote them, plus any
+ * additional voter slots.
+ */
 function foundCommand(id: NodeId, { world, options, address }: LifeParts): Command {
   const { clusterName: name, founders, seeds = [], bootUri, version } = options;
   const files = [
@@ -127,7 +140,7 @@ function foundCommand(id: NodeId, { world, options, address }: LifeParts): Comma
   for (const [slot, holder] of holders.entries()) {
     if (slot > 0) files.push({ path: slotPath(String(slot)), body: utf8(holder) });
   }
-  // With a name service elsewhere the cluster is not announced in its own tree.
+  // With a separate boot cluster, the cluster is not announced in its own tree.
   if (bootUri === null) files.push({ path: nameServiceFile(name, id), body: utf8(address) });
   return {
     kind: 'found',
@@ -140,9 +153,10 @@ function foundCommand(id: NodeId, { world, options, address }: LifeParts): Comma
 }
 
 /**
- * Without a data folder the permission of a boot cluster ends with its lease, and another one may have founded.
+ * Verifies that the bootstrap permission is still valid. Without a data directory it expires with
+ * its lease in the boot cluster, and another node may then have bootstrapped.
  *
- * @throws ERR_NO_LEASE when it has ended.
+ * @throws ERR_NO_LEASE if it has expired.
  */
 export function checkStillGood(permission: FoundingPermission | null): void {
   if (permission?.boot === undefined || permission.isGood()) return;

@@ -8,27 +8,36 @@ import { discoverBySeeds } from './seeds.ts';
 import type { Store } from './store.ts';
 import { hintsOf, type LifeParts } from './types.ts';
 
-/** How long a node that was taken in waits for the first of what the others hold. */
+/** How long an attached node waits to hear from a leader before it attaches again. */
 const attachAgainMs = 5000;
 const attachWithinMs = 10_000;
-/** One try of a node that will look around again. */
+/** Timeout for one attach attempt during discovery, which then polls again. */
 const attachOnceMs = 4000;
 
 export type JoiningParts = {
   readonly life: LifeParts;
   readonly store: Store;
   readonly node: Node;
-  /** Also a node that has only been promised to a cluster, or holds the first of its log. */
+  /**
+   * Returns true if the node belongs to a cluster, even if it has only recorded the lineage or
+   * received the first entries.
+   */
   readonly belongs: () => boolean;
-  /** Finds out whether the cluster goes on without this node, and then has it come back. */
+  /** Checks whether the cluster has removed this node and, if so, makes it rejoin. */
   readonly lookIfRemoved: () => void;
-  /** The cluster took the node in. Resolves when the folder says so; `null`: which cluster it is was not told. */
+  /**
+   * Called once the cluster has added the node. Resolves when the data directory records that.
+   * `lineage` is `null` if the response did not identify the cluster.
+   */
   readonly attached: (lineage: Lineage | null) => Promise<void>;
-  /** Aborted when the node's life ends. */
+  /** Aborted when the node instance stops. */
   readonly over: AbortSignal;
 };
 
-/** Asks a cluster to take a node in: one that holds nothing, and later one that no leader speaks to. */
+/**
+ * Attaches a node to its cluster: initially when the node is empty, and again whenever no leader
+ * contacts it.
+ */
 export class Joining {
   readonly #parts: JoiningParts;
   #isUnderWay = false;
@@ -42,10 +51,11 @@ export class Joining {
   }
 
   /**
-   * A node that holds nothing comes into its cluster, as its options say: `null`; or it may found one.
+   * Joins an empty node to its cluster according to the options. Returns `null` once joined, or a
+   * permission to bootstrap.
    *
-   * @throws ERR_UNREACHABLE when it was only told addresses, and none answered; ERR_WRONG_CLUSTER,
-   *   ERR_ACCESS_DENIED; ERR_CANCELLED by the signal.
+   * @throws ERR_UNREACHABLE if only attach addresses were given and none responded;
+   * ERR_WRONG_CLUSTER; ERR_ACCESS_DENIED; ERR_CANCELLED if the signal aborts.
    */
   async join(): Promise<FoundingPermission | null> {
     const { life, store, node, belongs, over } = this.#parts;
@@ -59,7 +69,8 @@ export class Joining {
       nodeId: node.id,
       attach: (through: readonly string[]) => this.#attach(attachOnceMs, through),
       belongs,
-      // Else somebody takes it for a member; it will be fed.
+      // A non-zero term means that another node treats this one as a member and will replicate to
+      // it.
       mayFound: () => node.status().raft.term === 0,
       lookForBackup: () => backup.look(),
     };
@@ -79,9 +90,11 @@ export class Joining {
   }
 
   /**
-   * A spare that no leader speaks to attaches again: it may have been dropped before it was sent
-   * anything, or taken in by a leader whose word did not last, and then nobody else knows of it. A voter
-   * asks whether it still is one: all whom it asks for their votes may have left, too.
+   * Schedules a periodic check for a missing leader.
+   *
+   * A spare without a leader attaches again. It may have been dropped before it received anything,
+   * or added by an entry that was never committed, so that no other node knows about it. A voter
+   * checks whether it was removed, because all the nodes that it asks for votes may have left too.
    */
   againLater(wasAlone = false): void {
     const { life, node, over } = this.#parts;
@@ -105,7 +118,7 @@ export class Joining {
     });
   }
 
-  /** How long a node that lost sight of its cluster asks to be taken in again. */
+  /** Returns how long a node that lost contact with its cluster keeps trying to attach. */
   #patienceMs(): number {
     const { life, store } = this.#parts;
     const { seeds = [], bootUri } = life.options;

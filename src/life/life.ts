@@ -24,20 +24,24 @@ import { type Entrance, hintsOf, type LifeEnd, type LifeParts } from './types.ts
 
 const foundersLookMs = 5;
 
-/** `permission`: the boot cluster or the other nodes let it found the cluster. */
+/**
+ * `permission` is set if the boot cluster or the seed nodes allowed this node to bootstrap the
+ * cluster.
+ */
 type OwnParts = LifeParts & { readonly permission: FoundingPermission | null };
 
 /**
- * One node under one id, from recovery to its end. A node that was removed begins another life,
- * under another id, in the same process.
+ * One node under one id, from recovery to shutdown. A removed node starts a new instance under a
+ * new id in the same process.
  *
- * It begins with `begin`: the folder is opened, and the node founds its cluster, joins it or goes on. It ends by
- * `stop`, because it was removed, because its folder is an older copy, or because it failed.
+ * `start` opens the data directory, then bootstraps, joins or resumes a cluster. The instance ends
+ * when `stop` is called, when the node is removed, when its data directory turns out to be an older
+ * copy, or on a fatal error.
  */
 export class Life {
   readonly #parts: OwnParts;
   readonly #store: Store;
-  /** There was nothing in its folder. */
+  /** True if the log was empty at startup. */
   readonly #isNew: boolean;
   readonly #node: Node;
   readonly #joining: Joining;
@@ -49,7 +53,7 @@ export class Life {
   readonly #watch: AlarmWatch | null;
   readonly #announcer: Announcer | null;
   #lineage: Lineage | null;
-  /** Where the boot cluster says that nodes of this cluster are. */
+  /** Addresses of this cluster's nodes, as listed in the boot cluster. */
   #named: readonly string[] = [];
   readonly #heard = (addresses: readonly string[]): void => {
     this.#named = addresses;
@@ -59,11 +63,11 @@ export class Life {
   #confirming = false;
   #isLast = false;
   #stopping: Promise<void> | null = null;
-  /** Aborted when this life ends, however it does: nobody attaches any more. */
+  /** Aborted when this instance ends for any reason. Cancels pending attach attempts. */
   readonly #over = new AbortController();
   #end!: (end: LifeEnd) => void;
   #fail!: (error: unknown) => void;
-  /** Resolves when this life is over and everything of it is closed; rejected when it failed. */
+  /** Resolves once this instance has ended and closed its resources. Rejects on a fatal error. */
   readonly ended: Promise<LifeEnd>;
 
   private constructor(parts: OwnParts, store: Store, state: TreeState) {
@@ -94,7 +98,8 @@ export class Life {
     this.#links = world.links(of);
     const log = world.observeLog?.(store.log, of) ?? store.log;
     this.#node = this.#newNode(state, log);
-    // The node has taken the entries over; held here, they would stay for as long as it lives.
+    // The node now owns the recovered entries. Drop this reference so that they can be
+    // garbage-collected.
     this.#store = { ...store, recovered: { ...store.recovered, entries: [] } };
     const node = this.#node;
     this.#joining = new Joining({
@@ -102,7 +107,7 @@ export class Life {
       store: this.#store,
       node,
       belongs: () => this.#belongs(),
-      // Who never learnt where it belongs may ask a cluster of strangers.
+      // Without a known lineage, the node could not tell whether it is querying its own cluster.
       lookIfRemoved: () => void (this.#lineage !== null && this.#lookIfRemoved()),
       attached: (lineage) => this.#attached(lineage),
       over: this.#over.signal,
@@ -133,9 +138,11 @@ export class Life {
   }
 
   /**
-   * Recovers, listens, and founds, attaches or goes on, whichever the folder and the options say.
+   * Recovers the data directory and starts listening. Then bootstraps, attaches or resumes,
+   * depending on the stored state and the options.
    *
-   * @throws what the folder, the address or the cluster has against it; nothing is left running.
+   * @throws if the data directory or the address is unusable, or the cluster rejects the node.
+   * Nothing is left running.
    */
   static async begin(parts: LifeParts): Promise<Life> {
     const store = await openStore(parts);
@@ -143,7 +150,7 @@ export class Life {
     try {
       let recovered = await withFirstEntry(parts, store);
       let state = await loadState({ ...store, recovered });
-      // Lines of several nodes are read together.
+      // Tag log lines with the node id, because the logs of several nodes are often read together.
       let own: OwnParts = {
         ...parts,
         logger: parts.logger.child({ node: store.nodeId }),
@@ -151,12 +158,14 @@ export class Life {
       };
       for (;;) {
         life = new Life(own, { ...store, recovered }, state);
-        // A node whose disk fails while it attaches is dead: whoever waits for it, in a quorum too, must see it end.
+        // If the disk fails during the attach, the start must fail too. Callers and peers that need
+        // this node for a quorum would otherwise wait forever.
         const started = life.#startOrEnd();
         started.catch(() => {});
         const permission = await Promise.race([started, life.ended.then(() => null)]);
         if (permission === null) return life;
-        // It begins again as a founder, on the same store, unless it stood still for so long that all may be otherwise.
+        // Restart on the same store to bootstrap the cluster. If the permission expired while the
+        // process was paused, discovery runs again.
         await life.#closeButStore();
         const begun = await founded(permission, parts, store);
         if (begun === null) await permission.boot?.client.close();
@@ -172,8 +181,8 @@ export class Life {
   }
 
   /**
-   * Hands leadership over, lets what was asked be answered, syncs, closes. May be called twice. `withAll`: all members
-   * stop, and nobody takes over.
+   * Transfers leadership, lets pending requests finish, syncs and closes. Idempotent. Pass
+   * `withAll` when all members are stopping, to skip the transfer.
    */
   stop(withAll = false): Promise<void> {
     this.#isLast = withAll;
@@ -185,7 +194,7 @@ export class Life {
     const { world, options, logger } = this.#parts;
     const { nodeId, recovered, snapshots, starts } = this.#store;
     const hasHints = hintsOf(options).some((other) => other !== this.#parts.address);
-    // Nobody joined a cluster, or an epoch, that only begins now.
+    // A cluster or epoch that is only starting now has no other members yet.
     const isBeginning = this.#lineage === null || this.#parts.permission !== null;
     const isToldOfOthers = !isBeginning && hasHints;
     return new Node(
@@ -196,7 +205,7 @@ export class Life {
         logger,
         log,
         snapshots,
-        // Without a folder there is no past in which this node may have promised something.
+        // An in-memory node has no earlier boots in which it could have acknowledged anything.
         ...(options.dataFolder !== null && { starts }),
         links: this.#links,
         ...(world.host && { wallMs: world.host.clockMs }),
@@ -213,7 +222,10 @@ export class Life {
     );
   }
 
-  /** As `#start`; one that is removed while it starts ends in order, and its `ended` says so. */
+  /**
+   * Like `#start`, but a node that is removed during startup stops cleanly and reports that through
+   * `ended`.
+   */
   async #startOrEnd(): Promise<FoundingPermission | null> {
     try {
       return await this.#start();
@@ -224,14 +236,18 @@ export class Life {
     }
   }
 
-  /** Resolves when it is in a cluster, with `null`; or when it may found one, which another one of it does. */
+  /**
+   * Resolves to `null` once the node is in a cluster, or to a permission that the next instance
+   * uses to bootstrap one.
+   */
   async #start(): Promise<FoundingPermission | null> {
     const { options, logger, address } = this.#parts;
     const home = this.#isNew ? null : this.#lineage;
     if (home !== null) {
       learnOfSuccessor(this.#parts, this.#node, home).catch((error) => this.#fatal(error));
     }
-    // A founder is alone: nobody may ask before its tree is there, or write ahead of its first files.
+    // Bootstrap before listening, so that no client reads the tree or writes to it before its first
+    // files exist.
     if (this.#isFounder()) await this.#found();
     else this.#node.start();
     checkStillGood(this.#parts.permission);
@@ -243,7 +259,8 @@ export class Life {
     logger.info({ address, ...cluster, data, voters, learners }, 'listening');
     void readdress(this.#node, this.#parts, () => this.#over.signal.aborted);
     if (home !== null) {
-      // Beside the start: nobody may be there to answer, and the cluster waits for this node.
+      // Run in the background: the other nodes may be down, and the cluster may need this node to
+      // start.
       checkSameCluster(this.#parts, this.#node, home, this.#over.signal).catch((error) =>
         this.#fatal(error),
       );
@@ -264,20 +281,28 @@ export class Life {
     return { belongs: this.#belongs(), seeds };
   }
 
-  /** Also a node that has only been promised to a cluster, or holds the first of its log. */
+  /**
+   * Returns true if the node belongs to a cluster, even if it has only recorded the lineage or
+   * received the first entries.
+   */
   #belongs(): boolean {
     const { last, membership } = this.#node.status().raft;
     const holdsAny = last.index > 0 || membership.addresses.size > 0;
     return holdsAny || this.#lineage !== null || this.#store.note !== null;
   }
 
-  /** Nobody else is a sole member of a cluster whose lineage was never known to the folder. */
+  /**
+   * Only a bootstrapping node is the sole member of a cluster whose lineage it does not know yet.
+   */
   #isFounder(): boolean {
     const { membership } = this.#node.status().raft;
     return this.#lineage === null && membership.addresses.size === 1;
   }
 
-  /** Resolves when the tree's first command is applied; also after a crash that came before it. */
+  /**
+   * Resolves when the tree's first command is applied. Also completes a bootstrap that a crash
+   * interrupted.
+   */
   async #found(): Promise<void> {
     const { options, logger } = this.#parts;
     const applied = new Promise<void>((resolve) => {
@@ -290,7 +315,10 @@ export class Life {
     logger.info({ cluster: options.clusterName, clusterId }, 'cluster founded');
   }
 
-  /** The first of them asks for the votes as soon as the others are there, and makes the tree. */
+  /**
+   * Bootstraps with several initial voters. The first campaigns as soon as the others are reachable
+   * and initialises the tree.
+   */
   async #foundTogether(founders: ReadonlyMap<NodeId, string>): Promise<void> {
     const [first] = founders.keys();
     const isFirst = first === this.#node.id;
@@ -315,23 +343,26 @@ export class Life {
     this.#saveLineage(lineage).catch((error) => this.#fatal(error));
   }
 
-  /** One at a time, and none after the folder was given back. */
   #saveLineage(lineage: Lineage): Promise<void> {
     return this.#keep(() => this.#store.belongsTo(lineage, this.#node.view().behaviourVersion));
   }
 
   /**
-   * Changes the folder, one change at a time, and none once this life ends: it may have been removed
-   * while it was attaching, and what its folder says by then is for the next one.
+   * Serialises updates to the data directory and skips them once this instance is stopping. The
+   * node may have been removed while attaching, and the directory then belongs to the next
+   * instance.
    */
   #keep(change: () => Promise<void>): Promise<void> {
     this.#saved = this.#saved.then(() => (this.#stopping === null ? change() : undefined));
     return this.#saved;
   }
 
-  /** This node may have been removed. The cluster must say so before anything is set aside. */
+  /**
+   * Checks whether this node was removed. Its data is set aside only after the cluster confirms the
+   * removal.
+   */
   async #lookIfRemoved(): Promise<void> {
-    // While it attaches it asks to be taken in, again if it must: that is the answer.
+    // No check is needed during an attach, which retries until the node is a member.
     if (this.#confirming || this.#joining.isUnderWay || this.#stopping !== null) return;
     this.#confirming = true;
     const { options, logger } = this.#parts;
@@ -356,7 +387,10 @@ export class Life {
     }
   }
 
-  /** It takes no part any more, and asks the others how to go on. */
+  /**
+   * Handles a data directory that is an older copy. The node has stopped participating and consults
+   * the other members on how to continue.
+   */
   async #olderCopy(): Promise<void> {
     const end = await settleOlderCopy(this.#node, this.#parts, this.#lineage, this.#over.signal);
     if (end === null || this.#stopping !== null) return;
@@ -374,9 +408,12 @@ export class Life {
     }
   }
 
-  /** Ends this life, and leaves in the folder where the next one attaches, under a new id. */
+  /**
+   * Stops this instance and writes a rejoin note, which tells the next instance where to attach
+   * under a new id.
+   */
   #comeBack(through: readonly string[], cluster: Lineage | null): Promise<void> {
-    // A folder that never learnt where it belongs is set aside all the same.
+    // Set the data aside even if the directory never recorded its lineage.
     this.#lineage ??= cluster;
     return this.#stop({ kind: 'removed', through }, async () => {
       if (this.#lineage === null) return;
@@ -384,7 +421,7 @@ export class Life {
     });
   }
 
-  /** `forNext`: what the next life is to find in the folder. */
+  /** `prepareNext` updates the data directory for the next instance. */
   async #stop(end: LifeEnd, forNext: () => Promise<void> = async () => {}): Promise<void> {
     this.#over.abort();
     try {
@@ -403,7 +440,7 @@ export class Life {
     }
   }
 
-  /** The starting list, backwards. */
+  /** Stops everything except the store, in reverse order of startup. */
   async #closeButStore(): Promise<void> {
     this.#publisher.stop();
     this.#watch?.stop();
@@ -415,7 +452,10 @@ export class Life {
     await this.#saved.catch(() => {});
   }
 
-  /** Nothing more may be promised: what reached the disk is unknown, or an invariant broke. */
+  /**
+   * Halts after a disk failure or a broken invariant. The node must not acknowledge anything
+   * further.
+   */
   #fatal(error: unknown): void {
     this.#controller.stop();
     this.#publisher.stop();

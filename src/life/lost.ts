@@ -1,4 +1,5 @@
-// A folder that lost what its node promised, or a part of what it held: the node comes back as another.
+// Recovery from a data directory that lost acknowledged or stored data: the node rejoins under a
+// new id.
 import {
   ClusterError,
   epochText,
@@ -16,10 +17,10 @@ const attemptMs = 3000;
 const betweenMs = 500;
 
 /**
- * The note under which this node comes back. It is made only when others, a majority without this node,
- * are there and say who they are: until then the folder may be all that is left, and stays as it is.
+ * Creates the rejoin note, but only after a majority without this node has responded and identified
+ * its cluster. Until then the data directory may be the only remaining copy and is left untouched.
  *
- * @throws `cause` with what to type, when nobody could be asked or nobody answered.
+ * @throws `cause`, extended with the command to run, if no member is known or none responded.
  */
 export async function noteAfterLoss(
   life: LifeParts,
@@ -38,7 +39,7 @@ export async function noteAfterLoss(
   for (;;) {
     try {
       const { lineage, membership } = await ask(life, was, wanted, async (client) => {
-        // A read behind a barrier: a majority goes on without this node.
+        // A linearizable read proves that a majority is working without this node.
         await client.rev();
         return client.members();
       });
@@ -66,7 +67,10 @@ export async function noteAfterLoss(
   }
 }
 
-/** Nodes of an epoch that the folder's own took the place of may run on, and know nothing of what came after. */
+/**
+ * Accepts the same or a later epoch of this cluster. Nodes of a superseded epoch may still be
+ * running, but lack all later writes.
+ */
 const maySucceed = (found: Lineage, own: Lineage | null): boolean =>
   own === null || (found.clusterId === own.clusterId && found.epoch >= own.epoch);
 

@@ -1,5 +1,6 @@
-// A node whose data folder is an older copy: a restored volume, a snapshot of a virtual machine. It holds still until
-// it has left the cluster under its old id, or goes on in doubt where the others need it.
+// Handles a data directory that is an older copy, such as a restored volume or a VM snapshot. The
+// node stays passive until it has left the cluster under its old id. If the others need it for a
+// quorum, it continues instead and treats its log as suspect.
 import { type Lineage, limits } from '../base/index.ts';
 import { pause } from '../client/index.ts';
 import type { Node, OlderCopyPlan } from '../node/index.ts';
@@ -10,7 +11,10 @@ import { hintsOf, type LifeParts } from './types.ts';
 
 const lookAgainMs = 100;
 const removeWithinMs = 3000;
-/** So often nobody could remove it, and the others may have no leader because of it. */
+/**
+ * After this many failed removals, assume that the others may be unable to elect a leader without
+ * this node.
+ */
 const triesMax = 3;
 
 export type OlderCopyEnd =
@@ -21,7 +25,7 @@ export type OlderCopyEnd =
     }
   | Extract<OlderCopyPlan, { kind: 'resume' }>;
 
-/** Resolves once it is settled how this node goes on; `null`: `signal` ended the wait. */
+/** Resolves to the decision on how this node continues, or to `null` if `signal` aborts. */
 export async function settleOlderCopy(
   node: Node,
   life: LifeParts,
@@ -42,7 +46,8 @@ export async function settleOlderCopy(
         return { kind: 'leave', through, lineage: null };
       case 'leave':
         if (!isAlone) {
-          // The node that the folder was copied from may run on under this id: others hear of it only now.
+          // The original node may still be running under this id. Give the other members time to
+          // report it.
           await pause(world.clock, limits.startConfirmMs, signal);
           const { kind } = node.olderCopyPlan();
           isAlone = kind !== 'wait' && kind !== 'yield';
@@ -70,7 +75,7 @@ export async function settleOlderCopy(
   return null;
 }
 
-/** Removed, by the word of others. @throws while nobody there can decide. */
+/** Removes this node and has other members confirm the removal. @throws if they have no quorum. */
 async function leave(
   node: Node,
   life: LifeParts,

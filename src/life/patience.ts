@@ -1,12 +1,17 @@
-// Waiting for what others must do first, without filling the log.
+// Rate-limited logging for long waits.
 import { offAbort, onAbort } from '../client/index.ts';
 import type { Clock, Logger } from '../ports/index.ts';
 
-/** From telling to telling: twice as long each time, so that reasons that come and go fill no log. */
+/**
+ * The interval between log lines doubles each time, so that changing reasons cannot flood the log.
+ */
 const tellAgainMsMin = 1000;
 const tellAgainMsMax = 60_000;
 
-/** Tells what is awaited: at once, when it becomes somebody's to mend, and now and then. */
+/**
+ * Logs what the node is waiting for: immediately at first, whenever the wait starts to need an
+ * operator, and otherwise with backoff.
+ */
 export class Awaited {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -19,7 +24,7 @@ export class Awaited {
     this.#logger = logger;
   }
 
-  /** `isWrong`: somebody must do something about it. */
+  /** `needsOperator` is true if the wait cannot end without operator action. */
   tell(why: string, isWrong: boolean): void {
     const nowMs = this.#clock.now();
     const isNewlyWrong = isWrong && !this.#wasWrong;
@@ -33,8 +38,9 @@ export class Awaited {
 }
 
 /**
- * Aborts `controller` when `signal` is. Neither by `AbortSignal.any` nor by the listener's option `signal`: Node
- * keeps both, and all that they hold, for as long as either signal has a listener or was not collected.
+ * Aborts `controller` when `signal` aborts. Avoids `AbortSignal.any` and the `signal` listener
+ * option: with those, Node retains both signals and everything they reference while either has a
+ * listener or has not been collected.
  */
 export function follow(controller: AbortController, signal: AbortSignal): void {
   const abort = () => controller.abort(signal.reason);

@@ -4,14 +4,17 @@ import { hintsOf, type LifeParts } from './types.ts';
 
 const againMs = 500;
 
-/** Tells the cluster whenever this node listens elsewhere than its membership says, until `isOver`. */
+/**
+ * Updates this node's address in the membership whenever it differs from the listening address,
+ * until `isOver` returns true.
+ */
 export async function readdress(node: Node, life: LifeParts, isOver: () => boolean): Promise<void> {
   if (isOver()) return;
   const { world, address, options, logger } = life;
   const { addresses: members } = node.status().raft.membership;
   const before = members.get(node.id);
   if (before !== undefined && before !== address && mayTell(node)) {
-    // All that this node knew may be gone.
+    // Include the configured addresses, because all known members may be gone.
     const addresses = [...new Set([...members.values(), ...hintsOf(options), address])];
     try {
       await ask(life, node.id, { addresses }, async (client) => {
@@ -26,7 +29,10 @@ export async function readdress(node: Node, life: LifeParts, isOver: () => boole
   world.clock.after(againMs, () => void readdress(node, life, isOver));
 }
 
-/** Where the cluster says that it is, the node may run from whose folder this one was copied. */
+/**
+ * Returns false while this data directory may be a copy, because the original node may still be
+ * running at the recorded address.
+ */
 function mayTell(node: Node): boolean {
   const { waitsFor, isOlderCopy } = node.status();
   return waitsFor === null && !isOlderCopy;

@@ -3,7 +3,7 @@ import type { Store } from './store.ts';
 
 const snapshotReadBytes = 1024 * 1024;
 
-/** The state that the log goes on from. */
+/** Loads the snapshot state from which the log continues. */
 export async function loadState(store: Pick<Store, 'recovered' | 'snapshots'>): Promise<TreeState> {
   if (store.recovered.snapshot.index === 0) return emptyTree();
   const source = await store.snapshots.newest();

@@ -1,4 +1,4 @@
-// A node that is no member any more comes back as another one.
+// A removed node rejoins under a new id.
 import {
   base32Of,
   ClusterError,
@@ -18,11 +18,11 @@ const askWithinMs = 3000;
 export const freshNodeId = (random: Random): NodeId => nodeId(base32Of(random.bytes(idBytes)));
 
 /**
- * Whether the cluster says, by others than `self`, that `self` is no member any more, and which
- * cluster that is; `null`: it is a member. Somebody's word alone is not enough to set data aside.
+ * Asks the other members whether `self` has been removed. Returns the cluster's lineage if so, or
+ * `null` if it is still a member. A notice from a single peer is not enough to set data aside.
  *
- * @param known  the cluster that the folder is of; `null`: it never learnt that.
- * @throws ERR_WRONG_CLUSTER when another one answers: an address may be somebody else's by now.
+ * @param known the lineage recorded in the data directory, or `null` if there is none.
+ * @throws ERR_WRONG_CLUSTER if a different cluster responds, for example at a reused address.
  */
 export const confirmRemoved = (
   life: LifeParts,
@@ -33,7 +33,7 @@ export const confirmRemoved = (
 ): Promise<Lineage | null> =>
   askLed(life, self, { addresses, signal }, async (client) => {
     const timeoutMs = askWithinMs;
-    // A read behind a barrier: the node that answers is with the majority, and as far as it.
+    // A linearizable read proves that the responding node is in the majority and up to date.
     await client.rev({ timeoutMs });
     const { membership, lineage } = await client.members({ timeoutMs });
     if (known !== null && (lineage === null || !sameLineage(known, lineage))) {
@@ -43,7 +43,7 @@ export const confirmRemoved = (
     return isOut ? lineage : null;
   });
 
-/** What a removed node keeps of its cluster: how to come back, under a new id. */
+/** Creates the record that a removed node needs to rejoin its cluster under a new id. */
 export const rejoinNote = (
   { options, world }: LifeParts,
   lineage: Lineage,

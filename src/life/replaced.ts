@@ -4,8 +4,9 @@ import type { Node } from '../node/index.ts';
 import type { LifeParts } from './types.ts';
 
 /**
- * The cluster may have been replaced while this node was down. The backup is asked as it starts, so that the members know
- * before they have a leader, and take no write that would be lost. The copier asks again.
+ * Checks the backup store at startup for a cluster that replaced this one while the node was down.
+ * The members then know before they elect a leader, and accept no write that would be lost. The
+ * copier repeats the check later.
  */
 export async function learnOfSuccessor(
   { logger, options, world }: LifeParts,
