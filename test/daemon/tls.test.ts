@@ -144,7 +144,7 @@ describe('who does not fit is told why, and soon', { concurrent: true }, () => {
     const { port } = elsewhere.address() as AddressInfo;
     const said = await failure({ uri: `doozers:?ca=127.0.0.1:${port}&tlsca=${pemFile('ca')}` });
     expect(said).toContain(
-      'its certificate is for IP Address:192.0.2.1, DNS:elsewhere.example, and not for that address',
+      'its certificate is for IP Address:192.0.2.1, DNS:elsewhere.example, not for that address',
     );
     elsewhere.close();
     const own = (nodes[0] as Daemon).address.split(':')[1];
