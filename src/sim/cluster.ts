@@ -21,29 +21,32 @@ import { tallyOf } from './tally.ts';
 import { Violation } from './witness.ts';
 import type { World } from './world.ts';
 
-/** Where machines move to. */
+/** The addresses that machines can move to. */
 const laterAddresses = firstAddresses.map((address) => address.replace(':1', ':2'));
 const everyAddress = [...firstAddresses, ...laterAddresses];
 
-/** Something durable of a machine went. */
+/** Records when a machine lost durable data. */
 type Hit = {
-  /** How often its process had been started by then. */
+  /** The number of process starts at that time. */
   readonly starts: number;
-  /** What was committed by then, as far as anybody had applied it. */
+  /** The highest index that any node had applied at that time. */
   readonly committed: number;
 };
 
-/** A copier said that the backup goes through this index. */
+/** A copier's report that the backup is complete through this index. */
 export type Stored = { readonly atMs: number; readonly index: number };
 
-/** A data folder as it was at one moment. */
+/** A point-in-time copy of a data directory. */
 export type OldCopy = {
   readonly disk: Folder;
-  /** What must be true of whoever starts on it. */
+  /** The expected state of a node that starts on it. */
   readonly known: KnownCopy;
 };
 
-/** Machines, links and people around them: everything a plan acts upon. */
+/**
+ * A simulated cluster with its machines, network, clients and operator. The steps of a plan act on
+ * it.
+ */
 export class Cluster {
   readonly world: World;
   readonly plan: Plan;
@@ -52,15 +55,15 @@ export class Cluster {
   readonly checkers: Checkers;
   readonly oldCopies: OldCopies;
   readonly machines: Machine[] = [];
-  /** Where the backup is; `null`: there is none. */
+  /** The backup store, or `null` if the run has no backup. */
   readonly store: SimStore | null;
-  /** What copiers of the first machines said. */
+  /** The reports from the copiers of the original machines. */
   readonly stored: Stored[] = [];
-  /** Those that read, and are no members. */
+  /** The replicas, which serve reads and are not members. */
   readonly readers: Machine[] = [];
-  /** Those that took the place of lost ones. */
+  /** The machines that replaced lost ones. */
   readonly heirs: Machine[] = [];
-  /** Beside what its checkers count. */
+  /** Coverage counters, in addition to those of the checkers. */
   readonly happened = tallyOf([
     'crashes',
     'moves',
@@ -88,42 +91,45 @@ export class Cluster {
     'oldCopies',
     'clones',
     'replicaFaults',
-    /** Everything was lost at once, and came back from the backup. */
+    /** Total losses followed by a restore from backup. */
     'returns',
-    /** Of these, with an older state that an operator restored. */
+    /** Restores in which an operator chose an older state. */
     'oldRestores',
-    /** Acknowledged writes that were too young to be in the backup. */
+    /** Acknowledged writes that were too recent to be in the backup. */
     'writesLost',
-    /** Watches that were told of what they missed by it. */
+    /** Watches that were notified of a gap caused by a restore. */
     'gapsTold',
-    /** Locks that were held when all was lost, and found their next holder. */
+    /** Locks that were held at a total loss and then passed to the next holder. */
     'locksPassed',
-    /** Runs in which something was lost for good, since nobody could tell an older copy of a folder. */
+    /** Runs with permanent data loss because no peer could detect a rollback. */
     'givenUp',
-    /** Runs in which too many folders were lost to go on: operators had left too few voters. */
+    /**
+     * Runs that lost too many data directories to continue, because operators had left too few
+     * voters.
+     */
     'excused',
   ]);
   readonly #chance;
   readonly failed: (violation: unknown) => void;
-  /** Machines whose process may fail with the disk, since something was done to it. */
+  /** Machines with injected disk faults, whose process may therefore fail. */
   readonly troubled = new Set<Machine>();
-  /** Machines that lost something durable, ever. */
+  /** Machines that have ever lost durable data. */
   readonly destroyed = new Set<Machine>();
-  /** Ids of nodes that may have lost what they promised. */
+  /** Nodes that may have lost acknowledged data. */
   readonly #broken = new Set<NodeId>();
-  /** Machines that were hit and have not been seen whole since. */
+  /** Machines that lost durable data and have not yet been seen to recover. */
   readonly hits = new Map<Machine, Hit>();
   readonly clients = new Set<Process>();
-  /** Clients that came for one thing only. */
+  /** The number of short-lived clients. */
   visitors = 0;
-  /** Machines to which something was done, ever; and whether anything was done to the net. */
+  /** Machines that were ever affected by a fault. `netTouched` is the same for the network. */
   readonly touched = new Set<Machine>();
   netTouched = false;
-  /** Some clock jumped: what waits by it may end at once. */
+  /** True if any clock jumped, so timeouts may have fired early. */
   clocksJumped = false;
-  /** An operator asked for fewer voters, or may have. */
+  /** True if an operator requested fewer voters, or may have. */
   operatorShrinks = false;
-  /** Nothing is done to the cluster any more. */
+  /** True once fault injection has stopped. */
   calm = false;
   #operator: Client | null = null;
 
@@ -143,7 +149,8 @@ export class Cluster {
       wasCopied: (id) => this.oldCopies.wasCopied(id),
       isAlwaysThere: (id) => this.#isAlwaysThere(id),
       lostByFault: (id) => this.#broken.has(id),
-      // A node alone answers after its own bound, by a clock that may be fast.
+      // A node answers without a quorum after the request timeout, measured on a clock that may be
+      // fast.
       mayBeStale: ({ tookMs }) => this.clocksJumped || tookMs > limits.requestTimeoutMs / 1.3,
       keepsFloor: (workload) => workload.startsWith('l'),
       clocks: () => this.#clocks(),
@@ -162,7 +169,7 @@ export class Cluster {
     this.net.tap = this.checkers.streams;
   }
 
-  /** A new machine, not yet started. `null`: there are enough. */
+  /** Adds a machine without starting it. Returns `null` if the cluster is at its maximum size. */
   addMachine(): Machine | null {
     const { machines, net, stored, world } = this;
     if (machines.length >= machinesMax) return null;
@@ -175,7 +182,7 @@ export class Cluster {
     return machine;
   }
 
-  /** One like `before`, at its address, with nothing on its disk. */
+  /** Creates a replacement for `before`, with its address and an empty disk. */
   replace(before: Machine, parts: Pick<MachineParts, 'net' | 'witness' | 'copied'>): Machine {
     const [letter, turn = '1'] = before.name;
     const machine = this.#machine(`${letter}${Number(turn) + 1}`, parts);
@@ -200,7 +207,7 @@ export class Cluster {
     });
   }
 
-  /** All addresses but its own: what it is given to attach through. */
+  /** Returns the addresses of all other machines, through which this one attaches. */
   others(machine: Machine): string[] {
     return this.addresses.filter((address) => address !== machine.address);
   }
@@ -213,7 +220,7 @@ export class Cluster {
     this.world.after(ms, () => this.start(machine));
   }
 
-  /** Its process is killed, or its power goes; after so long it starts again. */
+  /** Kills the process or cuts the power, and restarts the machine after `afterMs`. */
   restart(machine: Machine, how: 'kill' | 'cutPower', afterMs: number): void {
     this.touched.add(machine);
     this.happened[how === 'kill' ? 'crashes' : 'powerCuts']++;
@@ -221,14 +228,14 @@ export class Cluster {
     this.startLater(machine, afterMs);
   }
 
-  /** Nothing passes in these directions, for so long. */
+  /** Blocks the directions in `shape` for `forMs`. */
   partition(shape: Shape, forMs: number): void {
     this.netTouched = true;
     this.happened.partitions++;
     this.world.after(forMs, this.net.cut(shape));
   }
 
-  /** The machine whose disk may lose what was durable. */
+  /** The machine whose disk may lose durable data. */
   get bad(): Machine | null {
     const { bad } = this.plan.shape;
     return bad === null ? null : (this.machines[bad] ?? null);
@@ -238,7 +245,10 @@ export class Cluster {
     return this.machines.map(({ address }) => address);
   }
 
-  /** Kills them. Two have swapped their addresses when they come back, others have fresh ones. */
+  /**
+   * Kills the machines and changes their addresses. Exactly two machines swap addresses; otherwise
+   * each gets a free one.
+   */
   move(machines: readonly Machine[]): void {
     const [first, second] = machines;
     for (const machine of machines) machine.kill();
@@ -252,7 +262,7 @@ export class Cluster {
     }
   }
 
-  /** The machine whose node leads in the highest term, as far as it knows itself. */
+  /** Returns the machine whose node considers itself leader in the highest term. */
   leader(): Machine | null {
     let best: Machine | null = null;
     let bestTerm = -1;
@@ -267,7 +277,7 @@ export class Cluster {
     return best;
   }
 
-  /** One time in three whoever leads, else any. */
+  /** Picks the leader one time in three, and otherwise any machine. */
   victim(who: number): Machine {
     const leader = who % 3 === 0 ? this.leader() : null;
     const machine = leader ?? this.machines[Math.floor(who / 3) % this.machines.length];
@@ -275,13 +285,13 @@ export class Cluster {
     return machine;
   }
 
-  /** Of the person at the console, who is never cut off from anybody. */
+  /** The operator's client, which is never cut off from any node. */
   get operator(): Client {
     this.#operator ??= this.client(new Process(this.world), 'operator');
     return this.#operator;
   }
 
-  /** @param options  of a client's own. */
+  /** Creates a client that runs in `process`. */
   client(
     process: Process,
     name: string,
@@ -294,7 +304,8 @@ export class Cluster {
         clock: process,
         prng: this.world.chance(`client ${name}`),
       },
-      // Also those that come later: a client hears of members when it connects, and may outlive them all.
+      // Includes future addresses, because a client learns the members only when it connects and
+      // may outlive them all.
       {
         addresses: this.plan.replicas ? [...everyAddress, ...replicaAddresses] : everyAddress,
         clusterName: 'sim',
@@ -304,7 +315,7 @@ export class Cluster {
     );
   }
 
-  /** Whoever asks anything of it is gone. */
+  /** Ends every client process. */
   endClients(): void {
     for (const process of this.clients) {
       process.end();
@@ -312,7 +323,7 @@ export class Cluster {
     }
   }
 
-  /** What an operator tries; what comes of it is the cluster's business. */
+  /** Runs an operator action and ignores cluster errors, because the cluster may reject it. */
   attempt(action: (client: Client) => Promise<unknown>): void {
     this.happened.operatorChanges++;
     action(this.operator).catch((error: unknown) => {
@@ -321,20 +332,21 @@ export class Cluster {
   }
 
   /**
-   * Nobody can go on: folders are lost, and with them ids, or machines stay away; and what one of the
-   * others doubts of its own log, only those could have told.
+   * Returns true if no quorum remains, because data directories (and their node ids) are lost or
+   * machines stay away. Nodes with suspect logs then count as lost too, since only the missing
+   * nodes could repair them.
    */
   isLost(away: ReadonlySet<Machine>): boolean {
     const gone = new Set<NodeId>();
     for (const machine of this.machines) {
       const { ids, folderOf, isUp } = machine;
-      // One whose disk lost something may find that it cannot come back under its id.
+      // A node whose disk lost data may be unable to return under its id.
       const isBroken = this.destroyed.has(machine) && (!isUp || machine.isInDoubt);
       const isGone = away.has(machine) || isBroken;
       for (const id of ids) if (id !== folderOf || isGone) gone.add(id);
     }
     const { cluster } = this.checkers;
-    // Once something was lost for good only the nodes can say who votes.
+    // After a permanent loss the checkers no longer track the voters, so query the nodes.
     const isWhole = this.oldCopies.loss === null;
     const inForce = isWhole ? cluster.votersInForce() : votersInNewestLog(this.machines);
     if (!inForce.flat().some((id) => gone.has(id))) return false;
@@ -344,20 +356,23 @@ export class Cluster {
     return !cluster.hasQuorumWithout(gone, inForce);
   }
 
-  /** Something durable of it is about to go. */
+  /** Records that the machine is about to lose durable data. */
   hit(machine: Machine): void {
     this.destroyed.add(machine);
     for (const id of machine.ids) this.#broken.add(id);
     this.hits.set(machine, { starts: machine.starts, committed: this.checkers.cluster.tip.index });
   }
 
-  /** Its folder as it is now, also while it runs. */
+  /** Copies the machine's data directory, even while its node is running. */
   copy({ disk, folderOf, name }: Machine, mood: Mood = 'all kept'): OldCopy {
     const known = this.oldCopies.copy(folderOf, name);
     return { disk: disk.names.copy(disk.chance, mood), known };
   }
 
-  /** Puts a machine that is down on an old copy of its folder, or of another one's. */
+  /**
+   * Replaces the data directory of a stopped machine with an older copy of its own or another
+   * machine's.
+   */
   putBack(machine: Machine, { disk, known }: OldCopy): void {
     machine.disk.names.putBack(disk);
     machine.folderOf = known.of;
@@ -365,7 +380,7 @@ export class Cluster {
     this.oldCopies.putBack(machine.name, known);
   }
 
-  /** A small file, written aside and renamed. */
+  /** Returns an upper bound on the time to save a small file with write and rename. */
   #savedWithinMs(id: NodeId): number {
     const i = this.machines.findIndex(({ folderOf }) => folderOf === id);
     const { slowMs = 0, tailMs = 0 } = this.plan.shape.disks[i] ?? {};
@@ -381,7 +396,10 @@ export class Cluster {
     return disks[i]?.tailMs === 0 && paces[i]?.lookMs === 0;
   }
 
-  /** The fastest of the machines' clocks, and how far a slow machine ever was ahead of the world. */
+  /**
+   * Returns the fastest clock rate, and the furthest that a slow machine's clock was ever ahead of
+   * simulated time.
+   */
   #clocks(): { readonly fastest: number; readonly aheadMs: number } {
     const { paces } = this.plan.shape;
     let fastest = 1;
@@ -399,7 +417,7 @@ export class Cluster {
     }
   }
 
-  /** A process ended by itself. Somebody starts it again, as a supervisor does. */
+  /** Handles a process that exited on its own, and restarts it as a supervisor would. */
   #processEnded(machine: Machine, error: unknown): void {
     const { happened } = this;
     this.touched.add(machine);
@@ -420,7 +438,7 @@ export class Cluster {
           new Violation('recovery', `${machine.name} cannot read what nobody spoilt: ${error}`),
         );
       }
-      // As the error says: the folder goes, and the machine comes back as a new node.
+      // Follow the advice in the error: delete the data directory and return as a new node.
       this.oldCopies.givenUp();
       machine.loseFolder();
     }

@@ -1,4 +1,4 @@
-// What stands beside a made-up node that has a backup.
+// The backup copier that runs alongside a simulated node.
 import { Copier, type CopyReport, type Vault } from '../backup/index.ts';
 import { limits } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
@@ -12,7 +12,7 @@ export type SimCopierParts = {
   readonly process: Process;
   /** The name of the machine. */
   readonly machine: string;
-  /** Of its node. */
+  /** The address of the node. */
   readonly address: string;
   readonly clusterName: string;
   readonly connect: (wanted: ClientWanted) => Promise<Client>;
@@ -20,7 +20,7 @@ export type SimCopierParts = {
   readonly told: (report: CopyReport) => void;
 };
 
-/** A copier in the process of its node: it is paused and ends with it. */
+/** Creates a copier in the node's process, so that it pauses and exits with the node. */
 export function copierBeside(parts: SimCopierParts): {
   readonly copier: Copier;
   readonly backup: LifeBackup;

@@ -1,7 +1,10 @@
-// A generator that never gets somewhere is blind. What must have happened, per thousand runs of chance.
+// Coverage thresholds. A random generator cannot find bugs in states that it never reaches.
 import type { Wanted } from './plan.ts';
 
-/** Least occurrences in a thousand runs; a batch of fewer runs is held to its share, if that is one. */
+/**
+ * The minimum number of occurrences per thousand random runs. Smaller batches are held to a
+ * proportional share, rounded down.
+ */
 export const floors: Readonly<Record<string, number>> = {
   elections: 2000,
   committed: 100_000,
@@ -78,15 +81,15 @@ export const addCounts = (sum: Record<string, number>, counts: Counts): void => 
   for (const [name, count] of Object.entries(counts)) sum[name] = (sum[name] ?? 0) + count;
 };
 
-/** With old copies no disk loses anything besides. */
+/** Runs with old copies inject no other data loss. */
 const notWithOldCopies: readonly string[] = ['rots', 'foldersLost'];
 
-/** Which floors a batch of runs did not reach. */
+/** Lists the thresholds that a batch of runs missed. */
 export function blindSpots(counts: Counts, runs: number, { oldCopies }: Wanted = {}): string[] {
   const missed: string[] = [];
   for (const [name, floor] of Object.entries(floors)) {
     if (oldCopies === true && notWithOldCopies.includes(name)) continue;
-    // Few runs may miss what is rare by chance alone: a third of the share will do.
+    // A small batch may miss rare events by chance, so require only a third of the share.
     const wanted = Math.floor((floor * runs) / 3000);
     const found = counts[name] ?? 0;
     if (found < wanted) missed.push(`${name}: ${found} in ${runs} runs, ${wanted} wanted`);

@@ -1,4 +1,4 @@
-// A leader that is cut off in the middle of everything, while others go on without it.
+// Fault steps that isolate a busy leader while the other nodes continue without it.
 import { type ClusterError, type NodeId, utf8 } from '../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import type { MembershipChange } from '../raft/index.ts';
@@ -11,18 +11,18 @@ import { runDoozerTasks } from './workloads/doozer.ts';
 import { Requester } from './workloads/requester.ts';
 import { drawTasks, type Verb } from './workloads/tasks.ts';
 
-/** How often an operator looks whether there is another leader yet. */
+/** How often the operator polls for a new leader. */
 const lookMs = 3;
 const visitorTasks = 20;
-/** For so long, and so often, somebody leans on one node alone. */
+/** The duration and interval of lease renewals through a single node. */
 const leanMs = 3000;
 const leanEveryMs = 40;
 
 /**
- * Cuts the leader off, with one follower or with nobody, in the moments in which a change of members
- * goes through its log. It takes in writes that nobody else may ever hold, and a client asks it for what
- * others change meanwhile. The others may hear at once that it is gone; whoever leads them next is asked
- * for a change before it could commit anything.
+ * Isolates the leader, alone or with one follower, while a membership change is in its log. The
+ * leader accepts writes that may never replicate, and a client reads from it the paths that others
+ * change meanwhile. The other nodes may see its connections reset at once. Their next leader may be
+ * asked for a membership change before it has committed anything.
  */
 export function cutOff(cluster: Cluster, machine: Machine, step: Step): void {
   const leader = cluster.leader();
@@ -30,7 +30,8 @@ export function cutOff(cluster: Cluster, machine: Machine, step: Step): void {
   if (leader === null || id === null) return;
   const { addresses, net, world } = cluster;
   const { choice, who } = step;
-  // Now and then what was on its way comes while the old leader still takes itself for one.
+  // Sometimes heal early, so that delayed messages arrive while the old leader still believes that
+  // it leads.
   const forMs = (choice >> 15) % 2 === 0 ? step.forMs : step.forMs % 500;
   change(cluster, leader, changeOf(id, choice));
   const other = addresses[(choice >> 12) % addresses.length] as string;
@@ -64,13 +65,13 @@ function change(cluster: Cluster, { node }: Machine, what: MembershipChange): vo
   node?.changeMembership(what, null).catch(() => {});
 }
 
-/** More events at once than a watcher has credits for, or history keeps. */
+/** Writes more events at once than a watcher has credits for, or than the history retains. */
 export function flood(cluster: Cluster, _: Machine, { choice }: Step): void {
   const leader = cluster.leader();
   if (leader !== null) write(cluster, leader, 200 + (choice % 200));
 }
 
-/** The driver's own path: no client knows of it. */
+/** Proposes writes directly on a node, to the run driver's own path, which no client uses. */
 export function write(cluster: Cluster, { node, isUp }: Machine, count: number, bytes = 0): void {
   if (node === null || !isUp) return;
   const { history } = cluster;
@@ -85,7 +86,7 @@ export function write(cluster: Cluster, { node, isUp }: Machine, count: number, 
   }
 }
 
-/** A client of 2011 that knows this one node, and asks it again and again, or changes the same. */
+/** Starts a legacy client that knows only this node and repeatedly reads or writes one path. */
 export function visit(cluster: Cluster, host: Machine, verbs: Verb[]): void {
   const { world, history } = cluster;
   const process = new Process(world);
@@ -95,7 +96,7 @@ export function visit(cluster: Cluster, host: Machine, verbs: Verb[]): void {
   const tasks = drawTasks(chance, visitorTasks, 5 + chance.below(30), 0).map((task) => ({
     ...task,
     verb: verbs[task.choice % verbs.length] ?? 'get',
-    // All of them at one place.
+    // Make all tasks use the same path.
     choice: task.choice - (task.choice % 12),
   }));
   const requester = new Requester(name, history);
@@ -103,8 +104,8 @@ export function visit(cluster: Cluster, host: Machine, verbs: Verb[]): void {
 }
 
 /**
- * Holds a lease that it was granted before, and asks this one node to go on with it: it may rely on what it
- * is told for one length more, whoever leads meanwhile.
+ * Repeatedly renews an existing lease through this node only. After each successful renewal the
+ * client may rely on the lease for the returned time, whichever node is leader.
  */
 function lean(cluster: Cluster, host: Machine): void {
   const { world, history } = cluster;
@@ -134,7 +135,7 @@ function lean(cluster: Cluster, host: Machine): void {
   ask();
 }
 
-/** Acts as soon as another one leads. */
+/** Calls `act` as soon as another node becomes leader. */
 function whenNext(
   cluster: Cluster,
   before: Machine,
@@ -148,7 +149,7 @@ function whenNext(
   const look = (): void => {
     if (cluster.calm || world.nowMs > endMs) return;
     world.after(lookMs, look);
-    // To ask a node costs it time, if it is a slow one.
+    // Poll only after an election, because querying a slow node advances its clock.
     if (counts.elections === known) return;
     known = counts.elections;
     const leader = cluster.leader();

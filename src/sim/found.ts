@@ -4,7 +4,9 @@ import { until } from './until.ts';
 
 const foundWithinMs = 20_000;
 
-/** Starts the machines of the plan. Resolves when they are one cluster, and all slots are filled. */
+/**
+ * Starts the machines of the plan. Resolves when they form one cluster with all voter slots filled.
+ */
 export async function found(cluster: Cluster): Promise<void> {
   const { checkers, machines, plan, world } = cluster;
   const { voters } = plan.shape;
@@ -16,7 +18,7 @@ export async function found(cluster: Cluster): Promise<void> {
   await until(world, areUp, 'all are up', foundWithinMs);
 }
 
-/** The others attach to the first. */
+/** Bootstraps the first node and attaches the others to it. */
 async function foundByOne(cluster: Cluster): Promise<void> {
   const { voters, spares } = cluster.plan.shape;
   const first = cluster.addMachine();
@@ -30,7 +32,10 @@ async function foundByOne(cluster: Cluster): Promise<void> {
   }
 }
 
-/** They were told of each other, as they will be when they come back from a backup. */
+/**
+ * Starts all nodes with each other's addresses as seeds, as they will be started for a restore from
+ * backup.
+ */
 function startAll(cluster: Cluster): void {
   const { voters, spares } = cluster.plan.shape;
   for (let i = 0; i < voters + spares; i++) {

@@ -3,13 +3,14 @@ import type { Machine } from './machine.ts';
 import { clientsWay } from './net/network.ts';
 
 /**
- * It goes on, half there: it hears nobody, or nobody hears it, or it and one other see each other. No
- * client gets there. It must not matter.
+ * Keeps the machine running but partly partitioned: it cannot receive, or cannot send, or is
+ * connected to only one peer. No client can reach it. The rest of the cluster must be unaffected.
  */
 export function cutHalf(cluster: Cluster, machine: Machine): void {
   const { net, machines, world } = cluster;
   cluster.netTouched = true;
-  // All in the same way: two of the last kind may see two others, of whom only one can lead.
+  // Use the same mode for all machines: in the last mode two of them may see different peers, only
+  // one of which can be leader.
   const how = world.chance('half cut').below(3);
   const chance = world.chance(`half cut ${machine.name}`);
   const others = machines.filter((other) => other !== machine);

@@ -1,14 +1,14 @@
-// What clients asked for and what they were told, in the order in which it happened. Written by the
-// workload, read by the checkers.
+// The history of client requests and responses, in real-time order. Workloads write it and checkers
+// read it.
 import { assert, type ErrorCode, type KeyForm } from '../base/index.ts';
 import type { WrittenBy } from '../protocol/client/index.ts';
 import { KeysGiven } from './keys-given.ts';
 
-/** What a client asks for. Bodies are texts, and no two writes of a run have the same. */
+/** A client request. Bodies are strings, and each write in a run has a unique body. */
 export type Asked =
   | AskedWrite
   | { readonly kind: 'nop' }
-  /** `mark`: the path of a compare that always holds, and that no other transaction of the run has. */
+  /** `mark` is the path of a compare that always holds and is unique to this transaction. */
   | {
       readonly kind: 'transact';
       readonly mark: string;
@@ -16,28 +16,28 @@ export type Asked =
       readonly ifTrue: readonly AskedOperation[];
       readonly ifFalse: readonly AskedOperation[];
     }
-  /** No two grants of a run have the same length. */
+  /** Each grant in a run has a unique length. */
   | {
       readonly kind: 'grant';
       readonly lengthMs: number;
-      /** Whether it is kept alive. Default: not. */
+      /** Whether the client keeps the lease alive. Defaults to false. */
       readonly keep?: boolean;
-      /** As HTTP asks for it. The library does not. */
+      /** A single-file lease, which the HTTP API requests and the library does not. */
       readonly isForOneFile?: boolean;
     }
   | { readonly kind: 'revoke'; readonly lease: number }
-  /** `random`: no two requests of a run have the same. 0: the node draws it. */
+  /** `random` is unique to each request in a run, or 0 to let the node draw it. */
   | {
       readonly kind: 'keys';
       readonly form: KeyForm;
       readonly count: number;
       readonly random: number;
     }
-  /** A sign of life, or with `isQuestion` only the question how long the lease lasts. */
+  /** Renews a lease or, with `isQuestion`, only queries its remaining time. */
   | { readonly kind: 'renew'; readonly lease: number; readonly isQuestion: boolean }
   /**
-   * `at`: a revision, or `null` for the newest state (linearizable). `least`: the newest state of one
-   * node, once it holds that revision.
+   * `at` is a revision, or `null` for a linearizable read of the current state. With `least`, one
+   * node serves its local state once it has reached that revision.
    */
   | ({ readonly kind: 'get'; readonly path: string } & Freshness)
   | ({ readonly kind: 'stat'; readonly path: string } & Freshness)
@@ -48,7 +48,7 @@ export type Asked =
 
 type Freshness = { readonly at: number | null; readonly least?: number };
 
-/** One write, alone or in a transaction. `lease`: none if it is not given. */
+/** A write, alone or in a transaction. The file has no lease if `lease` is omitted. */
 export type AskedWrite =
   | {
       readonly kind: 'set';
@@ -64,7 +64,7 @@ export type AskedWrite =
       readonly body: string;
       readonly lease?: number;
     }
-  /** No two counts of a run on one path have the same delta, unless both are in transactions. */
+  /** Increments of one path have unique deltas within a run, unless both are in transactions. */
   | {
       readonly kind: 'count';
       readonly path: string;
@@ -74,7 +74,7 @@ export type AskedWrite =
 
 export type AskedOperation = AskedWrite | { readonly kind: 'get'; readonly path: string };
 
-/** What a transaction asks of the state before it. */
+/** A condition that a transaction evaluates on the preceding state. */
 export type AskedCompare =
   | {
       readonly kind: 'created' | 'changed';
@@ -98,10 +98,10 @@ export type AskedCompare =
 
 export type AskedRelation = 'equal' | 'unequal' | 'less' | 'greater';
 
-/** Who wrote something, as the library says it; not given: the client is not told. */
+/** The author of a write, as the library reports it. Omitted if the client does not receive it. */
 type By = { readonly by?: WrittenBy | null };
 
-/** A file as it is read. */
+/** A file as returned by a read. */
 export type ReadFile = By & {
   readonly body: string;
   readonly revision: number;
@@ -109,25 +109,25 @@ export type ReadFile = By & {
   readonly lease: number;
 };
 
-/** What one operation of a transaction came to. */
+/** The result of one operation in a transaction. */
 export type ToldResult =
   | { readonly kind: 'written'; readonly revision: number }
   | { readonly kind: 'counted'; readonly revision: number; readonly value: number }
   | { readonly kind: 'read'; readonly file: ReadFile | null };
 
-/** A change as a client is shown it; a nop's path is `/`, and its body empty as a deletion's. */
+/** An event as a client sees it. A nop has the path `/`. Nops and deletes have an empty body. */
 export type Shown = By & {
   readonly kind: 'set' | 'delete' | 'nop';
   readonly path: string;
   readonly body: string;
   readonly revision: number;
-  /** What stood there before; `null`: nothing. Not given: it was not asked for. */
+  /** The previous body, or `null` if the file did not exist. Omitted if it was not requested. */
   readonly previous?: string | null;
 };
 
-/** What a client was told in the end. */
+/** The final response that a client received. */
 export type Told =
-  /** A write that took effect. `null`: the protocol does not say at which revision. */
+  /** A successful write. `revision` is `null` if the protocol does not report it. */
   | { readonly kind: 'wrote'; readonly revision: number | null }
   | { readonly kind: 'created'; readonly path: string; readonly revision: number }
   | { readonly kind: 'counted'; readonly value: number; readonly revision: number }
@@ -139,11 +139,17 @@ export type Told =
     }
   | { readonly kind: 'granted'; readonly lease: number }
   | { readonly kind: 'keys'; readonly keys: readonly (string | number)[] }
-  /** A lease ended as it was asked to. */
+  /** A lease was revoked. */
   | { readonly kind: 'ended' }
-  /** A lease lasts for so long at least, from when its client is told; `null`: it is not there. */
+  /**
+   * The minimum remaining time of a lease, counted from the response, or `null` if the lease does
+   * not exist.
+   */
   | { readonly kind: 'left'; readonly leftMs: number | null }
-  /** `null`: there is no such file. `state`: the revision of the state that was read, where it is told. */
+  /**
+   * `file` is `null` if it does not exist. `state` is the revision that was read, if the response
+   * includes it.
+   */
   | {
       readonly kind: 'value';
       readonly file: {
@@ -159,7 +165,7 @@ export type Told =
       readonly kind: 'stat';
       readonly what: 'missing' | 'file' | 'directory';
       readonly revision: number;
-      /** Bytes of a file, names in a directory. */
+      /** The size of a file in bytes, or the number of entries in a directory. */
       readonly count: number;
     }
   | { readonly kind: 'names'; readonly names: readonly string[]; readonly state?: number }
@@ -170,104 +176,107 @@ export type Told =
     }
   | { readonly kind: 'revision'; readonly revision: number }
   | { readonly kind: 'event'; readonly event: Shown }
-  /** Certainly without effect: the tree's own refusal, or nobody took it. */
+  /** The request definitely had no effect: the tree rejected it, or no node accepted it. */
   | { readonly kind: 'refused'; readonly code: ErrorCode }
-  /** It may have taken effect, or may yet. */
+  /** The request may have taken effect, or may still do so. */
   | { readonly kind: 'unknown'; readonly code: ErrorCode };
 
 /** One request of one client. */
 export type Operation = {
   readonly workload: string;
-  /** Number in the history, from 0. */
+  /** The zero-based position in the history. */
   readonly n: number;
   readonly asked: Asked;
-  /** Moments are counts: of two, the lower one was earlier. */
+  /** A logical timestamp: lower values are earlier. */
   readonly beganAt: number;
   readonly beganMs: number;
-  /** Every revision a client knew of when this began is at most this. */
+  /** The highest revision that any client knew when this operation started. */
   readonly floor: number;
-  /** `null` while it is open, and for ever if its client went away. */
+  /** `null` while the operation is pending, and permanently if its client exited. */
   endedAt: number | null;
-  /** Made-up time between beginning and end; 0 while it is open. */
+  /** The duration in simulated time, or 0 while the operation is pending. */
   tookMs: number;
   told: Told | null;
-  /** Highest revision that any node had applied when it ended. */
+  /** The highest revision that any node had applied when the operation completed. */
   ceiling: number;
 };
 
-/** One event handed to a watch, or how the watch went on. */
+/** An event delivered to a watch, or the end of the watch. */
 export type WatchNote =
   | { readonly kind: 'event'; readonly event: Shown; readonly ceiling: number }
-  /** Forgotten: what was to come next is older than `oldest`. The watch is over. */
+  /** The watch failed because its next revision is older than `oldest`. */
   | { readonly kind: 'compacted'; readonly oldest: number | null }
-  /** Its client ended it, or went away. */
+  /** The client cancelled the watch or exited. */
   | { readonly kind: 'ended' };
 
-/** A watch of one client. It goes on by itself over nodes that fall. */
+/** One client's watch, which resumes automatically when a node fails. */
 export type WatchRecord = {
   readonly workload: string;
   readonly glob: string;
-  /** `null`: from now on, whichever revision that is; `floor` bounds it from below. */
+  /** `null` starts at the current revision, which is at least `floor`. */
   readonly from: number | null;
   readonly floor: number;
   readonly notes: WatchNote[];
 };
 
-/** Who relies on a lease, as it knows itself. Times are the world's. */
+/** A client that relies on a lease, from its own point of view. Times are in simulated time. */
 export type Holder = {
   readonly workload: string;
   readonly lease: number;
   readonly lengthMs: number;
-  /** When it was told of it. */
+  /** When the client learned of the grant. */
   readonly grantedMs?: number;
-  /** The last sign of life that was answered: when it was sent, and how long it holds from then on. */
+  /**
+   * Returns the last acknowledged renewal: when it was sent, and how long the lease lasts from
+   * then.
+   */
   readonly sign: () => { readonly sentMs: number; readonly holdsMs: number } | null;
 };
 
-/** A client was told that it holds a lock, and believes it until `untilMs`. */
+/** A period in which a client believes that it holds a lock. */
 export type Hold = {
   readonly workload: string;
   readonly path: string;
   readonly token: number;
   readonly holder: Holder;
   readonly fromMs: number;
-  /** It let go; `null`: it never did. */
+  /** When the client released the lock, or `null` if it never did. */
   releasedMs: number | null;
 };
 
-/** A write that only the holder of a lock may do, guarded as the library says. */
+/** A write that only the lock holder may perform, protected by the library's guard. */
 export type GuardedWrite = {
   readonly operation: Operation;
   readonly folder: string;
   readonly token: number;
 };
 
-/** All that clients saw in one run. */
+/** Everything that clients observed in one run. */
 export class History {
   readonly #nowMs: () => number;
   readonly operations: Operation[] = [];
   readonly watches: WatchRecord[] = [];
-  /** By lease: to whom it was granted. */
+  /** The client that each lease was granted to. */
   readonly holders = new Map<number, Holder>();
-  /** By lease: who else keeps it alive, through one node. */
+  /** Additional clients that renew a lease through a single node, by lease. */
   readonly leans = new Map<number, Holder>();
   readonly holds: Hold[] = [];
   readonly guarded: GuardedWrite[] = [];
   readonly keys = new KeysGiven();
-  /** Writes without a client, by what they write, that a node said were not done. */
+  /** The bodies of the run driver's writes that a node reported as having no effect. */
   readonly notDone = new Set<string>();
   #moment = 0;
-  /** Highest revision that any client was told of. */
+  /** The highest revision that any client has seen. */
   #floor = 0;
-  /** Highest revision any node has applied; told by whoever watches the nodes. */
+  /** The highest revision that any node has applied. The observer of the nodes updates it. */
   ceiling = 0;
 
-  /** @param nowMs  made-up time, for how long requests take. */
+  /** @param nowMs  returns the simulated time, which is used to measure request durations. */
   constructor(nowMs: () => number = () => 0) {
     this.#nowMs = nowMs;
   }
 
-  /** A moment of its own, for whoever puts other things in order with these. */
+  /** Returns a new logical timestamp, which orders other events relative to the operations. */
   moment(): number {
     return this.#moment++;
   }
@@ -311,7 +320,7 @@ export class History {
     if (revision > this.#floor) this.#floor = revision;
   }
 
-  /** A client ends what it has: its leases, and with them its locks. */
+  /** Records that a client closes, which revokes its leases and releases its locks. */
   leaves(workload: string): void {
     for (const hold of this.holds) {
       if (hold.workload === workload) hold.releasedMs ??= this.nowMs;
@@ -332,7 +341,10 @@ export class History {
   }
 }
 
-/** The highest revision an outcome tells of; 0: none. Refusals of the tree take one that nobody is told. */
+/**
+ * Returns the highest revision in a response, or 0. A rejection by the tree consumes a revision
+ * that the client does not see.
+ */
 export function revisionOf(told: Told): number {
   switch (told.kind) {
     case 'value':

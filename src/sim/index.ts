@@ -1,4 +1,11 @@
-// What drills judge real clusters by.
+// The deterministic simulator. It runs real nodes and clients on simulated clocks, disks and
+// networks, injects faults, and checks the rules on the invariants page.
+//
+// Start at `drawPlan`, which derives a plan from a seed, and `Run`, which executes it. `shrink`
+// minimises a failing plan. The fire drills use the exported history checkers on real clusters.
+//
+// The same plan always produces the same run, so all time and randomness must come from `World`. No
+// other module imports this one, and it is not packaged.
 export { agrees, differAt } from './checkers/agrees.ts';
 export { noCounts } from './checkers/counts.ts';
 export { NaiveTree } from './checkers/naive/tree.ts';

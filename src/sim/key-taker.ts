@@ -1,4 +1,5 @@
-// Clients that take a key of every form and go: those who come back from a backup must not give one of them again.
+// Short-lived clients that take keys of every form. A cluster restored from backup must never issue
+// one of these keys again.
 import { ClusterError, type KeyForm, keyForms } from '../base/index.ts';
 import { path } from '../paths/index.ts';
 import type { TreeState } from '../tree/index.ts';
@@ -12,7 +13,10 @@ import { Violation } from './witness.ts';
 const everyMs = 60;
 const givenWithinMs = 60_000;
 
-/** In the background, for as long as the clients of the cluster are there. `given`: told of each set. */
+/**
+ * Takes keys in the background until the cluster's clients are ended. Calls `given` for each set of
+ * keys.
+ */
 export function takeKeys(
   cluster: Cluster,
   net: SimNet,
@@ -24,14 +28,20 @@ export function takeKeys(
   takeOn(cluster, net, process, forms, given).catch(cluster.failed);
 }
 
-/** @param first  the state with which somebody came back. `isAnother`: as another cluster, which knows nothing of this one. */
+/**
+ * Checks that a restored cluster issues keys.
+ *
+ * @param first  the restored state.
+ * @param isAnother  true if it was restored as a new cluster, which knows nothing of the old one.
+ */
 export async function givesKeys(
   cluster: Cluster,
   net: SimNet,
   first: TreeState,
   isAnother: boolean,
 ): Promise<void> {
-  // What nobody knows begins anew: a space that was too young to be stored, and the numbers of another cluster.
+  // Skip the forms whose counters start again: a key space too recent to be in the backup, and the
+  // counters of a new cluster.
   const isKnown = (form: KeyForm): boolean =>
     form === 'uuid' ||
     (!isAnother && (form === 'number' || first.files.has(path('/ctl/keys/short'))));
@@ -49,7 +59,8 @@ async function takeOn(
 ): Promise<void> {
   const { keys } = cluster.history;
   for (let n = 0; ; n++) {
-    // One that stays would take keys ahead, and ask the cluster seldom.
+    // Use a new client each time, because a long-lived one would prefetch keys and rarely contact
+    // the cluster.
     const { client } = visitorOf(cluster, net, process);
     try {
       for (const form of forms) {

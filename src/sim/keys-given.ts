@@ -1,14 +1,14 @@
-// Every key that anybody was given in a run, by whichever cluster.
+// Records every key issued in a run, by any cluster.
 import type { KeyForm } from '../base/index.ts';
 import { Violation } from './witness.ts';
 
-/** Spaces are called by their form, and numbers of two forms are never alike. */
+/** Each key space is named after its form, and keys of different forms never collide. */
 export class KeysGiven {
   readonly #given = new Set<string | number>();
   #countedTwice: string | null = null;
   sets = 0;
 
-  /** @throws when a UUID comes twice: nothing excuses that. */
+  /** @throws if a UUID is issued twice, which no data loss can excuse. */
   take(form: KeyForm, keys: readonly (string | number)[], by: string): void {
     this.sets++;
     for (const key of keys) {
@@ -21,7 +21,10 @@ export class KeysGiven {
     }
   }
 
-  /** `keys`: no key comes twice (K1). Not to be asked where acknowledged writes are lost and nobody could know. */
+  /**
+   * Checks the rule `keys`: no key is issued twice (K1). Do not call it after an undetectable loss
+   * of acknowledged writes.
+   */
   check(): void {
     if (this.#countedTwice !== null) throw new Violation('keys', this.#countedTwice);
   }

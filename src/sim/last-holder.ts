@@ -1,4 +1,4 @@
-// One who alone can tell the others what was acknowledged.
+// A fault step that leaves one node as the only reachable holder of acknowledged writes.
 import type { Cluster } from './cluster.ts';
 import { visit, write } from './cut-off.ts';
 import type { Machine } from './machine.ts';
@@ -6,14 +6,15 @@ import { split } from './net/shapes.ts';
 import type { Step } from './plan.ts';
 import { spoilTail } from './spoil.ts';
 
-/** After the power went, or the process. */
+/** The maximum downtime after the power cut or kill. */
 const restartMsMax = 120;
 
 /**
- * A bare majority takes in writes that the others do not hear of. Then one of it starts again beside those
- * others, and the rest of it is away: what was acknowledged stands with that one alone, and it must be
- * elected, or hold up whoever would go on without it. If a bad disk is among the holders, it is the one
- * that starts again, and now and then its newest records are rotten.
+ * A bare majority accepts writes that the other voters do not receive. Then one node of that
+ * majority restarts next to the lagging voters, while the rest of the majority is cut off. That
+ * node alone has the acknowledged writes, so it must win the election or block it. If the machine
+ * with the bad disk is in the majority, it is the one that restarts, sometimes with a corrupt log
+ * tail.
  */
 export function lastHolder(cluster: Cluster, _: Machine, step: Step): void {
   const { bad, world, plan, checkers } = cluster;
@@ -30,14 +31,15 @@ export function lastHolder(cluster: Cluster, _: Machine, step: Step): void {
     ...others.slice(choice % others.length),
     ...others.slice(0, choice % others.length),
   ];
-  // The bad one is kept among those that hold what is written.
+  // Keep the machine with the bad disk among the holders.
   const behind = turned.filter((machine) => machine !== bad).slice(0, awayCount);
   const holders = there.filter((machine) => !behind.includes(machine));
   const one =
     bad !== null && holders.includes(bad)
       ? bad
       : (holders[(choice >> 4) % holders.length] as Machine);
-  // Of an even number of voters two stay: one alone and those behind are no majority.
+  // With an even number of voters two holders stay, because one holder and the lagging voters are
+  // not a majority.
   const staying = Math.floor(voters.length / 2) + 1 - behind.length;
   const rest = holders.filter((machine) => machine !== one).slice(staying - 1);
   const cut = (side: readonly Machine[], forMs: number): void => {
@@ -46,7 +48,7 @@ export function lastHolder(cluster: Cluster, _: Machine, step: Step): void {
   };
   const { electionTimeoutTicks, tickMs } = plan.shape.timing;
   const electionMs = electionTimeoutTicks * tickMs;
-  // Shorter or longer than it takes them to ask for votes.
+  // This may be shorter or longer than the time until they start an election.
   const aloneMs = 20 + ((choice >> 6) % electionMs);
   cut(behind, aloneMs);
   write(cluster, leader, 1 + ((choice >> 16) % 6));

@@ -4,25 +4,30 @@ import type { Cluster } from './cluster.ts';
 import type { Machine } from './machine.ts';
 import { Violation } from './witness.ts';
 
-/** By the slowest clock a lease lasts so much longer. */
+/** The rate of the slowest clock, which stretches a lease accordingly. */
 const slowestRate = 0.8;
-/** An entry has to end it. */
+/** The time allowed to commit the expiry. */
 const endedWithinMs = 1000;
 /** How long each leader stays while leases with deadlines remain: less than the shortest lease. */
 const tenureMs = 700;
-/** The least that a tenure takes off a deadline, with a slow clock and the time since the last entry lost. */
+/**
+ * The minimum time that one leader's tenure takes off a deadline, allowing for a slow clock and for
+ * losing the time since the last entry.
+ */
 const progressMs = 250;
 
 /**
- * Checks that leases expire once their holders are gone. Those with deadlines expire although the leader keeps
- * changing. The others end within their length, and once more that long for each leader that took office since.
+ * Checks that leases expire once their holders are gone. Leases with deadlines must expire although
+ * the leader keeps changing. Other leases must expire within their length, plus that length again
+ * for each new leader.
  */
 export async function leasesGone(cluster: Cluster, core: readonly Machine[]): Promise<void> {
   const { world, checkers } = cluster;
   const { counts } = checkers;
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => world.after(ms, resolve));
   const left = (): Lease[] => {
-    // Of whoever has come furthest: one of the core may have been removed, and learns nothing more.
+    // Use the most advanced node, because a core node may have been removed and stopped receiving
+    // entries.
     const nodes = core.flatMap(({ node }) => node ?? []);
     const [furthest] = nodes.sort((a, b) => b.status().appliedIndex - a.status().appliedIndex);
     const all = [...(furthest?.view().leases.entries() ?? [])].map(([, lease]) => lease);

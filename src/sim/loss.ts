@@ -1,35 +1,44 @@
-// How a cluster loses everything, drawn before the run begins.
+// The plan for the total loss of a cluster, drawn before the run starts.
 import { prng } from '../base/index.ts';
 import type { StoreTrouble } from './store.ts';
 
 /**
- * How all machines are lost at once. `killed`: within 7 ms. `stopped`: by SIGTERM, which leaves time for a last copy.
- * `oneLeft`: but for one, which is lost later. `cutOff`: they go on, and nobody sees them; `inSight`: but for the store,
- * which they reach.
+ * How all machines are lost at once:
+ *
+ * - `killed`: all are killed within 7 ms.
+ * - `stopped`: all receive SIGTERM, which leaves time for a final backup.
+ * - `oneLeft`: one machine survives and is lost later.
+ * - `cutOff`: they keep running, but are unreachable.
+ * - `inSight`: like `cutOff`, but they can still reach the backup store.
  */
 export type Loss = {
   readonly how: 'killed' | 'stopped' | 'oneLeft' | 'cutOff' | 'inSight';
-  /** The cluster is healed before, and the backup gets all that there is. */
+  /** Whether the cluster is healed first, so that the backup is complete. */
   readonly isCalm: boolean;
-  /** For how long clients write once it is calm. */
+  /** How long clients keep writing after the cluster is healed. */
   readonly writesMs: number;
-  /** When the first new machine starts, and how long it takes until all have. */
+  /**
+   * The delay before the first new machine starts. `apartMs` is the time until all have started.
+   */
   readonly awayMs: number;
   readonly apartMs: number;
-  /** An operator restores the first one, so far into the cluster's life; `null`: the cluster comes back by itself. */
+  /**
+   * The point in the cluster's history, in percent, to which an operator restores the first
+   * machine. With `null` the cluster restores itself.
+   */
   readonly oldPercent: number | null;
-  /** The new machines are lost as well, a little later. */
+  /** Whether the new machines are lost too, a little later. */
   readonly isTwice: boolean;
-  /** Chooses the one that is left. */
+  /** Selects the surviving machine. */
   readonly who: number;
-  /** New machines that are killed, and start again at once: when, and which one. */
+  /** When to kill and immediately restart a new machine, and which one. */
   readonly crashes: readonly { readonly atMs: number; readonly who: number }[];
-  /** What is the matter with the store while the cluster lives, and once the new machines start. */
+  /** Backup store faults before the loss. `after` lists those once the new machines start. */
   readonly before: readonly StoreTrouble[];
   readonly after: readonly StoreTrouble[];
 };
 
-/** From a generator of its own. */
+/** Draws a loss plan from a separate PRNG. */
 export function drawLoss(
   seed: number,
   { voters, lengthMs }: { readonly voters: number; readonly lengthMs: number },

@@ -41,18 +41,18 @@ export type MachineParts = {
   readonly disk: SimDisk;
   readonly witness: Witness;
   readonly options: LifeOptions;
-  /** How its processes keep time; asked at each start. */
+  /** Returns the clock behaviour for a new process. Called at each start. */
   readonly pace: () => Pace;
-  /** Its process ended by itself: `error`, or `null` when it was told to. */
+  /** Called when the process exits on its own. `error` is `null` after a requested shutdown. */
   readonly ended: (machine: Machine, error: unknown) => void;
   readonly failed: (violation: unknown) => void;
-  /** What is committed is copied there; `null`: there is no backup. */
+  /** The backup store, or `null` if the run has no backup. */
   readonly store: SimStore | null;
-  /** Its copier tells how it is. */
+  /** Receives the copier's status reports. */
   readonly copied: (report: CopyReport) => void;
 };
 
-/** What is known of one life from outside while it goes on. */
+/** The observed state of a running node instance. */
 type Watched = {
   readonly name: LifeName;
   readonly node: NodeHandle;
@@ -62,11 +62,11 @@ type Watched = {
 
 const everything = must(compileGlob('/**'), 'the glob of everything compiles');
 
-/** A made-up machine: an address, a disk, and on it one process after the other. */
+/** A simulated machine: an address, a disk, and one process at a time. */
 export class Machine {
-  /** One letter, for people. */
+  /** A short name for traces. */
   readonly name: string;
-  /** Where its next process listens. */
+  /** The address on which the next process will listen. */
   address: string;
   readonly disk: SimDisk;
   /** Shared with its running node, so that a step can change the quota. */
@@ -76,16 +76,16 @@ export class Machine {
   #process: Process | null = null;
   #life: Life | ReplicaLife | null = null;
   #watched: Watched | null = null;
-  /** How often a process was started on it. */
+  /** The number of process starts. */
   starts = 0;
-  /** Where it was told that others are. */
+  /** The attach addresses of its last start. */
   attach: readonly string[] = [];
   #retired = false;
   #lives = 0;
-  /** Whose folder is on its disk, as far as a node of it ever ran; `null`: nobody's. */
+  /** The node whose data directory is on the disk, or `null` if no node has run on it. */
   folderOf: NodeId | null = null;
   #aheadMs = 0;
-  /** Every id it ever had. */
+  /** Every node id that has run on this machine. */
   readonly ids = new Set<NodeId>();
 
   constructor(name: string, address: string, parts: MachineParts) {
@@ -96,7 +96,7 @@ export class Machine {
     this.#chance = parts.world.chance(`machine ${name}`);
   }
 
-  /** Its node, from the moment it was put together until its process ends; it may not have started to turn. */
+  /** The node, from its construction until its process ends. Its loop may not have started yet. */
   get node(): NodeHandle | null {
     return this.#watched?.node ?? null;
   }
@@ -105,35 +105,37 @@ export class Machine {
     return this.#watched?.name.node ?? null;
   }
 
-  /** The life that is watched, as its witness knows it. */
+  /** The identity of the current node instance, as the witness knows it. */
   get life(): LifeName | null {
     return this.#watched?.name ?? null;
   }
 
-  /** A process runs, is paused, or there is none. */
   get state(): 'runs' | 'paused' | 'down' {
     const state = this.#process?.state ?? 'ended';
     return state === 'ended' ? 'down' : state;
   }
 
-  /** It listens and may be asked. */
+  /** True if the node is listening and can serve requests. */
   get isUp(): boolean {
     return this.#life !== null && this.state === 'runs';
   }
 
-  /** Its node knows that it may have held more than it shows. */
+  /** True if the node knows that it may have lost acknowledged entries. */
   get isInDoubt(): boolean {
     const status = this.node?.status();
     return status !== undefined && (status.raft.suspect !== null || status.isOlderCopy);
   }
 
-  /** How far any of its processes was ever ahead of the world: what is slow looks at a later clock. */
+  /**
+   * The furthest that any of its processes was ahead of simulated time. A slow process reads a
+   * later clock.
+   */
   get aheadMs(): number {
     this.#aheadMs = Math.max(this.#aheadMs, this.#process?.aheadMs ?? 0);
     return this.#aheadMs;
   }
 
-  /** Somebody asks its node, if it is there and not stopped; a paused one hears of it late. */
+  /** Calls `then` with the node if it is up. For a paused process the call is delayed. */
   ask(then: (node: NodeHandle) => void): void {
     this.#process?.run('callers', () => {
       const { node } = this;
@@ -141,17 +143,17 @@ export class Machine {
     });
   }
 
-  /** Runs `look`, which costs its process no time. */
+  /** Runs `inspect` without advancing the clock of the process. */
   observed<T>(look: () => T): T {
     return this.#process === null ? look() : this.#process.observed(look);
   }
 
-  /** The clock of its process; 0: there is none. */
+  /** The clock of the process, or 0 if there is no process. */
   get localMs(): number {
     return this.#process?.localMs ?? 0;
   }
 
-  /** `doozerd`, with these addresses to attach through. */
+  /** Starts `doozerd` with these attach addresses. */
   start(attach: readonly string[]): void {
     if (this.#process !== null || this.#retired) return;
     this.attach = attach;
@@ -163,24 +165,24 @@ export class Machine {
     void this.#run(process, attach);
   }
 
-  /** The folder is gone whole, and with it who the node was. */
+  /** Deletes the whole data directory, including the node's identity. */
   loseFolder(): void {
     this.disk.names.loseAll();
     this.folderOf = null;
   }
 
-  /** It is gone for good. */
+  /** Kills the machine permanently. */
   retire(): void {
     this.kill();
     this.startsNoMore();
   }
 
-  /** Its process, if there is one, is the last. */
+  /** Prevents further starts, but leaves a running process alone. */
   startsNoMore(): void {
     this.#retired = true;
   }
 
-  /** SIGTERM. Its process ends when it is done. */
+  /** Sends SIGTERM. The process exits after a graceful shutdown. */
   terminate(): void {
     const process = this.#process;
     this.#parts.world.say(() => `${this.name} sigterm`);
@@ -189,21 +191,21 @@ export class Machine {
     process.run('signals', () => void life.stop());
   }
 
-  /** SIGKILL. */
+  /** Sends SIGKILL. */
   kill(): void {
     this.#parts.world.say(() => `${this.name} kill`);
     this.#end('reset');
     this.disk.processEnded();
   }
 
-  /** The power goes: what was not synced is as chance has it. */
+  /** Cuts the power. Unsynced data is kept or lost at random. */
   cutPower(): void {
     this.#parts.world.say(() => `${this.name} power cut`);
     this.#end('silence');
     this.disk.powerCut();
   }
 
-  /** SIGSTOP, or the suspension of a virtual machine. */
+  /** Simulates SIGSTOP or the suspension of a virtual machine. */
   pause(clockStops: boolean): void {
     this.#parts.world.say(() => `${this.name} pause${clockStops ? ', clock too' : ''}`);
     this.#process?.pause(clockStops);
@@ -214,7 +216,7 @@ export class Machine {
     this.#process?.resume(this.#chance);
   }
 
-  /** Nothing is wrong with it any more, as far as that can be mended. */
+  /** Removes the disk faults and the slowness of the process. Lost data stays lost. */
   heal(): void {
     this.disk.heal();
     this.#process?.hurry();
@@ -225,7 +227,7 @@ export class Machine {
     this.#process?.jump(ms);
   }
 
-  /** Called between actions: tells the witness what moved since. */
+  /** Reports state changes to the witness. Called between actions. */
   observe(): void {
     const watched = this.#watched;
     if (watched === null) return;
@@ -243,9 +245,12 @@ export class Machine {
     }
   }
 
-  // --- the process ------------------------------------------------------------------------------
+  // The process
 
-  /** What a daemon does: life after life, as a node that was removed comes back under a new id. */
+  /**
+   * Runs one node instance after another, as the daemon does, because a removed node returns under
+   * a new id.
+   */
   async #run(process: Process, attach: readonly string[]): Promise<void> {
     let through: readonly string[] = [];
     let mustAttach = false;
@@ -337,7 +342,7 @@ export class Machine {
     if (watched !== null) this.#parts.witness.ended(watched.name);
   }
 
-  // --- its world --------------------------------------------------------------------------------
+  // The node's environment
 
   #lifeWorld(process: Process): LifeWorld {
     const { world, net, witness } = this.#parts;
@@ -387,7 +392,7 @@ export class Machine {
   #watch(process: Process, name: LifeName, node: NodeHandle): void {
     if (this.#process !== process) return;
     const { witness } = this.#parts;
-    // Who waited for others, and founds now, begins again in the same process.
+    // A node that waited for peers and now bootstraps starts again within the same process.
     this.#forget();
     const watched: Watched = { name, node, view: node.view(), statusDue: true };
     this.ids.add(name.node);
@@ -406,7 +411,7 @@ export class Machine {
         compacted: (oldest) => {
           if (this.#watched !== watched) return;
           witness.jumped(name, oldest);
-          // From inside the hub: it is asked again once it is done.
+          // This callback runs inside the watch hub, so register again after it returns.
           process.soon(() => follow());
         },
       });

@@ -1,24 +1,26 @@
-// A store in memory, with faults by order.
+// An in-memory object store with fault injection.
 import { ClusterError, compareText, sameBytes } from '../base/index.ts';
 import type { ObjectStore, StoredObject } from '../ports/index.ts';
 
 export type StoreCall = 'create' | 'claim' | 'read' | 'list' | 'remove' | 'nowMs';
 
-/** `lost`: the call is carried out, and its answer does not arrive. */
+/** With `lost`, the call takes effect but its response is lost. */
 export type StoreFault = 'unreachable' | 'refused' | 'lost' | null;
 
 export type MemoryStore = ObjectStore & {
-  /** What is stored, to look at and to damage. */
+  /** The stored objects, exposed for inspection and corruption. */
   readonly objects: Map<string, { bytes: Uint8Array; storedMs: number }>;
-  /** Asked before each call, and for each object that a listing gives. A promise makes the store slow. */
+  /**
+   * Called before each call and for each listed object. Return a promise to slow the store down.
+   */
   fault: (call: StoreCall, name: string) => StoreFault | Promise<StoreFault>;
-  /** Beyond so many bytes together nothing more is taken. */
+  /** The total capacity in bytes. */
   roomBytes: number;
-  /** As some servers do it: a claim overwrites. */
+  /** If true, a claim overwrites an existing object, as it does on some servers. */
   overwrites: boolean;
 };
 
-/** @param clock  the store's, in ms since 1970. */
+/** @param clock  returns the store's time in ms since the Unix epoch. */
 export function memoryStore(clock: () => number): MemoryStore {
   const objects: MemoryStore['objects'] = new Map();
 

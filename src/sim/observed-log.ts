@@ -1,7 +1,7 @@
 import type { LogStore } from '../ports/index.ts';
 import type { LifeName, Witness } from './witness.ts';
 
-/** The same log; its witness hears of what is saved. */
+/** Wraps a log so that the witness sees every save. */
 export const observed = (log: LogStore, name: LifeName, witness: Witness): LogStore => ({
   save: async (batch) => {
     witness.saving(name, batch);

@@ -1,16 +1,17 @@
-// Data folders that are copied, and machines that are put back on what was copied.
+// Fault steps that copy data directories and later roll machines back to those copies.
 import type { Cluster, OldCopy } from './cluster.ts';
 import type { Mood } from './disk/image.ts';
 import type { Machine } from './machine.ts';
 import type { Step } from './plan.ts';
 
-/** What a copy of a running node's folder holds beyond what is durable. */
+/** How much unsynced data a copy of a running node's data directory contains. */
 const moods: readonly Mood[] = ['all kept', 'all lost', 'each for itself'];
 const restartMsMax = 300;
 
 /**
- * The folder of one machine or of several is copied, mostly while no process runs on it; after `forMs` the copy takes
- * the folder's place, or another machine starts on it beside the first.
+ * Copies the data directory of one or several machines, usually while the node is stopped. After
+ * `forMs`, the copy either replaces the directory or is started on another machine alongside the
+ * original.
  */
 export function copyFolders(cluster: Cluster, machine: Machine, step: Step): void {
   const { world, machines } = cluster;
@@ -40,7 +41,7 @@ function putBack(cluster: Cluster, machine: Machine, copy: OldCopy, choice: numb
 }
 
 function startBeside(cluster: Cluster, copy: OldCopy): void {
-  // Where a node is the only member nobody can tell it from its copy.
+  // A sole member has no peer that could tell it from its copy.
   const members = cluster.machines.map(
     ({ node }) => node?.status().raft.membership.addresses.size ?? 0,
   );

@@ -1,7 +1,9 @@
 import type { Cluster } from './cluster.ts';
 import type { Machine } from './machine.ts';
 
-/** Somebody without whom the others can go on, and who cannot go on alone; nobody, if there is none. */
+/**
+ * Picks a surviving voter that is not a majority by itself. Returns an empty list if there is none.
+ */
 export function oneLeft({ checkers, machines }: Cluster, who: number): readonly Machine[] {
   const inForce = checkers.cluster.votersInForce();
   const candidates = machines.filter(({ ids }) =>

@@ -1,4 +1,4 @@
-// How the nodes of a plan are started.
+// The node options that a plan implies.
 import type { LifeOptions } from '../life/index.ts';
 import { machinesMax, type Plan } from './plan.ts';
 
@@ -12,10 +12,13 @@ const smallSegments = {
   reserveBytes: 16 * 1024,
   readableBytes: 96 * 1024,
 };
-/** Large entries stand in one sync with what comes before them. */
+/** Large enough for big entries to share one sync with the preceding ones. */
 const largeSegments = { ...smallSegments, segmentBytes: 2 ** 21, firstSegmentBytes: 2 ** 21 };
 
-/** By seed. With tiny slices and pages, even the small trees of a run make reads pause and pin their revisions. */
+/**
+ * Chosen by seed. With tiny slices and pages, even the small trees of a run make reads pause and
+ * pin their revisions.
+ */
 const readLimits = [
   {},
   { scanSliceSteps: 10, pageEntriesMax: 2 },
@@ -23,7 +26,10 @@ const readLimits = [
   {},
 ];
 
-/** With a backup all are told where the first of them are. */
+/**
+ * Returns the node options for a plan. With a backup, every node gets the addresses of the first
+ * voters as seeds.
+ */
 export function optionsOf({ seed, shape, steps, loss }: Plan): LifeOptions {
   return {
     clusterName: 'sim',
@@ -41,7 +47,7 @@ export function optionsOf({ seed, shape, steps, loss }: Plan): LifeOptions {
     timing: seed % 2 === 0 ? shape.timing : { ...shape.timing, longLeaseMsMin: 1000 },
     promoteAfterMs: 200,
     wal: steps.some(({ kind }) => kind === 'overrule') ? largeSegments : smallSegments,
-    // A run has too few entries for the usual number.
+    // A run has too few entries to reach the default.
     packedEntries: 5,
     serverLimits: readLimits[seed % readLimits.length] ?? {},
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),

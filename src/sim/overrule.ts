@@ -1,4 +1,4 @@
-// An end of a log that a later leader replaces by entries of earlier terms than it had.
+// A fault step in which a later leader replaces the tail of a log with entries of earlier terms.
 import type { Cluster } from './cluster.ts';
 import { write } from './cut-off.ts';
 import type { Machine } from './machine.ts';
@@ -8,16 +8,19 @@ import { spoilTail } from './spoil.ts';
 
 const lookMs = 0.2;
 const electionsMax = 4;
-/** Two do not go in one append: so what the first leader kept goes without its next no-op. */
+/**
+ * Two such bodies do not fit in one append, so the first leader's entries are sent without its next
+ * no-op.
+ */
 const bodyBytes = 600_000;
 /** Slow enough that the first append is acknowledged before the second arrives. */
 const bytesPerSecond = 10_000_000;
 
 /**
- * The leader is cut off and takes in writes. The machine with the bad disk leads next, is cut off in its turn
- * before anybody else has an entry of its term, and takes in writes as well. The first one leads again, and
- * what it kept replaces them. What the bad disk holds last is then of an earlier term than what it held
- * before; there it rots.
+ * The leader is isolated and accepts writes. The machine with the bad disk becomes leader, is
+ * isolated before any peer has an entry of its term, and accepts writes too. The first leader is
+ * then re-elected, and its entries replace those writes. The log on the bad disk now ends in an
+ * earlier term than before, and its tail is corrupted.
  */
 export function overrule(cluster: Cluster, _: Machine, step: Step): void {
   const { bad, world, net, plan, happened } = cluster;
@@ -28,7 +31,10 @@ export function overrule(cluster: Cluster, _: Machine, step: Step): void {
   cluster.netTouched = true;
   happened.partitions += 2;
   const cut = ({ address }: Machine) => net.cut(split(cluster.addresses, [address]));
-  /** What is cut is open again in the end, come what may. */
+  /**
+   * Calls `act` once the condition holds. On a timeout it calls `open` instead, so that the
+   * partition always heals.
+   */
   const when = (isSo: () => boolean, act: () => void, open: () => void): void => {
     const endMs = world.nowMs + waitMs;
     const look = (): void => {
@@ -40,7 +46,10 @@ export function overrule(cluster: Cluster, _: Machine, step: Step): void {
   };
   const leads = ({ node }: Machine) => node?.leads() === true;
   const lastTerm = ({ node }: Machine) => node?.status().raft.last.term ?? 0;
-  /** The first one was told that the bad one holds what it shows. */
+  /**
+   * Returns true once the machine with the bad disk has acknowledged its whole log to the first
+   * leader.
+   */
   const isPromised = (): boolean => {
     const { last } = bad.node?.status().raft ?? {};
     const known = first.node?.status().raft.progress.find(({ id }) => id === bad.id);

@@ -6,7 +6,10 @@ import type { EventTable } from './events.ts';
 import type { NaiveTree } from './naive/tree.ts';
 import { shown } from './text.ts';
 
-/** What is wrong with events that were told as all that match, from one revision to another; `null`: nothing. */
+/**
+ * Compares received events with all matching events between two revisions. Returns a description of
+ * the first difference, or `null`.
+ */
 export function faultOf(
   told: readonly Shown[],
   tree: NaiveTree,
@@ -18,10 +21,11 @@ export function faultOf(
 }
 
 /**
- * `watch`: every event that matches, from the revision asked for on, once, in order, whole, and no other;
- * or the word that it is forgotten, and only if it may be (W1, W2).
+ * Checks the rule `watch`: a watch receives exactly the matching events from the requested revision
+ * on, once each, in order and complete. It fails as compacted only if the next revision may be
+ * compacted (W1, W2).
  *
- * @param isDrained  it had its time: whatever is still owed will never come.
+ * @param isDrained true if the cluster had time to settle, so outstanding events will never arrive.
  */
 export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: boolean): void {
   const { workload, glob, from: asked, floor, notes } = record;
@@ -36,7 +40,7 @@ export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: bool
       if (note.event.revision > note.ceiling) fail(`is told of the future: ${shown(note.event)}`);
     } else if (i < notes.length - 1) fail('goes on after its end');
   }
-  // From now on: it may begin anywhere.
+  // A watch without a start revision may begin anywhere.
   const from = asked ?? told[0]?.revision ?? tree.revision + 1;
   const last = told.at(-1)?.revision ?? from - 1;
   const end = notes.at(-1);
@@ -50,7 +54,7 @@ export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: bool
   fail(`ends as forgotten up to ${end.oldest}, and ${next} of ${tree.revision} comes next`);
 }
 
-/** Whether every live watch was told of everything that happened. */
+/** Returns true if every open watch has received all matching events. */
 export const areDrained = (watches: readonly WatchRecord[], events: EventTable): boolean =>
   watches.every(({ glob, from, notes }) => {
     const last = notes.at(-1);

@@ -10,7 +10,7 @@ import { misplaced, notes } from './naive/commands.ts';
 import type { NaiveTree } from './naive/tree.ts';
 import { operationText } from './text.ts';
 
-/** A command that ran. Revisions `before + 1` to `after` are its own. */
+/** An executed command. It produced the revisions `before + 1` to `after`. */
 export type Ran = {
   readonly command: Command;
   readonly session: number;
@@ -23,14 +23,17 @@ export type Ran = {
 export type WritesParts = {
   readonly history: Pick<History, 'operations' | 'notDone'>;
   readonly tree: NaiveTree;
-  /** Others write here, too, whom the history does not know. */
+  /** Returns true for paths that writers outside the history also change. */
   readonly isShared: (path: string) => boolean;
 };
 
-/** A request without a mark, or one of which only its refusal is to be seen. It came after `floor`. */
+/**
+ * A request that has no unique mark, or that left only a record of its rejection. It took effect
+ * after `floor`.
+ */
 type Unmarked = { readonly operation: Operation; readonly floor: number };
 
-/** Refusals that only the tree gives. */
+/** Errors that only the state machine returns. */
 const ofTheTree: readonly ErrorCode[] = [
   'ERR_REV_MISMATCH',
   'ERR_NOT_DIRECTORY',
@@ -41,17 +44,20 @@ const ofTheTree: readonly ErrorCode[] = [
 const isOpen = ({ told }: Operation): boolean => told === null || told.kind === 'unknown';
 
 /**
- * What became of every write. Most have a mark that no other has: a body, a delta, the length of a lease; deletes and
- * nops are told apart by when they were asked for. `exactlyOnce`: nothing ran twice, in whatever session, and nothing
- * that nobody asked for. `durable`: what clients were told is what happened, and what was told to be without effect had
- * none. `guard`: what took effect was allowed by the state before it, what was refused was not. `linearizable`: it ran
- * after all that ended before it began, and before it was told.
+ * Matches client writes with executed commands. Most writes carry a unique mark (a body, a delta or
+ * a lease length); deletes and nops are matched by time. Checks these rules:
+ *
+ * - `exactlyOnce`: no request ran twice, in any session, and every command was requested.
+ * - `durable`: responses match what happened, and a write reported as having no effect had none.
+ * - `guard`: the preceding state allowed each successful write and forbade each rejected one.
+ * - `linearizable`: a write ran after all operations that completed before it started, and before
+ *   its response.
  */
 export class Writes {
   readonly #parts: WritesParts;
   readonly #marked = new Map<string, Operation>();
   readonly #ran = new Map<Operation, Ran>();
-  /** Revisions of transactions, counts, sequence names and ends of leases. */
+  /** Revisions produced by transactions, counters, sequential names and lease ends. */
   readonly #taken = new Set<number>();
   readonly #unmarked: Unmarked[] = [];
 
@@ -63,7 +69,7 @@ export class Writes {
     }
   }
 
-  /** A command ran, for the first time as far as its session knows. */
+  /** Records a command that its session treated as new. */
   ran(ran: Ran): void {
     const { history, isShared } = this.#parts;
     const { by, command, session, reply, before, after } = ran;
@@ -81,20 +87,21 @@ export class Writes {
           `at ${after} ran ${mark.trimEnd()}, which was called not done`,
         );
       }
-      // A client that is closed lets its leases go by itself.
+      // A client revokes its leases automatically when it closes.
       if (command.kind === 'revoke' || isOfTurns(command)) return;
-      // The library asks for more than it was asked for, and its node draws the bits.
+      // The library prefetches keys, and the node draws the random bits.
       if (command.kind === 'takeKeys') return;
       if (command.kind === 'set' && isShared(command.path)) return;
       throw new Violation('exactlyOnce', `at ${after} ran ${mark}, which nobody asked for`);
     }
-    // Somebody tried to end what belongs to others.
+    // A client tried to revoke another client's lease.
     if (command.kind === 'revoke' && by?.name && by.name !== operation.workload) return;
-    // Nor is that the revoke which was refused before: what a client ends as it closes is in no session.
+    // A revoke outside a session comes from a closing client, so it is not the one that was
+    // rejected earlier.
     const isFarewell = command.kind === 'revoke' && session === noSession;
     if (isFarewell && operation.told?.kind === 'refused') return;
     const first = this.#ran.get(operation);
-    // What the cluster was too full for may be asked for again, under another number.
+    // A request rejected for overload may be retried under a new request number.
     const isOver = first?.reply.kind === 'refused' && first.reply.code === 'ERR_OVERLOADED';
     if (first !== undefined && command.kind === 'revoke') return;
     if (first !== undefined && !isOver) {
@@ -107,7 +114,10 @@ export class Writes {
     if (reply.kind === 'applied') this.#checkGuard(operation, before);
   }
 
-  /** The earliest revision at which it can have had its say, after `floor`; `null`: not known. */
+  /**
+   * Returns the earliest revision after `floor` at which the write can have taken effect, or `null`
+   * if that is unknown.
+   */
   placeOf(operation: Operation, floor: number): number | null {
     const { asked, told } = operation;
     const ran = this.#ran.get(operation);
@@ -125,7 +135,10 @@ export class Writes {
     return isNowhere(operation);
   }
 
-  /** Every delete and nop was asked for, and whoever was told of one, or of a refusal, has one of its own. */
+  /**
+   * Checks that every delete and nop was requested, and that each acknowledged or rejected unmarked
+   * request has a distinct event.
+   */
   check(): void {
     const { tree, isShared } = this.#parts;
     const found: number[] = [];
@@ -156,12 +169,12 @@ export class Writes {
     );
   }
 
-  /** Why the state after `before` does not allow it. */
+  /** Returns the error with which the state at `before` rejects the write, or `null`. */
   #refusal({ path, guard }: { path: string; guard: number }, before: number): ErrorCode | null {
     return misplaced(this.#parts.tree, path as Path, guard, before);
   }
 
-  /** Wherever it can have had its say. */
+  /** Yields every revision at which the request can have taken effect. */
   *#placesOf(one: Unmarked): Generator<number> {
     for (let at = one.floor + 1; at <= one.operation.ceiling; at++)
       if (this.#fits(one, at)) yield at;
@@ -184,7 +197,10 @@ export class Writes {
     return isThis && this.#refusal(asked, at - 1) === null;
   }
 
-  /** Whether this is what a refusal leaves: a note, or a nop where that has no place. */
+  /**
+   * Returns true if the event records a rejection: a write to `/ctl/err`, or a nop if that path
+   * cannot be written.
+   */
   #isNote(at: number, code?: ErrorCode): boolean {
     const { tree } = this.#parts;
     const event = tree.shown(at);
@@ -196,7 +212,7 @@ export class Writes {
 function placeOfRan(operation: Operation, ran: Ran, floor: number): number | null {
   const { asked, told, ceiling } = operation;
   const { before, after, reply } = ran;
-  // The protocol of 2011 does not always say at which revision.
+  // The legacy protocol does not always report the revision.
   const said = told?.kind === 'wrote' ? { ...told, revision: told.revision ?? undefined } : told;
   if (!isOpen(operation) && !agrees(said, toldBy(asked, reply))) {
     throw new Violation(
@@ -222,7 +238,7 @@ function isNowhere(operation: Operation): never {
   throw new Violation(rule, `${what}: ${operationText(operation)}`);
 }
 
-/** What tells a request from all others of a run; `null`: nothing. */
+/** Returns a key that identifies the request within a run, or `null` if it has none. */
 function markOf(what: Asked | Command): string | null {
   switch (what.kind) {
     case 'set':
@@ -251,8 +267,8 @@ const bodyOf = ({ body }: { readonly body: string | Uint8Array }): string =>
   typeof body === 'string' ? body : textOf(body);
 
 /**
- * Those that find no partner of their own, when as many as possible do. If each of two sides can have partners, both can
- * at once (Mendelsohn and Dulmage).
+ * Returns the items left unmatched by a maximum bipartite matching. If each side can be matched
+ * separately, both can be matched at once (Mendelsohn and Dulmage).
  */
 function unmatched<L, R>(left: readonly L[], partnersOf: (one: L) => readonly R[]): L[] {
   const takenBy = new Map<R, L>();

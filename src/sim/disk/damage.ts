@@ -1,10 +1,10 @@
-// How a disk loses or spoils what was durable.
+// Disk faults that lose or corrupt durable data.
 import { compareText, type Prng } from '../../base/index.ts';
 import type { SimDisk } from './disk.ts';
 import { type FileImage, pageBytes, sectorBytes } from './image.ts';
 import { eachFile, type Place } from './names.ts';
 
-/** Kinds of file whose loss somebody has to notice, by where they stand in a data folder. */
+/** The kinds of file whose loss a node must detect, by path within the data directory. */
 const kinds = ['log/', 'snapshots/', 'state', 'node'] as const;
 
 const matters = (path: string): boolean =>
@@ -15,7 +15,7 @@ const isSnapshot = (path: string): boolean => /^snapshots\/.*\.snap$/.test(path)
 
 type Found = { readonly path: string; readonly file: FileImage; readonly place: Place };
 
-/** Durable files, by path. */
+/** Returns the durable files that pass the filter, sorted by path. */
 function durable(disk: SimDisk, wanted: (path: string, file: FileImage) => boolean): Found[] {
   const found: Found[] = [];
   eachFile(disk.names.root, (path, file, place) => {
@@ -24,7 +24,10 @@ function durable(disk: SimDisk, wanted: (path: string, file: FileImage) => boole
   return found.sort((a, b) => compareText(a.path, b.path));
 }
 
-/** One file of those that matter: first a kind, then one of it, so that two small files count as much as a log. */
+/**
+ * Picks a critical file. The kind is chosen first, so that the two small files are hit as often as
+ * the log.
+ */
 function chooseFile(disk: SimDisk, wanted: (file: FileImage) => boolean): Found | null {
   const found = durable(disk, (path, file) => matters(path) && wanted(file));
   const there = kinds
@@ -36,22 +39,22 @@ function chooseFile(disk: SimDisk, wanted: (file: FileImage) => boolean): Found 
 const oneOf = <T>(list: readonly T[], { below }: Prng): T | null =>
   list.length === 0 ? null : (list[below(list.length)] ?? null);
 
-/** Says what it lost, for people; `null`: there was nothing to lose. */
+/** Damages a disk and describes the damage. Returns `null` if there was nothing to damage. */
 export type Damage = (disk: SimDisk) => string | null;
 
-/** Flips a durable bit of a file that matters. */
+/** Flips a durable bit in a critical file. */
 export const rot: Damage = (disk) => {
   const found = chooseFile(disk, (file) => file.durableSectors().length > 0);
   return flip(disk, found, found?.file.durableSectors() ?? []);
 };
 
-/** The same, where the newest part of the log stands: in what was promised last. */
+/** Flips a bit at the tail of the log, in the most recently acknowledged entries. */
 export const rotTail: Damage = (disk) => {
   const found = durable(disk, isSegment).at(-1) ?? null;
   return flip(disk, found, found?.file.durableSectors().slice(-2) ?? []);
 };
 
-/** A durable place of a file that matters cannot be read any more. */
+/** Makes a durable page of a critical file unreadable. */
 export const loseSector: Damage = (disk) => {
   const found = chooseFile(disk, (file) => file.durableSectors().length > 0);
   const sector = oneOf(found?.file.durableSectors() ?? [], disk.chance);
@@ -70,7 +73,7 @@ function flip(disk: SimDisk, found: Found | null, sectors: readonly number[]): s
   return lost(disk, 'bitsFlipped', `a bit of byte ${at} of ${path}`);
 }
 
-/** A durable name of a file vanishes, and the file with it. */
+/** Removes a durable directory entry, and its file with it. */
 export const loseName: Damage = (disk) => {
   const found = chooseFile(disk, () => true);
   if (found === null) return null;
@@ -78,9 +81,9 @@ export const loseName: Damage = (disk) => {
   return lost(disk, 'entriesVanished', `the name ${found.path}`);
 };
 
-/** The newest snapshot is cut on the disk. */
+/** Truncates the latest snapshot on disk. */
 export const truncateSnapshot: Damage = (disk) => {
-  // Their names begin with the index, in digits of one length.
+  // Snapshot names start with a fixed-width index, so they sort by age.
   const found = durable(disk, (path, { size }) => isSnapshot(path) && size > 0).at(-1);
   if (found === undefined) return null;
   const { path, file } = found;
@@ -100,8 +103,9 @@ function lost(
 }
 
 /**
- * A write lands at another place of its file, as far from a sector's beginning as it should have, or in
- * another file; where it belongs stays what stood there. False if there is no such place.
+ * Performs a misdirected write: the data lands in another sector of this or another file, at the
+ * same offset within the sector, and the intended location keeps its old contents. Returns false if
+ * no suitable target exists.
  */
 export function misdirect(
   disk: SimDisk,

@@ -1,11 +1,12 @@
-// The disk of one made-up machine.
+// The disk of a simulated machine.
 //
-// - What is written but not synced is anybody's at a power cut, sector by sector: kept, lost, torn or
-//   garbage. Names, sizes and changes of folders likewise. What was synced stays as it was.
-// - A process that is killed leaves what it wrote; of what it was just doing anything may have happened.
-// - Reads, writes and syncs fail when told to. A failed sync drops what it should have written, while
-//   reads may go on showing it. A full disk takes no more.
-// - When told to, it loses what was durable (damage.ts).
+// - At a power cut, each unsynced sector is kept, lost, torn or filled with garbage. Unsynced sizes
+//   and directory changes may be lost too. Synced data is unaffected.
+// - A killed process leaves its completed writes. Its operations in flight may complete fully,
+//   partly or not at all.
+// - Reads, writes and syncs fail on demand. A failed sync drops the dirty data, although reads may
+//   still return it. A full disk rejects writes.
+// - Durable data is lost on demand (damage.ts).
 import { assert, ClusterError, type Prng } from '../../base/index.ts';
 import type { Process } from '../process.ts';
 import { tallyOf } from '../tally.ts';
@@ -15,48 +16,51 @@ import { diskCountNames, type Mood } from './image.ts';
 import { eachFile, Names } from './names.ts';
 
 export type DiskSpeed = {
-  /** What a sync or a change of names takes, half to one and a half times that. 0: at once. */
+  /** The mean duration of a sync or a directory change, which varies by ±50 %. 0 means instant. */
   readonly slowMs: number;
-  /** One operation in fifty takes up to this. */
+  /** One operation in fifty takes up to this long. */
   readonly tailMs: number;
 };
 
-/** Kinds of operation that can be told to fail. `sync` is of files and folders. */
+/** The kinds of operation that can be made to fail. `sync` covers files and directories. */
 export type Failing = 'read' | 'write' | 'sync';
 
-/** What a process asks for. */
+/** A disk operation that a process has requested. */
 export type DiskRequest<T> = {
-  /** Does it, and returns or throws what the process will be told. */
+  /** Performs the operation, and returns or throws its result. */
   readonly apply: () => T;
-  /** It changes nothing. */
+  /** True for read-only operations. */
   readonly onlyLooks?: boolean;
-  /** Does a part of it, where there are parts. */
+  /** Performs part of the operation, if it is not atomic. */
   readonly applyPart?: () => void;
   readonly after?: () => void;
 };
 
-/** Names, time, chance, and what is under way. `MountedDisk` is what a process sees of it. */
+/**
+ * The state of a disk: its files, timing, PRNG and operations in flight. A process accesses it
+ * through `MountedDisk`.
+ */
 export class SimDisk {
   readonly name: string;
   readonly world: World;
   readonly chance: Prng;
   readonly names = new Names();
-  /** What it did to those who trusted it. */
+  /** Counts the faults that occurred. */
   readonly counts = tallyOf(diskCountNames);
   speed: DiskSpeed;
-  /** `null`: room without end. Files that are larger already stay. */
+  /** `null` means unlimited. Lowering the capacity does not truncate existing files. */
   capacityBytes: number | null = null;
-  /** So many of the next operations of each kind fail with EIO. */
+  /** The number of upcoming operations of each kind that will fail with EIO. */
   readonly #failing = tallyOf(['read', 'write', 'sync']);
-  /** Where a read has failed, and nobody has tried again. */
+  /** The path of a failed read that has not been retried yet. */
   #unread: string | null = null;
-  /** So many of the next writes land where they do not belong. */
+  /** The number of upcoming writes that will be misdirected. */
   #misdirected = 0;
-  /** Who holds the folder. */
+  /** The process that holds the lock on the data directory. */
   #holder: Process | null = null;
-  /** What processes asked for and were not told of yet, oldest first. */
+  /** The operations in flight, oldest first. */
   readonly #underWay = new Set<DiskRequest<unknown>>();
-  /** Counts processes that ended: what one opened is gone with it. */
+  /** Incremented when a process ends, which invalidates its open files. */
   life = 0;
 
   constructor(world: World, name: string, speed: DiskSpeed) {
@@ -66,11 +70,11 @@ export class SimDisk {
     this.speed = speed;
   }
 
-  // --- what happens to it ---------------------------------------------------------------------------
+  // Faults
 
   /**
-   * kill -9: what was written stays with the system. Open files and the lock are gone. What was under
-   * way has happened, or not, or in part.
+   * Simulates kill -9: written data stays in the page cache, and open files and the lock are
+   * released. Each operation in flight completes fully, partly or not at all.
    */
   processEnded(): void {
     this.life++;
@@ -83,14 +87,14 @@ export class SimDisk {
         if (fate === 1) applyPart();
         else apply();
       } catch (error) {
-        // Nobody is there to be told that it failed.
+        // The process is gone, so there is no caller to report the failure to.
         if (!(error instanceof ClusterError)) throw error;
       }
     }
     this.#underWay.clear();
   }
 
-  /** The machine is without power for a moment: no process lives on, and the disk is all there is. */
+  /** Simulates a power cut: the process ends, and only data that reached the disk survives. */
   powerCut(): void {
     const { chance, counts, names, world } = this;
     this.processEnded();
@@ -103,14 +107,17 @@ export class SimDisk {
     this.say(() => `loses power, ${mood}`);
   }
 
-  /** Nothing that was to come will come, and there is room. What was lost stays lost. */
+  /** Cancels pending faults and removes the capacity limit. Lost data stays lost. */
   heal(): void {
     Object.assign(this.#failing, tallyOf(['read', 'write', 'sync']));
     this.#misdirected = 0;
     this.capacityBytes = null;
   }
 
-  /** Calls add up, but those for reads: what fails twice is damaged. */
+  /**
+   * Makes the next operation of this kind fail. Calls accumulate except for reads, because a read
+   * that fails twice counts as corruption.
+   */
   failNext(what: Failing): void {
     if (what === 'read') this.#failing.read = 1;
     else this.#failing[what]++;
@@ -120,9 +127,9 @@ export class SimDisk {
     this.#misdirected++;
   }
 
-  // --- what its processes ask for -------------------------------------------------------------------
+  // Operations
 
-  /** A time for one operation, in milliseconds; `share` of what a sync takes. */
+  /** Draws the duration of an operation in ms. `share` is its cost relative to a sync. */
   time(share: number): number {
     const { slowMs, tailMs } = this.speed;
     if (slowMs === 0 && tailMs === 0) return 0;
@@ -133,15 +140,15 @@ export class SimDisk {
   }
 
   /**
-   * Begins an operation of a process. It takes effect when it ends, though the process be paused by
-   * then; `after` is called at that moment too, and the process is told when it runs.
+   * Starts an operation. It takes effect on completion, even if the process is paused by then, and
+   * `after` is called at that moment. The process receives the result when it next runs.
    */
   begin<T>(process: Process, ms: number, request: DiskRequest<T>): Promise<T> {
     const { life } = this;
     if (request.onlyLooks !== true) this.#underWay.add(request);
     return new Promise((resolve, reject) => {
       this.world.after(ms, () => {
-        // The process that asked has ended, and what became of this is decided.
+        // The process has ended, and `processEnded` has already decided the outcome.
         if (life !== this.life) return;
         this.#underWay.delete(request);
         try {
@@ -156,13 +163,15 @@ export class SimDisk {
   }
 
   /**
-   * Asked once for each operation. `partly` is what it does all the same.
+   * Fails the operation if a fault is pending. Call it once per operation. `partly` applies the
+   * partial effect of the failed operation.
    *
-   * @throws ERR_DISK_FAILED  this is one that has to fail.
+   * @throws ERR_DISK_FAILED  if this operation must fail.
    */
   failIfTold(what: Failing, operation: string, path: string, partly?: () => void): void {
     if (what === 'read' && this.#unread === path) {
-      // What fails twice is damaged, and this fault is none.
+      // Let the retry succeed: this fault is transient, and a second failure would count as
+      // corruption.
       this.#unread = null;
       return;
     }
@@ -175,7 +184,7 @@ export class SimDisk {
     throw refused(operation, path, 'EIO');
   }
 
-  /** Has this write to land elsewhere? Asked once for each. */
+  /** Returns true if this write must be misdirected. Call it once per write. */
   misdirects(): boolean {
     if (this.#misdirected === 0) return false;
     this.#misdirected--;
@@ -190,18 +199,25 @@ export class SimDisk {
     return used;
   }
 
-  /** Bytes that can still be taken; `null`: any number. Files that are open but have no name are free. */
+  /**
+   * Returns the free space in bytes, or `null` if it is unlimited. Open but unlinked files use no
+   * space.
+   */
   free(): number | null {
     return this.capacityBytes === null ? null : Math.max(0, this.capacityBytes - this.usedBytes);
   }
 
-  /** There is no room. */
+  /** Counts and returns an ENOSPC error. */
   full(operation: string, path: string): ClusterError {
     this.counts.full++;
     return refused(operation, path, 'ENOSPC');
   }
 
-  /** @throws ERR_LOCKED  a process that has not ended holds the folder. */
+  /**
+   * Locks the data directory.
+   *
+   * @throws ERR_LOCKED  if a live process holds the lock.
+   */
   take(process: Process): void {
     const holder = this.#holder;
     if (holder !== null && holder.state !== 'ended') {

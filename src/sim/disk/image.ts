@@ -3,29 +3,29 @@ import { tallyOf } from '../tally.ts';
 
 export const diskCountNames = [
   'powerCuts',
-  /** Operations that were on their way when their process ended. */
+  /** Operations in flight when their process ended. */
   'inFlight',
-  /** Unsynced sectors at power cuts, by what became of each. */
+  /** Unsynced sectors at power cuts, by outcome. */
   'sectorsKept',
   'sectorsLost',
   'sectorsTorn',
   'sectorsGarbage',
-  /** Unsynced changes of names at power cuts. */
+  /** Unsynced directory changes at power cuts. */
   'namesKept',
   'namesLost',
-  /** Unsynced sizes of files at power cuts that were not kept as they were. */
+  /** Unsynced file sizes that a power cut changed. */
   'sizesLost',
   'readsFailed',
   'writesFailed',
   'syncsFailed',
-  /** By a failed sync. */
+  /** Sectors dropped by a failed sync. */
   'sectorsDropped',
   /** Operations that failed with ENOSPC. */
   'full',
   'bitsFlipped',
   'pagesUnreadable',
   'misdirected',
-  /** Durable names that vanished. */
+  /** Durable directory entries that vanished. */
   'entriesVanished',
   'snapshotsCut',
   'syncs',
@@ -33,49 +33,52 @@ export const diskCountNames = [
 
 export type DiskCounts = Record<(typeof diskCountNames)[number], number>;
 
-/** What becomes of what was not synced when the power goes. */
+/**
+ * The fate of unsynced data at a power cut. With 'each for itself', each sector and directory
+ * change is decided separately.
+ */
 export type Mood = 'each for itself' | 'all kept' | 'all lost';
 
-/** What a disk writes whole or, when the power goes, not whole. */
+/** The unit of writing. A sector is written atomically, except during a power cut. */
 export const sectorBytes = 512;
 
-/** What the system reads at a time. */
+/** The unit of reading. */
 export const pageBytes = 4096;
 
-/** Torn sectors are torn between words of eight bytes. */
+/** Sectors tear at eight-byte word boundaries. */
 const wordBytes = 8;
 
 const noBytes = new Uint8Array(0);
 
-/** What stood in `[from, to)` before one write; `null`: zeros. */
+/** The contents of `[from, to)` before a write. `null` means zeros. */
 type Undo = { readonly from: number; readonly to: number; readonly old: Uint8Array | null };
 
 const roundUp = (bytes: number): number => Math.ceil(bytes / sectorBytes) * sectorBytes;
 
 /**
- * The bytes of one file: as processes read them (the page cache), and how to get back to what the disk
- * holds. A write notes what it covered; a sync forgets the notes. So a write costs a copy of what it
- * overwrites, and nothing where nothing stood.
+ * The contents of a file as processes read it (the page cache), plus an undo log that leads back to
+ * the durable contents. A write records what it overwrites, and a sync clears the records.
+ * Appending therefore needs no copy.
  *
- * What is not written since the last sync never changes at a power cut, though it share a sector with
- * what was: disks write sectors whole, and files that grow by appending within a sector count on it
+ * A power cut never changes bytes that were not written since the last sync, even in a sector that
+ * was written to. Disks write whole sectors, and files that append within a sector rely on this
  * (SQLite calls it "powersafe overwrite").
  */
 export class FileImage {
-  /** Zeros from `size` on. A whole number of sectors. */
+  /** A whole number of sectors, zero-filled from `size` on. */
   #bytes = noBytes;
   #size = 0;
   #durableSize = 0;
   /** Oldest first. */
   #undo: Undo[] = [];
   /**
-   * Sectors that read as written but are not on the disk, and that no sync will write: what a failed
-   * sync leaves behind on ext4 and XFS (Rebello et al., "Can Applications Recover from fsync
-   * Failures?", ATC 2020). With what the disk holds instead.
+   * Sectors that read as written, but are not on disk and that no sync will write, mapped to their
+   * real contents on disk. A failed sync leaves this state on ext4 and XFS (Rebello et al., "Can
+   * Applications Recover from fsync Failures?", ATC 2020).
    */
   #ghosts: Map<number, Uint8Array> | null = null;
 
-  /** Pages that the disk cannot read, by number, until they are written anew as a whole. */
+  /** The numbers of pages that are unreadable until they are completely overwritten. */
   readonly unreadable = new Set<number>();
 
   get size(): number {
@@ -90,7 +93,6 @@ export class FileImage {
     return this.#bytes.slice(position, Math.min(position + length, this.#size));
   }
 
-  /** Whether the disk can read all of this. */
   isReadable(position: number, length: number): boolean {
     const end = Math.min(position + length, this.#size);
     for (const page of this.unreadable) {
@@ -134,13 +136,16 @@ export class FileImage {
     this.#size = size;
   }
 
-  /** All of it is on the disk now, but for what an earlier failed sync made everybody forget. */
+  /** Makes the file durable, except for sectors that an earlier failed sync dropped. */
   sync(): void {
     if (this.#undo.length > 0) this.#undo = [];
     this.#durableSize = this.#size;
   }
 
-  /** A sync that failed: each sector reads as the disk has it, or as written, and is written no more. */
+  /**
+   * Simulates a failed sync. Each dirty sector is marked clean without being written, and then
+   * reads as either its old or its new contents.
+   */
   failSync(chance: Prng, counts: DiskCounts): void {
     for (const [sector, undos] of this.#touched()) {
       counts.sectorsDropped++;
@@ -155,7 +160,7 @@ export class FileImage {
     this.#undo = [];
   }
 
-  /** Afterwards the file is what the disk holds. */
+  /** Decides the fate of unsynced data, and resets the file to what is on disk. */
   powerCut(chance: Prng, mood: Mood, counts: DiskCounts): void {
     if (!this.isDirty) return;
     const size = this.#sizeAfter(chance, mood);
@@ -170,7 +175,7 @@ export class FileImage {
     this.#ghosts = null;
   }
 
-  /** The file as the disk would hold it after a power cut at this moment. */
+  /** Returns the file as it would be on disk after a power cut at this moment. */
   copy(chance: Prng, mood: Mood): FileImage {
     const copy = new FileImage();
     copy.#bytes = this.#bytes.slice();
@@ -204,7 +209,7 @@ export class FileImage {
     const fate = mood === 'all kept' ? 0 : mood === 'all lost' ? 7 : chance.below(16);
     if (fate < 7) {
       counts.sectorsKept++;
-      // The disk may have come to an older version of it.
+      // The disk may have received only an earlier version of the sector.
       if (mood === 'each for itself' && undos.length > 1 && chance.below(4) === 0)
         this.#rollBack(sector, undos, 1 + chance.below(undos.length - 1));
     } else if (fate < 13) {
@@ -219,7 +224,7 @@ export class FileImage {
     }
   }
 
-  /** Takes back all writes to this sector but the first `keep`. */
+  /** Undoes all but the first `keep` writes to this sector. */
   #rollBack(sector: number, undos: readonly Undo[], keep: number): void {
     for (let i = undos.length - 1; i >= keep; i--) {
       const undo = undos[i];
@@ -230,7 +235,7 @@ export class FileImage {
     }
   }
 
-  /** One write got as far as the middle of the sector, from the front or from the back. */
+  /** Tears a write, so that only the front or the back of the sector is updated. */
   #tear(sector: number, undos: readonly Undo[], chance: Prng): void {
     const version = chance.below(undos.length);
     this.#rollBack(sector, undos, version + 1);
@@ -242,7 +247,7 @@ export class FileImage {
     else bytes.set(written.subarray(0, cut));
   }
 
-  /** Where something was written stands anything. */
+  /** Fills the written ranges of the sector with garbage. */
   #spoil(sector: number, undos: readonly Undo[], chance: Prng): void {
     let word = chance.below(2 ** 32);
     for (const undo of undos) {
@@ -254,13 +259,13 @@ export class FileImage {
     }
   }
 
-  /** Overwrites durable bytes without anybody's knowing. What is not durable there stays unsynced. */
+  /** Silently overwrites durable bytes. Unsynced writes in the range stay unsynced. */
   strike(position: number, bytes: Uint8Array): void {
     assert(position + bytes.length <= this.#size, 'what is struck is in the file');
     this.#bytes.set(bytes, position);
   }
 
-  /** Cuts the file on the disk, as if it had never been longer. */
+  /** Truncates the file durably. */
   cut(size: number): void {
     this.resize(size);
     this.sync();
@@ -273,7 +278,7 @@ export class FileImage {
     this.#bytes[at] = (this.#bytes[at] ?? 0) ^ bit;
   }
 
-  /** Sectors that are on the disk as they read, and hold anything but zeros. */
+  /** Returns the sectors that are durable and not all zeros. */
   durableSectors(): number[] {
     const dirty = this.#undo.length === 0 ? null : new Set(this.#touched().keys());
     const sectors: number[] = [];
@@ -285,7 +290,7 @@ export class FileImage {
     return sectors;
   }
 
-  /** The last byte of a sector that is not zero, counted from the sector's beginning; -1: none. */
+  /** Returns the offset of the last non-zero byte in a sector, or -1. */
   lastUsed(sector: number): number {
     const bytes = this.#sector(sector);
     let at = bytes.length - 1;
@@ -297,7 +302,7 @@ export class FileImage {
     return this.#bytes.subarray(sector * sectorBytes, (sector + 1) * sectorBytes);
   }
 
-  /** The sectors written to since the last sync, each with its writes, oldest first. */
+  /** Returns the sectors written since the last sync, each with its writes, oldest first. */
   #touched(): Map<number, Undo[]> {
     const touched = new Map<number, Undo[]>();
     for (const undo of this.#undo) {
@@ -311,7 +316,10 @@ export class FileImage {
     return touched;
   }
 
-  /** A sector that is written to is dirty as a whole: the next sync writes all of it. */
+  /**
+   * Makes dropped sectors in this range dirty again. A write dirties the whole sector, so the next
+   * sync writes all of it.
+   */
   #layGhosts(from: number, to: number): void {
     if (this.#ghosts === null) return;
     for (let sector = Math.floor(from / sectorBytes); sector * sectorBytes < to; sector++) {

@@ -6,13 +6,13 @@ import { FileImage } from './image.ts';
 import { Folder } from './names.ts';
 import { OpenFile } from './open-file.ts';
 
-/** What a process that ended is told: nothing, ever. */
+/** Returns a promise that never settles, because an ended process receives no results. */
 const never = <T>(): Promise<T> => new Promise(() => {});
 
-/** A read takes this share of what a sync takes. */
+/** The cost of a read relative to a sync. */
 const readShare = 1 / 8;
 
-/** The disk as one process sees it. */
+/** One process's view of the disk. */
 export class MountedDisk implements Disk {
   readonly #disk: SimDisk;
   readonly #process: Process;
@@ -67,7 +67,7 @@ export class MountedDisk implements Disk {
       const place = this.#disk.names.place(path);
       if (place?.folder.names.has(place.name) === true) this.#disk.names.remove(place, most);
     };
-    // Of a folder a part may be gone already.
+    // An interrupted removal may delete only part of a directory.
     return this.#change(
       () => remove(),
       () => remove(this.#disk.chance.below(8)),
@@ -75,7 +75,7 @@ export class MountedDisk implements Disk {
   };
 
   readonly syncFolder = (path: string): Promise<void> => {
-    // What changes while it is under way is for the next one.
+    // The sync does not cover changes made while it is in flight.
     const mark = this.#disk.names.mark;
     return this.#change(() => {
       const folder = this.#disk.names.find(path);
@@ -97,7 +97,7 @@ export class MountedDisk implements Disk {
       };
     });
 
-  /** Bytes that can still be taken; `null`: nobody can say. */
+  /** Returns the free space in bytes, or `null` if it is unknown. */
   readonly free = (): Promise<number | null> => this.#look(() => this.#disk.free());
 
   #create(path: string): Promise<DiskFile> {
@@ -117,7 +117,7 @@ export class MountedDisk implements Disk {
     return new OpenFile({ disk, process, life, image, path });
   }
 
-  /** Changes nothing, so it may be done on the spot. */
+  /** Runs a read-only operation, which may complete immediately. */
   #look<T>(see: () => T): Promise<T> {
     if (this.#isOver) return never();
     const ms = this.#disk.time(readShare);

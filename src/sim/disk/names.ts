@@ -2,28 +2,28 @@ import { assert, type Prng, prng } from '../../base/index.ts';
 import type { DiskCounts, FileImage, Mood } from './image.ts';
 
 export class Folder {
-  /** As processes see it. */
+  /** The entries as processes see them. */
   names = new Map<string, FileImage | Folder>();
-  /** As the disk has it. */
+  /** The entries on disk. */
   readonly durable = new Map<string, FileImage | Folder>();
 }
 
 export type Place = { readonly folder: Folder; readonly name: string };
 
-/** One change of names, and the folders that have to be synced before the disk has it. */
+/** A change to directory entries, and the directories that must be synced to make it durable. */
 type Change = {
   readonly order: number;
   readonly node: FileImage | Folder;
-  /** `null`: it is made. */
+  /** `null` for a creation. */
   readonly from: Place | null;
-  /** `null`: it goes. */
+  /** `null` for a removal. */
   readonly to: Place | null;
   readonly waiting: Set<Folder>;
 };
 
 /**
- * The names of a disk. Changes reach it one by one, and in any order but for those of one name or one
- * file, which keep theirs; a rename is there whole or not at all.
+ * The directory tree of a disk. Changes become durable one by one and in any order, except that
+ * changes to the same name or file keep their order. A rename is atomic.
  */
 export class Names {
   #root = new Folder();
@@ -47,7 +47,9 @@ export class Names {
     return node;
   }
 
-  /** Where a name stands or would stand; `null` if that folder is not there. */
+  /**
+   * Splits a path into its parent directory and name. Returns `null` if the parent does not exist.
+   */
   place(path: string): Place | null {
     const slash = path.lastIndexOf('/');
     const folder = this.find(slash < 0 ? '' : path.slice(0, slash));
@@ -67,10 +69,10 @@ export class Names {
     this.#note(node, from, to, [from.folder, to.folder]);
   }
 
-  /** A folder goes with all that is in it, one name after the other; `most` names at most. */
+  /** Removes a file, or a directory recursively. Stops after `entriesMax` entries. */
   remove(from: Place, most = Number.POSITIVE_INFINITY): void {
     let left = most;
-    // What was in the folder is gone for good once the folder is.
+    // Syncing the top-level parent makes the removal of all contents durable.
     const removeIn = (place: Place): void => {
       const node = place.folder.names.get(place.name);
       assert(node !== undefined, 'what is removed is there');
@@ -83,7 +85,10 @@ export class Names {
     removeIn(from);
   }
 
-  /** Durable at once, as the port says. */
+  /**
+   * Creates a directory and its parents. They are durable at once, as the `Disk` interface
+   * promises.
+   */
   makeFolders(path: string): void {
     let folder = this.#root;
     for (const name of path.split('/')) {
@@ -97,12 +102,12 @@ export class Names {
     }
   }
 
-  /** What changed until now. */
+  /** A marker for all changes so far, to pass to `sync`. */
   get mark(): number {
     return this.#order;
   }
 
-  /** What changed in this folder before `mark` is on the disk. */
+  /** Syncs the changes made in this directory before `mark`. */
   sync(folder: Folder, mark: number): void {
     for (const { order, waiting } of this.#changes) if (order < mark) waiting.delete(folder);
     let done = 0;
@@ -115,7 +120,7 @@ export class Names {
   }
 
   powerCut(chance: Prng, mood: Mood, counts: DiskCounts): void {
-    // Most file systems keep a journal: what they lose is the end of it.
+    // Most file systems have a journal, so they lose only the most recent changes.
     const journal = mood === 'each for itself' && chance.below(3) === 0;
     const whole = journal ? chance.below(this.#changes.length + 1) : 0;
     const lost: Change[] = [];
@@ -136,13 +141,13 @@ export class Names {
     restore(this.#root);
   }
 
-  /** A name that was durable is not there any more. */
+  /** Drops a durable directory entry. */
   lose({ folder, name }: Place): void {
     folder.names.delete(name);
     folder.durable.delete(name);
   }
 
-  /** Is this name on the disk, and for this file? */
+  /** Returns true if the entry is on disk and refers to the same file there. */
   isDurable({ folder, name }: Place): boolean {
     const node = folder.durable.get(name);
     return node !== undefined && node === folder.names.get(name);
@@ -153,13 +158,16 @@ export class Names {
     this.#changes = [];
   }
 
-  /** Everything as it would be after a power cut at this moment; of the changes of names all are kept, or none. */
+  /**
+   * Returns the tree as it would be after a power cut at this moment. Unsynced directory changes
+   * are either all kept or all lost.
+   */
   copy(chance: Prng, mood: Mood): Folder {
     const keepsNames = mood === 'all kept' || (mood !== 'all lost' && chance.below(2) === 0);
     return copyOf(this.#root, keepsNames, (file) => file.copy(chance, mood));
   }
 
-  /** A copy takes the place of everything. */
+  /** Replaces the whole tree with a copy. */
   putBack(copy: Folder): void {
     this.#root = copyOf(copy, true, (file) => file.copy(prng(0), 'all kept'));
     this.#changes = [];
@@ -184,7 +192,7 @@ function apply({ node, from, to }: Change): void {
 const samePlace = (a: Place | null, b: Place | null): boolean =>
   a !== null && b !== null && a.folder === b.folder && a.name === b.name;
 
-/** Do two changes touch the same name or the same file? */
+/** Returns true if two changes touch the same name or file. */
 const meet = (a: Change, b: Change): boolean =>
   a.node === b.node ||
   samePlace(a.from, b.from) ||
@@ -192,7 +200,7 @@ const meet = (a: Change, b: Change): boolean =>
   samePlace(a.to, b.from) ||
   samePlace(a.to, b.to);
 
-/** Everything is what the disk has. */
+/** Resets the visible entries to the durable ones. */
 function restore(folder: Folder): void {
   folder.names = new Map(folder.durable);
   for (const node of folder.names.values()) if (node instanceof Folder) restore(node);
@@ -212,7 +220,7 @@ function copyOf(
   return copy;
 }
 
-/** Calls `each` with every file, in the order in which names were made. */
+/** Calls `each` for every file, in the order in which the entries were created. */
 export function eachFile(
   folder: Folder,
   each: (path: string, file: FileImage, place: Place) => void,

@@ -6,23 +6,23 @@ import type { SimDisk } from './disk.ts';
 import { refused } from './failure.ts';
 import { type FileImage, sectorBytes } from './image.ts';
 
-/** Shares of what a sync takes: the system takes a write on the spot, and mostly has what is read. */
+/** Costs relative to a sync. Writes go to the page cache, and most reads hit it. */
 const writeShare = 1 / 16;
 const readShare = 1 / 8;
 
 type Parts = {
   readonly disk: SimDisk;
   readonly process: Process;
-  /** Of the disk when this was opened. */
+  /** The disk's `life` counter when the file was opened. */
   readonly life: number;
   readonly image: FileImage;
   readonly path: string;
 };
 
-/** What can be done to an open file, one after the other. */
+/** Describes a file operation. Operations on one file run sequentially. */
 type Step = {
   readonly share: number;
-  /** May be done on the spot when the disk takes no time. */
+  /** Whether it may complete immediately when the disk has no latency. */
   readonly onTheSpot: boolean;
   readonly onlyLooks?: boolean;
   readonly applyPart?: () => void;
@@ -37,9 +37,9 @@ export class OpenFile implements DiskFile {
   readonly #image: FileImage;
   readonly #path: string;
   #isOpen = true;
-  /** One operation is under way. */
+  /** True while an operation is in flight. */
   #busy = false;
-  /** What waits for it. */
+  /** The operations that wait for the one in flight. */
   #queue: (() => void)[] = [];
 
   constructor({ disk, process, life, image, path }: Parts) {
@@ -109,7 +109,7 @@ export class OpenFile implements DiskFile {
   #begin<T>(step: Step, apply: () => T): Promise<T> {
     const ms = this.#disk.time(step.share);
     if (ms === 0 && step.onTheSpot) {
-      // The next in the queue is begun by whoever calls this from there.
+      // Complete synchronously, then start the next queued operation.
       try {
         return Promise.resolve(apply());
       } catch (error) {
@@ -144,7 +144,7 @@ export class OpenFile implements DiskFile {
     image.write(position, parts);
   }
 
-  /** The beginning of a write, up to where a sector begins or nothing at all. */
+  /** Writes a prefix of the data, which ends at a sector boundary and may be empty. */
   #writePart(position: number, parts: readonly Uint8Array[]): void {
     const length = lengthOf(parts);
     const first = Math.floor(position / sectorBytes);
@@ -164,7 +164,7 @@ function lengthOf(parts: readonly Uint8Array[]): number {
   return length;
 }
 
-/** The first `length` bytes of `parts`. */
+/** Returns the first `length` bytes of the buffers. */
 function firstOf(parts: readonly Uint8Array[], length: number): Uint8Array[] {
   const first: Uint8Array[] = [];
   let left = length;

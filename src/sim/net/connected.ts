@@ -5,7 +5,7 @@ import type { Process } from '../process.ts';
 import { dialFrom } from './dial.ts';
 import type { SimNet } from './net.ts';
 
-/** A client of its own, once a node has answered. */
+/** Creates a client and resolves once it has connected to a node. */
 export async function connected(
   net: SimNet,
   process: Process,

@@ -5,62 +5,68 @@ import type { Process } from '../process.ts';
 import { Lane, type Parcel, type Receiver } from './lane.ts';
 import type { Network, Way } from './network.ts';
 
-/** What a connection is for. The real thing tells by the first byte and the path asked for. */
+/**
+ * The protocol of a connection. The real listener detects it from the first byte and the request
+ * path.
+ */
 export type WireKind = 'peer' | 'native' | 'doozer';
 
-/** What the kernel takes of a stream before the writer notices that nobody reads. */
+/** The size of the kernel's send buffer. The writer sees backpressure beyond it. */
 const kernelBytes = 64 * 1024;
 
-/** So many of a hundred chunks of a byte stream arrive in two, cut anywhere. */
+/** The percentage of byte stream chunks that are split in two at a random position. */
 const cutPercent = 5;
 
-/** Closing code when nobody said good-bye (RFC 6455, 7.4.1). */
+/** The close code for a connection that ended without a close frame (RFC 6455, 7.4.1). */
 const noByeCode = 1006;
 
-/** How long an end waits for the answer to its good-bye, as a WebSocket does. */
+/** How long an endpoint waits for the reply to its close frame, as a WebSocket does. */
 const byeMs = 30_000;
 
-/** What an end tells its owner. */
+/** The events that an endpoint reports to its owner. */
 export type EndEvents = {
-  /** The other end took the connection; now messages may be sent. */
+  /** The peer accepted the connection, so messages may be sent. */
   readonly opened?: () => void;
-  /** Bytes are the receiver's to keep. */
+  /** The receiver owns the bytes. */
   readonly message: (bytes: Uint8Array) => void;
-  /** Called once, last, also when nobody took the connection; not when the process ends. */
+  /**
+   * Called once, as the last event, even if the connection was never accepted. Not called when the
+   * process ends.
+   */
   readonly closed: (code: number, reason: string) => void;
   /** A slow message made progress. */
   readonly progress?: (direction: Direction) => void;
-  /** Everything that waited has left. */
+  /** The send buffer has drained. */
   readonly drained?: () => void;
 };
 
 export type EndParts = {
   readonly network: Network;
-  /** What is sent here goes this way. */
+  /** The route of outgoing data. */
   readonly way: Way;
   readonly process: Process;
   readonly kind: WireKind;
-  /** Of one connection, from one end: what comes keeps its order. */
+  /** Names the process queue for this endpoint, which keeps incoming data in order. */
   readonly name: string;
   readonly gone: (end: End) => void;
 };
 
 /**
- * One end of a made-up connection. `open` after both know of each other; `closing` when this end said
- * good-bye and awaits the other's; `closed` for good.
+ * One endpoint of a simulated connection. It is `open` once accepted, `closing` after it has sent a
+ * close frame and while it waits for the peer's, and finally `closed`.
  */
 export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   readonly address = undefined;
-  /** Its owner sets them before anything can happen. */
+  /** The owner sets the handlers before any event can occur. */
   events: EndEvents = { message: () => {}, closed: () => {} };
-  /** What comes here when nobody is here any more is not even answered with a reset. */
+  /** If true, data that arrives after this endpoint is gone does not trigger a reset. */
   isMute = false;
   readonly #parts: EndParts;
   readonly #meter = new TransferMeter(() => this.#parts.process.localMs);
   #lane: Lane | null = null;
   #other: End | null = null;
   #state: 'opening' | 'open' | 'closing' | 'closed' = 'opening';
-  /** Nobody is here any more: the process ended, or the connection was cut at this side alone. */
+  /** True if the process ended, or the connection was cut on this side. */
   #dead = false;
   #reading = true;
   #stuck = false;
@@ -69,7 +75,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     this.#parts = parts;
   }
 
-  /** The two are ends of one connection. */
+  /** Pairs this endpoint with the other end of the connection. */
   join(other: End): void {
     const { network, way } = this.#parts;
     this.#other = other;
@@ -84,7 +90,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     return this.#parts.way;
   }
 
-  /** `null` until somebody has taken the call. */
+  /** The peer endpoint, or `null` until a listener takes the connection. */
   get other(): End | null {
     return this.#other;
   }
@@ -105,7 +111,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     return this.#lane?.isBacklogged === true;
   }
 
-  /** Bytes the kernel has not taken. */
+  /** The bytes queued beyond the kernel's send buffer. */
   get unsentBytes(): number {
     return Math.max(0, (this.#lane?.bytes ?? 0) - kernelBytes);
   }
@@ -114,14 +120,14 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     return this.unsentBytes > 0;
   }
 
-  /** This end takes the connection; the other one is told. */
+  /** Accepts the connection and notifies the peer. */
   accept(): void {
     assert(this.#state === 'opening', 'a connection is taken once');
     this.#state = 'open';
     this.#lane?.put({ kind: 'opened' });
   }
 
-  /** On a connection that is going it is lost. */
+  /** Sends a message. It is dropped if the connection is not open. */
   send(bytes: Uint8Array): void {
     if (!this.isOpen) return;
     const { kind, network } = this.#parts;
@@ -133,8 +139,9 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
   }
 
   /**
-   * A frame between nodes, with what the settings do to it. It overtakes others only as in the real thing, where a
-   * node goes over from one of the two links with a peer to the other: the last one on the old link is late.
+   * Sends a peer frame, subject to the configured loss, duplication and reordering. Reordering
+   * models a node that switches between its two connections to a peer, so that the last frame on
+   * the old one arrives late.
    */
   sendFrame(bytes: Uint8Array): void {
     const { network, way } = this.#parts;
@@ -146,7 +153,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
       counts.lost++;
       return;
     }
-    // No frame comes before the hello of its link.
+    // A frame never overtakes the handshake.
     if (network.hits(settings.reorderPercent) && lane.holdsFramesOnly) {
       counts.reordered++;
       const arrive = (): void => void other.arrived(() => other.take({ kind: 'frame', bytes }));
@@ -158,7 +165,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     }
   }
 
-  /** Handed on without its end. */
+  /** An arrow function, because callers pass it on unbound. */
   readonly isPaused = (): boolean => !this.#reading;
 
   pause(): void {
@@ -171,12 +178,12 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     this.#soon(() => this.#other?.goOn());
   }
 
-  /** The other end reads again. */
+  /** Called when the peer resumes reading. */
   goOn(): void {
     this.#lane?.goOn();
   }
 
-  /** Says good-bye after what was sent; closed once the other end has answered. */
+  /** Sends a close frame after the pending data. The endpoint closes when the peer replies. */
   close(code: number, reason: string): void {
     if (this.#state !== 'open') return this.cut(reason);
     if (!this.isOpen) return;
@@ -185,7 +192,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     this.#parts.network.world.after(byeMs, () => this.cutFromOutside(reason));
   }
 
-  /** Ends at once; the other end hears of a reset, if it can. */
+  /** Closes immediately. The peer receives a reset if it is reachable. */
   cut(reason = 'cut'): void {
     if (this.#isGone) return;
     this.#parts.network.counts.resets++;
@@ -193,14 +200,14 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     this.cutFromOutside(reason);
   }
 
-  /** As if something between the two had cut it: this end hears of it now, in its own turn. */
+  /** Closes as if the network had cut the connection. The owner is notified asynchronously. */
   cutFromOutside(reason: string): void {
     if (this.isClosed) return;
     this.#dead = true;
     this.#soon(() => this.#over(noByeCode, reason));
   }
 
-  /** Its process ended. `silently`: nobody hears of it. */
+  /** Called when the process ends. With `silently`, the peer receives no reset. */
   die(silently: boolean): void {
     if (this.isClosed) return;
     this.#dead = true;
@@ -209,7 +216,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     if (!silently) this.#other?.resetComes();
   }
 
-  /** The other end says that it knows nothing of this connection. Lost if it cannot arrive now. */
+  /** Delivers a reset from the peer. The reset is lost if the route is blocked. */
   resetComes(): void {
     if (this.isClosed) return;
     const { network, way } = this.#parts;
@@ -219,7 +226,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     });
   }
 
-  /** Whether a sign of life asked for now would come. Asking may bring a reset instead. */
+  /** Returns true if a ping sent now would be answered. The ping may trigger a reset instead. */
   answersSigns(): boolean {
     const other = this.#other;
     if (other === null || !this.way.open || !other.way.open) return false;
@@ -228,11 +235,11 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
     return false;
   }
 
-  // --- what the other end's lane brings -------------------------------------------------------------
+  // Incoming data
 
   arrived(take: () => void): boolean {
     if (this.#isGone) {
-      // After a good-bye on both sides there is nothing to say.
+      // No reset is needed after a clean close.
       if (this.#dead && !this.isMute) this.#other?.resetComes();
       return false;
     }

@@ -4,10 +4,10 @@ import type { Process } from '../process.ts';
 import type { WireKind } from './connection.ts';
 import type { SimNet } from './net.ts';
 
-/** How long a closed connection may take to say good-bye, as for real sockets. */
+/** How long a close handshake may take, as for real sockets. */
 const farewellMs = 250;
 
-/** A client's connection from this process, as `Dial` says. */
+/** Opens a client connection from this process, following the contract of `Dial`. */
 export const connect = (
   net: SimNet,
   process: Process,
@@ -53,7 +53,7 @@ export const connect = (
     };
   });
 
-/** For the client library. */
+/** Creates the `Dial` that the client library uses. */
 export const dialFrom = (net: SimNet, process: Process): Dial => ({
   connect: (address, timeoutMs) => connect(net, process, 'native', address, timeoutMs),
 });

@@ -18,17 +18,19 @@ import type { NativeTap } from './network.ts';
 export type EntranceParts = {
   readonly net: SimNet;
   readonly server: Server;
-  /** host:port where it listens. */
+  /** The host:port to listen on. */
   readonly address: string;
   readonly process: Process;
   readonly logger: Logger;
-  /** Takes a link that a peer opened; false: it is closed at once. */
+  /**
+   * Accepts an inbound peer connection. If it returns false, the connection is closed immediately.
+   */
   readonly peer: (end: End) => boolean;
   /** Called when it starts to accept connections. */
   readonly listening?: () => void;
 };
 
-/** Everything that listens on a made-up node's one address. */
+/** Serves all protocols on a simulated node's address. */
 export class SimListener implements Entrance {
   readonly #parts: EntranceParts;
   readonly #connections = new Map<Connection, End>();
@@ -53,7 +55,10 @@ export class SimListener implements Entrance {
     throw new ClusterError('ERR_ADDRESS_IN_USE', words);
   }
 
-  /** As the real listener: no new connection, no new request, answers within `limits.drainMs`, closes. */
+  /**
+   * Stops like the real listener: rejects new connections and requests, drains within
+   * `limits.drainMs`, then closes.
+   */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();
     return this.#stopped;
@@ -89,7 +94,7 @@ export class SimListener implements Entrance {
   }
 }
 
-/** The server, with somebody who hears what clients ask and what they are answered. */
+/** Wraps the server so that `tap` sees every native request and reply. */
 function tapped(server: Server, tap: NativeTap | null): Pick<Server, 'openNative' | 'errors'> {
   if (tap === null) return server;
   return {

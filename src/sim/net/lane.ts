@@ -1,24 +1,26 @@
 import type { Network, Way } from './network.ts';
 
-/** One thing on its way over a connection. */
+/** A unit of data in transit on a connection. */
 export type Parcel =
-  /** A frame between nodes: the only thing that gets lost on its way. */
+  /** Only a `frame`, which travels between nodes, can be lost in transit. */
   | { readonly kind: 'frame' | 'message'; readonly bytes: Uint8Array }
   | { readonly kind: 'opened' }
   | { readonly kind: 'bye'; readonly code: number; readonly reason: string };
 
-/** Who takes what a lane brings. */
+/** The receiving side of a lane. */
 export type Receiver = {
-  /** Something has arrived at the machine; false: there is nobody for it any more. */
+  /** Called when data reaches the machine. Returns false if the endpoint is gone. */
   readonly arrived: (take: () => void) => boolean;
-  /** False: it waits, and the receiver calls `Lane.goOn` when it reads again. */
+  /**
+   * Returns false to pause delivery. The receiver calls `Lane.resumeDelivery` when it reads again.
+   */
   readonly reads: () => boolean;
   readonly take: (parcel: Parcel) => void;
-  /** A part of the next parcel has arrived, on a way with limited bandwidth. */
+  /** Called when part of the next parcel arrives on a route with limited bandwidth. */
   readonly takeChunk: (bytes: number) => void;
 };
 
-/** `null`: it was lost or evicted. */
+/** `parcel` is `null` if it was lost or evicted. */
 type Place = { parcel: Parcel | null };
 
 /** With limited bandwidth a parcel arrives in chunks of this size. */
@@ -27,24 +29,24 @@ const chunkBytes = 4096;
 const sizeOf = (parcel: Parcel): number => ('bytes' in parcel ? parcel.bytes.length : 0);
 
 /**
- * One direction of one connection: a queue. Each parcel has one action, and an action brings the
- * next of the queue, whichever that is: so nothing overtakes, whatever is held or clogged on the way.
+ * One direction of a connection, as a queue. Each parcel schedules one action, and each action
+ * delivers the head of the queue. Parcels therefore stay in order, however they are delayed.
  */
 export class Lane {
   readonly #network: Network;
   readonly #way: Way;
   readonly #to: Receiver;
-  /** Something was taken. */
+  /** Called after a parcel is delivered. */
   readonly #took: () => void;
   readonly #underWay: Place[] = [];
-  /** At the machine, and not taken by the process. */
+  /** Parcels that reached the machine, but that the process has not read. */
   readonly #arrived: Place[] = [];
   #lastAtMs = 0;
   /** When the last byte of the last parcel leaves the sender. */
   #sentAtMs = 0;
-  /** Taken while the receiver did not read. */
+  /** The number of deliveries deferred while the receiver was paused. */
   #owed = 0;
-  /** Not taken yet. */
+  /** The size of all undelivered parcels. */
   bytes = 0;
 
   constructor(network: Network, way: Way, to: Receiver, took: () => void) {
@@ -79,13 +81,13 @@ export class Lane {
     return this.#sentAtMs > this.#network.world.nowMs + chunkMs;
   }
 
-  /** Only frames are on their way, or nothing: they may be overtaken. */
+  /** True if the lane is empty or holds only frames, which may be overtaken. */
   get holdsFramesOnly(): boolean {
     const isFrame = ({ parcel }: Place): boolean => parcel === null || parcel.kind === 'frame';
     return this.#underWay.every(isFrame) && this.#arrived.every(isFrame);
   }
 
-  /** The receiver reads again. */
+  /** Delivers the deferred parcels when the receiver resumes reading. */
   goOn(): void {
     while (this.#owed > 0 && this.#to.reads()) {
       this.#owed--;
@@ -134,7 +136,7 @@ export class Lane {
     place.parcel = null;
   }
 
-  /** A random frame, if there are too many. */
+  /** Drops a random frame if too many are queued. */
   #evict(): void {
     const { chance, counts, settings } = this.#network;
     if (this.#underWay.length + this.#arrived.length <= settings.linkFramesMax) return;

@@ -5,7 +5,7 @@ import type { Process } from '../process.ts';
 import type { End } from './connection.ts';
 import type { SimNet } from './net.ts';
 
-/** The links of a made-up node: the real ones, over made-up connections. No secret is ever set. */
+/** The real peer links, running over simulated connections. They never use a secret. */
 export class SimLinks extends Links {
   readonly #of: LinksOf & { readonly process: Process };
 
@@ -20,7 +20,9 @@ export class SimLinks extends Links {
     this.#of = of;
   }
 
-  /** Takes a connection that a peer opened; false: it is closed at once. */
+  /**
+   * Accepts an inbound peer connection. If it returns false, the connection is closed immediately.
+   */
   open(end: End): boolean {
     if (!this.isRunning || this.isFull) return false;
     const events = this.inboundEvents('a peer');
@@ -47,14 +49,14 @@ function linkOver(
       get unsentBytes() {
         return end.unsentBytes;
       },
-      // What comes before the link is up must not be lost.
+      // Handshake messages must not be lost.
       send: (bytes) => (link.peer === null ? end.send(bytes) : end.sendFrame(bytes)),
-      // Not sent: whether the answer would come is looked up, which costs nothing.
+      // To save work, check whether a pong would arrive instead of sending a ping.
       ping: () => {
         if (end.answersSigns()) link.sign();
       },
       close: (code, reason) => {
-        // Nothing alters frames on the way: what does not decode was encoded wrongly.
+        // The network never alters frames, so a decoding error indicates an encoder bug.
         assert(code !== closeCodes.badFrame, `frames decode: ${reason}`);
         end.close(code, reason);
       },

@@ -5,24 +5,27 @@ import { clientsWay, type NativeTap, Network } from './network.ts';
 
 export type Listener = {
   readonly process: Process;
-  /** Takes the connection, with events set; false: it is refused. */
+  /** Sets the event handlers and accepts the connection, or returns false to refuse it. */
   readonly accept: (end: End) => boolean;
 };
 
-/** All connections between made-up machines, and who listens where. */
+/** All connections and listeners of the simulated machines. */
 export class SimNet extends Network {
-  /** Who hears what clients ask and are answered; `null`: nobody. */
+  /** An optional observer of native client requests and replies. */
   tap: NativeTap | null = null;
   readonly #listeners = new Map<string, Listener>();
   readonly #addresses = new Map<Process, string>();
   readonly #ends = new Map<Process, Set<End>>();
-  /** Machines without power, and the ends that were there when it went. */
+  /** Machines without power, with the endpoints that they had when it was cut. */
   readonly #silent = new Map<string, readonly End[]>();
-  /** Processes that nobody can reach, and that reach nobody, until then. */
+  /** Isolated processes, with the time at which the isolation ends. */
   readonly #cutOff = new Map<Process, number>();
   #names = 0;
 
-  /** This process is at that address from now on: the machine is up. What it had before is unknown to it. */
+  /**
+   * Binds a process to an address, which means that the machine is up. Connections from before a
+   * power cut are reset.
+   */
   isAt(process: Process, address: string): void {
     this.#addresses.set(process, address);
     const before = this.#silent.get(address) ?? [];
@@ -33,7 +36,7 @@ export class SimNet extends Network {
     }
   }
 
-  /** False: a process that lives listens there. */
+  /** Returns false if a live process already listens on the address. */
   listen(address: string, listener: Listener): boolean {
     const { process } = this.#listeners.get(address) ?? {};
     if (process !== undefined && process.state !== 'ended') return false;
@@ -46,7 +49,7 @@ export class SimNet extends Network {
     if (this.#listeners.get(address) === listener) this.#listeners.delete(address);
   }
 
-  /** Begins a connection. Nothing more is heard of it when the other machine is silent. */
+  /** Opens a connection. If the remote machine has no power, there is no response. */
   call(process: Process, to: string, kind: WireKind): End {
     this.counts.dials++;
     const end = this.#end(process, kind, this.#addresses.get(process) ?? clientsWay, to);
@@ -56,9 +59,9 @@ export class SimNet extends Network {
   }
 
   /**
-   * Its connections are gone. `reset`: it was killed, and its kernel says so to the other ends, if that
-   * can arrive; what they send later is answered with a reset too. `silence`: its machine lost power,
-   * and nobody hears anything until time-outs, or until a process is at its address again.
+   * Closes the connections of a process. With `reset`, it was killed: its kernel resets each
+   * reachable peer and answers later data with resets. With `silence`, the machine lost power:
+   * peers notice nothing until they time out or a process binds the address again.
    */
   processEnded(process: Process, how: 'reset' | 'silence'): void {
     const address = this.#addresses.get(process);
@@ -73,16 +76,17 @@ export class SimNet extends Network {
     if (address !== undefined) {
       this.#silent.set(address, [...(this.#silent.get(address) ?? []), ...ends]);
     }
-    // The kernel at the other end tries a quiet connection twice, and gives it up.
+    // The remote kernel drops an idle connection after two keep-alive probes.
     this.world.after(2 * limits.keepAliveMs, () => {
       for (const end of ends) if (end.kind !== 'peer') end.other?.cutFromOutside('no sign of life');
     });
   }
 
   /**
-   * The links between two nodes close. With one side only that one hears of it; the other believes in
-   * them until the answer to what it sends is a reset. By chance even that does not come, as behind a
-   * firewall that forgot the connection: then it takes the silence through all signs of life.
+   * Resets the connections between two nodes. With a single `side`, only that node notices, and the
+   * other finds out when its next send triggers a reset. Sometimes even that reset is missing, as
+   * behind a firewall that dropped the connection, and the node must wait for its heartbeats to
+   * time out.
    */
   reset(a: string, b: string, side: 'both' | 'a' | 'b'): void {
     const [from, to] = side === 'b' ? [b, a] : [a, b];
@@ -98,12 +102,12 @@ export class SimNet extends Network {
     }
   }
 
-  /** All clients' connections of a node are cut; both ends hear of it. */
+  /** Resets all client connections of a node, at both ends. */
   resetClients(address: string): void {
     for (const end of this.#endsAt(address)) if (end.kind !== 'peer') this.#cut(end);
   }
 
-  /** Its connections close, as seen from both ends, and those that it opens wait until `forMs` have passed. */
+  /** Resets the connections of a process at both ends, and delays its new ones for `forMs`. */
   cutOff(process: Process, forMs: number): void {
     this.#cutOff.set(process, this.world.nowMs + forMs);
     for (const end of this.#endsOf(process)) this.#cut(end);

@@ -4,27 +4,33 @@ import { tallyOf } from '../tally.ts';
 import type { World } from '../world.ts';
 import type { Shape } from './shapes.ts';
 
-/** How a network behaves without any fault: drawn by the plan for a run, and changed in its course. */
+/**
+ * The baseline behaviour of the network. The plan draws it for each run and may change it during
+ * the run.
+ */
 export type NetSettings = {
-  /** Nothing arrives sooner. */
+  /** The minimum delay. */
   readonly delayMs: number;
-  /** Added to it: exponential, with this mean. */
+  /** The mean of an additional, exponentially distributed delay. */
   readonly delayMeanMs: number;
-  /** So many of a hundred take up to `tailMs` longer than that. */
+  /** The percentage of messages that take up to `tailMs` longer. */
   readonly tailPercent: number;
   readonly tailMs: number;
   /**
-   * Of a hundred frames between nodes. Clients' connections are streams: late or closed, never with a
-   * gap, a repeat or another order.
+   * Percentages of the frames between nodes. Client connections are streams: they may be delayed or
+   * closed, but never lose, duplicate or reorder data.
    */
   readonly lossPercent: number;
   readonly repeatPercent: number;
   readonly reorderPercent: number;
-  /** Frames on their way over one directed link. Beyond: a random one of them is evicted. */
+  /**
+   * The maximum number of frames in transit on one directed link. Beyond it, a random frame is
+   * evicted.
+   */
   readonly linkFramesMax: number;
 };
 
-/** A quick network without faults. */
+/** A fast network without faults. */
 export const calmSettings: NetSettings = {
   delayMs: 0.2,
   delayMeanMs: 0.3,
@@ -36,30 +42,29 @@ export const calmSettings: NetSettings = {
   linkFramesMax: 4096,
 };
 
-/** Hears what clients of the native protocol ask nodes, and what these answer, connection by connection. */
+/** Observes the requests and replies on each native client connection. */
 export type NativeTap = {
   readonly request: (connection: object, request: NativeRequest) => void;
   readonly reply: (connection: object, reply: NativeReply) => void;
   readonly closed: (connection: object) => void;
 };
 
-/** The way of everybody who has no address. */
+/** The pseudo-address of all processes that have no address. */
 export const clientsWay = 'workloads';
 
-/** Sent again by the kernel within this long, once it can arrive. */
+/** The kernel retransmits within this time once a route is open again. */
 const resendMs = 200;
 
-/** One direction between two machines: what is wrong with it, and what waits for it to be better. */
+/** One direction between two machines, with its faults and the data that they hold back. */
 export class Way {
   readonly #network: Network;
   readonly from: string;
   readonly to: string;
-  /** Nothing arrives. */
   blocked = false;
-  /** Frames between nodes that would arrive while it is blocked are lost; else they come late. */
+  /** If true, peer frames are lost while the route is blocked. Otherwise they are delayed. */
   drops = false;
   clogUntilMs = 0;
-  /** Of all messages that were sent this way. */
+  /** The total size of all messages sent on this route. */
   sentBytes = 0;
   #held: (() => void)[] = [];
 
@@ -69,18 +74,18 @@ export class Way {
     this.to = to;
   }
 
-  /** Something can arrive now. */
+  /** True if the route is neither blocked nor clogged. */
   get open(): boolean {
     return !this.blocked && this.clogUntilMs <= this.#network.world.nowMs;
   }
 
-  /** The bandwidth of each connection on this way; `Infinity` if it is not limited. */
+  /** The bandwidth of each connection on this route, or `Infinity` if it is unlimited. */
   get bytesPerSecond(): number {
     const network = this.#network;
     return Math.min(network.bandwidthAt(this.from), network.bandwidthAt(this.to));
   }
 
-  /** What was held is sent again, in its order, after a moment. */
+  /** Opens the route and retransmits the held data in order, after a short delay. */
   unblock(): void {
     if (!this.blocked) return;
     this.blocked = false;
@@ -91,7 +96,10 @@ export class Way {
     for (const then of held) world.at(atMs, then);
   }
 
-  /** False: it cannot arrive now, and `again` is called when it may. */
+  /**
+   * Returns true if data can arrive now. Otherwise schedules `again` for when the route may be
+   * open.
+   */
   admits(again: () => void): boolean {
     const { world, counts } = this.#network;
     if (this.blocked) {
@@ -107,7 +115,7 @@ export class Way {
     return true;
   }
 
-  /** `then` happens at the other end, sooner or later: what is lost is sent again. */
+  /** Runs `then` at the remote end after a network delay, retrying while the route is closed. */
   carry(then: () => void, lateMs = 0): void {
     const arrive = (): void => {
       if (this.admits(arrive)) then();
@@ -117,29 +125,29 @@ export class Way {
 }
 
 /**
- * The ways between made-up machines, and what is wrong with them. Faults have a direction and name machines by their
- * addresses; a process that was never given an address goes by `clientsWay`.
+ * The routes between simulated machines, and their faults. Faults are directional and identify
+ * machines by address. A process without an address uses `clientsAddress`.
  */
 export class Network {
   readonly world: World;
   readonly chance: Prng;
   settings: NetSettings = calmSettings;
-  /** What happened so far; frames are those between nodes. */
+  /** Coverage counters. Frames are those between nodes. */
   readonly counts = tallyOf([
     'sent',
     'delivered',
     'lost',
     'repeated',
     'reordered',
-    /** From a link with too many. */
+    /** Frames evicted from an overfull link. */
     'evicted',
-    /** Arrivals that a blocked way threw away, or kept until it is open again. */
+    /** Arrivals that a blocked route dropped or held back. */
     'blocked',
-    /** Arrivals that waited for the end of a clog. */
+    /** Arrivals delayed by a clog. */
     'clogged',
-    /** Connections cut, each counted once. */
+    /** Connection resets, each counted once. */
     'resets',
-    /** Attempts to open a connection, and those that nobody listened to. */
+    /** Connection attempts, and those that were refused. */
     'dials',
     'refusedDials',
   ]);
@@ -151,12 +159,12 @@ export class Network {
     this.chance = world.chance('net');
   }
 
-  /** Whether it happens this time; `percent` may have two decimals. */
+  /** Returns true with the given probability. `percent` may have two decimals. */
   hits(percent: number): boolean {
     return percent > 0 && this.chance.below(10_000) < percent * 100;
   }
 
-  /** A delay, drawn. */
+  /** Draws a message delay. */
   delayMs(): number {
     const { delayMs, delayMeanMs, tailPercent } = this.settings;
     let ms = delayMs;
@@ -165,7 +173,7 @@ export class Network {
     return ms;
   }
 
-  /** How much longer one takes that takes long. */
+  /** Draws the additional delay of a slow message. */
   tailMs(): number {
     const { tailMs } = this.settings;
     return tailMs >= 1 ? this.chance.below(Math.floor(tailMs)) + 1 : 0;
@@ -182,8 +190,8 @@ export class Network {
   }
 
   /**
-   * Nothing arrives at `to` from `from`. What a stream carries, hellos of links included, comes after
-   * healing; frames between nodes are lost while one such fault lasts, or come after it, by chance.
+   * Blocks traffic from `from` to `to`. Stream data, including peer handshakes, arrives after
+   * healing. Peer frames are either all lost or all delayed, chosen at random for each block.
    */
   block(from: string, to: string): void {
     const way = this.way(from, to);
@@ -192,7 +200,7 @@ export class Network {
     way.drops = this.chance.below(2) === 0;
   }
 
-  /** Blocks all of these; returns what opens them again. */
+  /** Blocks all directions in `shape`, and returns a function that unblocks them. */
   cut(shape: Shape): () => void {
     for (const [from, to] of shape) this.block(from, to);
     return () => {
@@ -210,13 +218,13 @@ export class Network {
     return this.#bandwidths.get(address) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Opens every way and lifts bandwidth limits; clogs end when they end. */
+  /** Unblocks every route and lifts bandwidth limits. Clogs still run their course. */
   healAll(): void {
     this.#bandwidths.clear();
     for (const way of this.#ways.values()) way.unblock();
   }
 
-  /** What would arrive on that way within `forMs` waits until then. */
+  /** Delays all arrivals on the route until `forMs` has passed. */
   clog(from: string, to: string, forMs: number): void {
     const way = this.way(from, to);
     way.clogUntilMs = Math.max(way.clogUntilMs, this.world.nowMs + forMs);

@@ -1,27 +1,27 @@
 import { prng } from '../../base/index.ts';
 
-/** What a partition blocks: directions, by addresses. */
+/** The directions that a partition blocks, as address pairs. */
 export type Shape = readonly (readonly [from: string, to: string])[];
 
-/** Which directions between two sides are blocked: both, or only what leads to the first side or from it. */
+/** The directions blocked between two sides: both, only into the first side, or only out of it. */
 export type Direction = 'both' | 'in' | 'out';
 
-/** Whether two of so many still see each other, by their places in a list; `i` is before `j`. */
+/** Returns true if the nodes at positions `i` and `j` (`i < j`) of `count` nodes stay connected. */
 type Pattern = (i: number, j: number, count: number) => boolean;
 
 export const patterns = {
-  /** One alone. */
+  /** The first node is isolated. */
   isolation: (i) => i > 0,
   halves: (i, j, count) => i < count >> 1 === j < count >> 1,
-  /** Two halves that see each other only through the first of the list. */
+  /** Two halves that are connected only through the first node. */
   bridge: (i, j, count) => i === 0 || i <= count >> 1 === j <= count >> 1,
-  /** Each sees only its neighbours in the list. */
+  /** Each node reaches only its neighbours in the list. */
   chain: (i, j) => j - i === 1,
-  /** Each sees a majority, and no two the same: neighbours in a ring. */
+  /** Each node reaches a different majority: its neighbours in a ring. */
   ring: (i, j, count) => Math.min(j - i, count - (j - i)) <= Math.ceil((count >> 1) / 2),
 } as const satisfies Readonly<Record<string, Pattern>>;
 
-/** Nothing between pairs that do not see each other. */
+/** Blocks every pair that the pattern does not connect. */
 export const shaped = (
   addresses: readonly string[],
   sees: Pattern,
@@ -35,7 +35,7 @@ export const shaped = (
     }),
   );
 
-/** Nothing between those in `side` and the others. */
+/** Blocks traffic between `side` and the other addresses. */
 export function split(
   addresses: readonly string[],
   side: readonly string[],
@@ -46,7 +46,9 @@ export function split(
   return shaped([...side, ...others], (i, j) => i < count === j < count, direction);
 }
 
-/** A shape of any kind over `addresses`, the same for the same `choice`; `first` is in the middle of it. */
+/**
+ * Draws a partition of `addresses`, centred on `first`. The same `choice` gives the same partition.
+ */
 export function shapeOf(addresses: readonly string[], choice: number, first: string): Shape {
   const { below } = prng(choice);
   const direction = (['both', 'both', 'in', 'out'] as const)[below(4)];
@@ -59,7 +61,7 @@ export function shapeOf(addresses: readonly string[], choice: number, first: str
     const side = order.slice(0, 1 + below(Math.max(1, order.length - 1)));
     return split(order, side, direction);
   }
-  // Of three, each sees all in a ring: a shape that cuts is wanted.
+  // A ring of three nodes is fully connected, so use a chain instead.
   return shaped(
     order,
     kind === patterns.ring && order.length < 4 ? patterns.chain : kind,
