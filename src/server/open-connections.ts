@@ -2,19 +2,20 @@ import { plainAddress } from '../base/index.ts';
 import type { ConnectionReport } from '../protocol/client/index.ts';
 import type { ClientConnection } from './client-connection.ts';
 
-/** A connection that a port holds for a client, whatever has been said on it. */
+/** An open client connection on a listener, in any protocol or state. */
 export type OpenConnection = {
   readonly report: ConnectionReport;
-  /** `null`: it has not said who it is. */
+  /** `null` until the client has identified itself. */
   readonly client: ClientConnection | null;
-  /** At once: whoever does not read would not hear a reason either. */
+  /**
+   * Closes immediately without a reason, which a client that is not reading would never receive.
+   */
   readonly cut: () => void;
 };
 
-/** Where clients come in. */
+/** A listener that can enumerate its client connections. */
 export type ClientPort = { readonly open: () => Iterable<OpenConnection> };
 
-/** All but that of `asker`. */
 const othersThan = (asker: ClientConnection, ports: Iterable<ClientPort>): OpenConnection[] =>
   [...ports].flatMap((port) => [...port.open()].filter(({ client }) => client !== asker));
 
@@ -23,7 +24,10 @@ export const reportsFor = (
   ports: Iterable<ClientPort>,
 ): ConnectionReport[] => othersThan(asker, ports).map(({ report }) => report);
 
-/** Closes those from `address`, or the one from its `port`, but not that of `asker`. Returns what was closed. */
+/**
+ * Closes the connections from `address`, or only the one from `port` if given, and returns their
+ * reports. The requester's own connection is never closed.
+ */
 export function disconnect(
   asker: ClientConnection,
   ports: Iterable<ClientPort>,

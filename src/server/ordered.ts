@@ -1,14 +1,14 @@
 import { assert } from '../base/index.ts';
 
-/** A place in the order, taken by a request whose answer is not there yet. */
+/** A request's position in the response order. `answer` is `null` until the response is ready. */
 export type Place<A> = { answer: A | null };
 
 /**
- * Lets answers out in the order of their requests. doozerd answers REV, SELF, ACCESS and every
- * refused argument at once and in order; since our REV waits for a read barrier, what comes after
- * it on the same connection waits behind it.
+ * Releases responses in request order. The original doozerd responds to REV, SELF, ACCESS and
+ * invalid arguments immediately and in order. Here REV waits for a read barrier, so later responses
+ * of these kinds on the same connection must queue behind it.
  *
- * What waits here is bounded by its owner, who counts every place among the requests in flight.
+ * The owner bounds the queue by counting each slot as a request in flight.
  */
 export class Ordered<A> {
   readonly #release: (answer: A) => void;
@@ -19,19 +19,19 @@ export class Ordered<A> {
     this.#release = release;
   }
 
-  /** Nobody waits: an answer given now may leave at once. */
+  /** True if nothing is queued, so a new response can be sent immediately. */
   get empty(): boolean {
     return this.#first === this.#places.length;
   }
 
-  /** Takes the next place. `answer`: what is known already. */
+  /** Reserves the next slot. Pass the response if it is already known. */
   take(answer: A | null): Place<A> {
     const place = { answer };
     this.#places.push(place);
     return place;
   }
 
-  /** Fills a place and lets out everything up to the next one that is still open. */
+  /** Fills a slot and releases all responses up to the next unfilled one. */
   fill(place: Place<A>, answer: A): void {
     assert(place.answer === null, 'a place in the order is filled once');
     place.answer = answer;

@@ -4,7 +4,7 @@ import type { ClientConnection } from './client-connection.ts';
 import { type About, homeReply, reportOf } from './native-answers.ts';
 import { type ClientPort, disconnect, reportsFor } from './open-connections.ts';
 
-/** What is asked of this very node, and answered at once. */
+/** A request about this node itself, which is served synchronously. */
 export type OwnRequest = Extract<
   NativeRequest,
   { readonly kind: 'status' | 'health' | 'logLevel' | 'home' | 'connections' | 'disconnect' }
@@ -13,11 +13,11 @@ export type OwnRequest = Extract<
 export type NodeParts = {
   readonly about: About;
   readonly health: () => NodeHealth;
-  /** Where clients come in. */
+  /** The listeners that accept clients. */
   readonly ports: Iterable<ClientPort>;
 };
 
-/** The right that it takes. */
+/** Returns the permission that the request needs. */
 export function rightTo(request: OwnRequest): 'know' | 'read' | 'operate' {
   if (request.kind === 'status') return 'know';
   const onlyReads =

@@ -24,7 +24,10 @@ import type { Abandonable, Answerer, ClientConnection } from './client-connectio
 import { lackingForNames } from './names.ts';
 import { denied } from './scope.ts';
 
-/** A client's revision as ours: below 1 counts as 1; beyond what can be counted is for ever ahead. */
+/**
+ * Clamps a revision from a client to the range 1 to `Number.MAX_SAFE_INTEGER`. The maximum is in
+ * effect always in the future.
+ */
 export const revisionAsked = (rev: number): Revision =>
   revision(Math.min(Math.max(Math.trunc(rev), 1), Number.MAX_SAFE_INTEGER));
 
@@ -34,7 +37,7 @@ export const compacted = (asked: number, oldest: Revision): ClusterError =>
     `Cannot read revision ${asked}: the oldest this node remembers is ${oldest}`,
   );
 
-/** Whether a read at `rev` is one of the latest state. */
+/** Returns true if a read at `rev` reads the latest state. */
 export const isLatest = (node: ClientNode, rev: number | null): boolean =>
   rev === null || rev === node.view().revision;
 
@@ -50,7 +53,7 @@ export const tooManyWaits = ({ limits, waits }: Answerer<unknown>['client']): Cl
       : `Cannot wait: this node has ${limits.watchersMax} watches, the most that its memory allows; use another node or fewer watches`,
   );
 
-/** Puts `command` into the log and answers when its outcome is known. */
+/** Proposes `command` and responds once its outcome is known. */
 export function propose<R>(
   answerer: Answerer<R>,
   request: R,
@@ -87,10 +90,10 @@ function submit(
 }
 
 /**
- * Answers with the state at `rev`: local, and waiting for it if it lies ahead. `null`: the newest
- * state, behind a read barrier.
+ * Responds with the local state at `rev`, waiting for that revision if necessary. If `rev` is
+ * `null`, responds with the latest state after a read barrier.
  *
- * @returns the wait for a revision that lies ahead, or `null` when there is none to give up.
+ * @returns The wait for a future revision, or `null` if there is nothing to cancel.
  */
 export function look<R>(answerer: Answerer<R>, request: R, rev: number | null): Abandonable | null {
   const { client } = answerer;
@@ -116,11 +119,12 @@ export function look<R>(answerer: Answerer<R>, request: R, rev: number | null): 
 }
 
 /**
- * Answers from the newest state this node has, as soon as that holds revision `least`; without a barrier,
- * so it may be old, but a client that hands back what it has seen never goes backwards. Unlike a doozer client's
- * future rev it has an end: `limits.requestTimeoutMs`.
+ * Responds with this node's latest state as soon as it has reached revision `least`. There is no
+ * read barrier, so the state may be stale, but a client that passes its last seen revision gets
+ * monotonic reads. Unlike a read at a future revision, this times out after
+ * `limits.requestTimeoutMs`.
  *
- * @returns the wait for a revision that lies ahead, or `null` when there is none to give up.
+ * @returns The wait for a future revision, or `null` if there is nothing to cancel.
  */
 export function lookAtLeast<R>(
   answerer: Answerer<R>,
@@ -138,7 +142,7 @@ export function lookAtLeast<R>(
     const answer = () => wait.guard(() => wait.ready(node.view()));
     const waiter: ViewWaiter & ErrorBoundary = {
       ready: answer,
-      // A snapshot jumped over it: what is here now is newer.
+      // A snapshot skipped over the revision, so the current state is newer.
       failed: (error) => (error.code === 'ERR_COMPACTED' ? answer() : wait.failed(error)),
       threw: (error) => wait.threw(error),
     };
@@ -159,10 +163,10 @@ const tooLate = (node: ClientNode, least: number): ClusterError =>
   );
 
 /**
- * Answers with the first event at or after `rev` that matches. As doozer's WAIT: only what can be read is waited for,
- * though more events are known.
+ * Responds with the first matching event at or after `rev`. As with the legacy WAIT, `rev` must
+ * still be readable, even though older events may be retained.
  *
- * @returns the wait, if there is one.
+ * @returns The wait, or `null` if the request has already completed.
  */
 export function awaitEvent<R>(
   answerer: Answerer<R>,
@@ -213,7 +217,10 @@ export function awaitEvent<R>(
   });
 }
 
-/** Searches the history for the first match. `none`: there is none up to the latest revision. */
+/**
+ * Searches the history for the first match. Returns `none` if there is no match up to the latest
+ * revision.
+ */
 function* scanPast(node: ClientNode, glob: Glob, from: Revision): Scan<PastEvent> {
   for (let next = from; ; ) {
     const past = node.pastEvent(glob, next, limits.catchUpRevisions);
@@ -225,11 +232,14 @@ function* scanPast(node: ClientNode, glob: Glob, from: Revision): Scan<PastEvent
   }
 }
 
-/** A request that the node answers or fails within a bounded time: a proposal, or a read behind a barrier. */
+/**
+ * A request that the node completes or fails within a bounded time: a proposal, or a read behind a
+ * barrier.
+ */
 export class Pending<R> implements ProposalWaiter, ViewWaiter {
   readonly #answerer: Answerer<R>;
   readonly #request: R;
-  /** What an exception leaves of the outcome: a proposal may be in the log by then. */
+  /** The effect to report after an exception. A proposal may already be in the log by then. */
   readonly #effect: Effect;
   #isOver = false;
 
@@ -260,7 +270,10 @@ export class Pending<R> implements ProposalWaiter, ViewWaiter {
     this.finish(() => this.#answerer.refuse(this.#request, error));
   }
 
-  /** Ends the request with a response that `respond` sends. */
+  /**
+   * Completes the request and calls `respond`, unless the request has already ended or the client
+   * is gone.
+   */
   finish(respond: () => void): void {
     try {
       if (this.#end()) respond();
@@ -283,7 +296,7 @@ export class Pending<R> implements ProposalWaiter, ViewWaiter {
   }
 }
 
-/** A request that may wait for ever, so it counts among the waits of its connection. */
+/** A request that may wait indefinitely, and so counts towards the connection's limit on waits. */
 class Wait<R> implements ViewWaiter, Abandonable {
   readonly #answerer: Answerer<R>;
   readonly #request: R;
@@ -295,7 +308,10 @@ class Wait<R> implements ViewWaiter, Abandonable {
     this.#request = request;
   }
 
-  /** @param begin  may answer before it returns. What it returns is called when the wait is over. */
+  /**
+   * @param begin Starts the wait and may respond before it returns. The function that it returns is
+   * called when the wait ends.
+   */
   start(begin: (wait: this) => Cancel): Abandonable | null {
     const { client } = this.#answerer;
     if (!client.hold(this)) {
@@ -339,7 +355,7 @@ class Wait<R> implements ViewWaiter, Abandonable {
     this.#end();
   }
 
-  /** False: it was over already. */
+  /** Returns false if the wait had already ended. */
   #end(): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;

@@ -4,13 +4,14 @@ import type { Clock, Timer } from '../ports/index.ts';
 import type { WatchStream } from './watch-stream.ts';
 
 /**
- * Tells quiet watches how far they have come, so that a client whose files nobody touches can go on from
- * there, and not from where it began, which history may have forgotten. Runs while there are watches.
+ * Sends progress notifications to idle watches. A client can then resume from a recent revision
+ * instead of its starting revision, which may have been compacted. The timer runs only while there
+ * are watches.
  */
 export class ProgressNotifier {
   readonly #clock: Clock;
   readonly #node: ClientNode;
-  /** The session's, by tag. */
+  /** The session's watches, by tag. */
   readonly #watches: ReadonlyMap<number, WatchStream>;
   #timer: Timer | null = null;
   #looks = 0;
@@ -21,7 +22,7 @@ export class ProgressNotifier {
     this.#watches = watches;
   }
 
-  /** There is a watch. */
+  /** Starts the timer unless it is running. Call this after adding a watch. */
   begin(): void {
     this.#timer ??= this.#clock.after(limits.progressMarkMs, () => this.#look());
   }

@@ -14,12 +14,12 @@ export type ReadContext = {
   readonly isLate: () => boolean;
 };
 
-/** What a protocol does with a read request `R` whose outcome is `A`. */
+/** The protocol-specific handling of a read request `R` with the outcome `A`. */
 export type ReadHandler<R, A> = {
   /** Returns why the client may not make this request now, or `null`. */
   readonly check: (request: R) => ClusterError | null;
   readonly scan: (request: R, context: ReadContext) => Scan<A>;
-  /** `null`: the request is not a page of a listing. */
+  /** Returns `null` if the request is not a page of a listing. */
   readonly pageOf: (request: R, outcome: A) => PageOfListing | null;
   readonly respond: (request: R, outcome: A) => void;
 };
@@ -41,8 +41,9 @@ export type ReadQueueParts<R, A> = {
 };
 
 /**
- * The reads of one connection that are past their barrier. They run in the connection's lane, and count as
- * requests in flight, which bounds their number. The connection is still read meanwhile, so pings are answered.
+ * The reads of one connection that have passed their barrier. They run in the connection's lane and
+ * count as requests in flight, which bounds their number. The connection is still read meanwhile,
+ * so pings get a response.
  */
 export class ReadQueue<R, A> {
   readonly #parts: ReadQueueParts<R, A>;
@@ -57,7 +58,9 @@ export class ReadQueue<R, A> {
     return this.#running.size === 0;
   }
 
-  /** @param rev  a readable revision, or `null` for whichever is the latest when the read starts. */
+  /**
+   * @param rev A readable revision, or `null` for the latest revision at the time the read starts.
+   */
   add(request: R, rev: number | null): void {
     const read = new Read(this.#parts, request, rev, (done) => this.#remove(done));
     if (this.#running.size < this.#parts.concurrency) this.#start(read);
@@ -86,7 +89,7 @@ export class ReadQueue<R, A> {
     if (next === undefined) return;
     this.#waiting.delete(next);
     this.#running.add(next);
-    // Never at once: its response must follow that of `read`.
+    // Enqueue rather than start, because its response must follow that of `read`.
     lane.enqueue(next);
   }
 }
@@ -169,14 +172,14 @@ class Read<R, A> implements Task {
     if (why !== null) return why;
     const view = this.#revision === null ? node.view() : node.viewAt(this.#revision);
     if (typeof view === 'string' && this.#wantsLatest) {
-      // A snapshot or the memory limit dropped the pin. Any later state answers this read as well.
+      // A snapshot or the memory limit dropped the pin. Any later state also satisfies this read.
       this.#stopScan();
       this.#revision = null;
       this.#isPinned = false;
       return this.#resume();
     }
     if (typeof view === 'string') return compacted(this.#revision ?? 0, node.oldestRevision());
-    // Before the first write there is no revision to come back to.
+    // Before the first write there is no revision to pin.
     if (view.revision > 0) this.#revision ??= view.revision;
     if (this.#scan !== null && scope === this.#scope) return this.#scan;
     this.#stopScan();
@@ -192,7 +195,8 @@ class Read<R, A> implements Task {
     const page = handler.pageOf(this.request, outcome);
     if (page?.isFirst === true && !page.isLast) node.pin(page.revision, 'begin');
     this.end();
-    // After `end`, or a listing that began on another node would be released with this read's own pin.
+    // This must follow `end`; otherwise releasing this read's pin would also release a listing that
+    // started on another node.
     if (page?.isFirst === false) node.pin(page.revision, page.isLast ? 'end' : 'continue');
     handler.respond(this.request, outcome);
   }

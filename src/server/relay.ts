@@ -11,12 +11,15 @@ import { denied } from './scope.ts';
 type RelayRequest = Extract<NativeRequest, { readonly kind: 'relay' }>;
 
 export type RelayParts = {
-  /** See `Access`. */
+  /** See `Authenticator.refusalTo`. */
   readonly refusalTo: (author: Author | null, command: Command) => ClusterError | null;
   readonly sink: { readonly answer: (reply: NativeReply, pinBytes: number) => void };
 };
 
-/** Does what a client asked of a replica. There it showed its secret; what its name may do is judged here. */
+/**
+ * Proposes a write that a replica relays for its client. The replica authenticated the client; this
+ * node checks the account's permissions.
+ */
 export function relay(
   answerer: Answerer<NativeRequest>,
   request: RelayRequest,
@@ -49,8 +52,9 @@ export function relay(
 const commandBytesMax = limits.frameBytesMax / 2;
 
 /**
- * Repeats the checks of the replica, since any client with full access can send this request. The command decoder and
- * the tree accept more characters in a path than the snapshot decoder, so such a file would prevent every restart.
+ * Repeats the replica's checks, since any client with full access can send this request. The
+ * command decoder and the tree accept more characters in a path than the snapshot decoder, so such
+ * a file would prevent every restart.
  */
 export function checkRelayed(command: Command, bytes: number): ClusterError | null {
   if (bytes > commandBytesMax) {

@@ -4,17 +4,21 @@ import type { Clock } from '../ports/index.ts';
 export type RequestQueueParts<R> = {
   readonly clock: Pick<Clock, 'now' | 'soon'>;
   readonly handle: (request: R) => void;
-  /** False: the session has enough to do, or the client does not read its answers. */
+  /**
+   * Returns false while the session is at its request limit or the client is not reading its
+   * responses.
+   */
   readonly mayTake: () => boolean;
-  /** Stops reading the connection, and goes on; in turns. */
+  /** Pause and resume reading from the connection. Calls to the two alternate. */
   readonly pause: () => void;
   readonly resume: () => void;
 };
 
 /**
- * Requests of a connection, taken in order as long as the session wants more. What was read already waits here, at
- * most one chunk of it, since from then on nothing is read. After `limits.requestSliceMs` of handling requests the
- * queue pauses for one iteration of the event loop, so that a large batch does not delay other connections.
+ * Passes a connection's requests to its session in order, with backpressure. While the session is
+ * full, the connection is paused, so at most one chunk of requests is queued. After
+ * `limits.requestSliceMs` of handling requests the queue yields for one event loop iteration, so
+ * that a large batch does not delay other connections.
  */
 export class RequestQueue<R> {
   readonly #parts: RequestQueueParts<R>;
@@ -35,12 +39,11 @@ export class RequestQueue<R> {
     return this.#closed;
   }
 
-  /** Nothing that was read waits. */
   get isEmpty(): boolean {
     return this.#first === this.#waiting.length;
   }
 
-  /** Takes what one read brought. */
+  /** Enqueues the requests from one read of the connection. */
   offer(requests: readonly R[]): void {
     if (this.#closed) return;
     const { isEmpty } = this;
@@ -50,7 +53,10 @@ export class RequestQueue<R> {
     this.#work();
   }
 
-  /** There may be room again. Goes on in a turn of its own: the caller is in the middle of an answer. */
+  /**
+   * Continues if there is capacity again. This runs in a microtask, because the caller is in the
+   * middle of sending a response.
+   */
   goOn(): void {
     if (!this.#paused || this.#scheduled || this.#closed) return;
     this.#scheduled = true;
@@ -60,7 +66,7 @@ export class RequestQueue<R> {
     });
   }
 
-  /** Takes nothing more. */
+  /** Discards queued requests and ignores further ones. */
   close(): void {
     this.#closed = true;
     this.#waiting = [];
@@ -82,7 +88,8 @@ export class RequestQueue<R> {
       this.#spentMs = clock.now() - startMs;
     }
     if (this.#closed) return;
-    // Also with nothing left: while there is no room the next chunk stays in the kernel.
+    // Pause even if the queue is empty, so that the next chunk stays in the kernel until there is
+    // capacity.
     const wait = !this.#parts.mayTake() || this.#first < this.#waiting.length;
     if (wait === this.#paused) return;
     this.#paused = wait;

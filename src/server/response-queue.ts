@@ -1,7 +1,7 @@
 import { appended, assert, limits } from '../base/index.ts';
 import type { Wire } from './connections.ts';
 
-/** What all clients together do not read, in bytes. */
+/** The shared limit on response bytes that clients have not read yet. */
 export class Unsent {
   readonly bytesMax: number;
   bytes = 0;
@@ -11,43 +11,49 @@ export class Unsent {
   }
 }
 
-/** Its reactions are microtasks without the context that `queueMicrotask` makes for each. */
+/** Schedules microtasks without the async context that `queueMicrotask` creates for each call. */
 const settled = Promise.resolve();
 
 export type ResponseQueueParts<A> = {
   readonly wire: Wire;
   /**
-   * Writes answers from the `first` on, each whole and in as few writes as can be, until `room`
-   * bytes are passed or none is left. Returns how many it wrote: one or more.
+   * Writes whole responses from index `first` on, in as few writes as possible, until `room` bytes
+   * are exceeded or none are left. Returns how many it wrote, which must be at least one.
    */
   readonly write: (answers: readonly A[], first: number, room: number) => number;
-  /** Encoded bytes that may wait in the wire, and half of what may wait in all. */
+  /**
+   * The limit on encoded bytes in the transport's buffer. The connection may retain twice this in
+   * total.
+   */
   readonly unsentBytesMax: number;
-  /** What all connections together hold. */
+  /** The budget shared by all connections. */
   readonly all: Unsent;
-  /** The client has read; there is room again. */
+  /** Called when the client has read enough for the queue to accept more. */
   readonly drained: () => void;
-  /** The client does not read, and twice the bound is kept for it. */
+  /**
+   * Called when the client is not reading and its backlog, or the total of all clients, exceeds
+   * twice the limit.
+   */
   readonly overrun: () => void;
-  /** Writing threw, so responses may be missing. The queue is closed. */
+  /** Called if a write throws. Responses may have been lost, and the queue is closed. */
   readonly threw: (error: unknown) => void;
 };
 
 /**
- * Answers of a connection: what one turn of the event loop answers leaves together.
+ * Queues a connection's responses and sends those of one event loop iteration together.
  *
- * They wait here as values and become bytes only when the wire has room for them. So a client
- * that asks for much and reads slowly costs the answers' bytes once, in the tree, and
- * `unsentBytesMax` of them a second time.
+ * Responses are encoded only when the transport has space for them. Until then they share their
+ * data with the tree, so a client that requests a lot and reads slowly costs only about
+ * `unsentBytesMax` of extra memory.
  */
 export class ResponseQueue<A> {
   readonly #parts: ResponseQueueParts<A>;
   #answers: A[] | null = null;
-  /** Bytes that each waiting answer alone keeps in memory. */
+  /** For each queued response, the bytes that only it retains. */
   #pins: number[] | null = null;
   #pinned = 0;
   #first = 0;
-  /** What it counts for in the sum of all. */
+  /** This queue's current share of the shared budget. */
   #counted = 0;
   #scheduled = false;
   #stuck = false;
@@ -57,7 +63,7 @@ export class ResponseQueue<A> {
     this.#parts = parts;
   }
 
-  /** The wire has room again. */
+  /** Call when the transport's buffer has drained. */
   drained(): void {
     this.#count();
     this.#flush();
@@ -65,8 +71,8 @@ export class ResponseQueue<A> {
   }
 
   /**
-   * `pinBytes`: what this answer alone keeps in memory. A file that was read is the tree's anyway;
-   * an event that history forgets meanwhile would live on only here.
+   * Queues a response. `pinBytes` is the memory that only this response may retain: the tree holds
+   * a file's value anyway, but an event may be evicted from the history while it is queued.
    */
   put(answer: A, pinBytes: number): void {
     if (this.#closed) return;
@@ -77,7 +83,8 @@ export class ResponseQueue<A> {
       this.#checkOverrun();
     } else if (!this.#scheduled) {
       this.#scheduled = true;
-      // A microtask: after everything this turn answers, before the loop looks at another socket.
+      // A microtask runs after all responses of this iteration are queued, and before the event
+      // loop serves another socket.
       void settled.then(this.#turnEnds);
     }
   }
@@ -90,22 +97,22 @@ export class ResponseQueue<A> {
     return !this.#stuck && this.unsentBytes < this.#parts.unsentBytesMax;
   }
 
-  /** Answers that are not with the wire yet. */
+  /** The number of responses not yet passed to the transport. */
   get waiting(): number {
     return (this.#answers?.length ?? 0) - this.#first;
   }
 
-  /** Everything has left, as far as this process knows. */
+  /** True if neither this queue nor the transport has anything left to send. */
   get empty(): boolean {
     return this.waiting === 0 && this.#unsent === 0;
   }
 
-  /** What is kept for a client that has not read it yet. */
+  /** The bytes retained for the client until it reads them. */
   get unsentBytes(): number {
     return this.#pinned + this.#unsent;
   }
 
-  /** Nothing more leaves. */
+  /** Discards queued responses and ignores further ones. */
   close(): void {
     this.#closed = true;
     this.#forget();
@@ -122,7 +129,7 @@ export class ResponseQueue<A> {
     const hadRoom = this.room;
     this.#flush();
     if (this.#stuck) this.#checkOverrun();
-    // A wire that took everything at once reports no drain.
+    // A transport that accepted everything at once emits no drain event.
     else if (!hadRoom && !this.#closed && this.room) this.#parts.drained();
   };
 
@@ -147,19 +154,25 @@ export class ResponseQueue<A> {
       this.#first += count;
       this.#count();
     }
-    // Without room `drained` is due: only a full wire leaves none.
+    // Responses remain only if the transport is full, so a call to `drained` will follow.
     this.#stuck = this.waiting > 0;
     if (!this.#stuck) this.#forget();
   }
 
-  /** Its own bound, and what the others leave: an answer at least, where no `drained` would bring it back here. */
+  /**
+   * Returns the space left by this connection's limit and the shared budget. Unless the transport
+   * is full, one response is always allowed, because no drain event would trigger a retry.
+   */
   #roomForBytes(): number {
     const { all, wire, unsentBytesMax } = this.#parts;
     const least = wire.isFull ? 0 : 1;
     return Math.min(unsentBytesMax - this.#unsent, Math.max(all.bytesMax - all.bytes, least));
   }
 
-  /** Small remainders do not count: they are the wire's, and nobody says when they are gone. */
+  /**
+   * Updates the shared budget. A transport that is not full counts as zero, because no event
+   * reports when its remaining bytes are sent.
+   */
   #count(): void {
     const { all, wire } = this.#parts;
     const held = wire.isFull ? this.#pinned + this.#unsent : 0;

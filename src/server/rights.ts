@@ -3,22 +3,31 @@ import type { ClientNode, NodeHandle } from '../node/index.ts';
 import type { OldSecretUsers } from './old-secret-users.ts';
 import type { Scope } from './scope.ts';
 
-/** What those who showed one secret, or none, may do: shared by all their connections. */
+/**
+ * The permissions granted by one secret, or to anonymous clients. All connections with that secret
+ * share the object.
+ */
 export type Rights = {
-  /** As commands and leases name them. */
+  /** The client name recorded in commands and leases. */
   readonly name: string;
-  /** The node itself, for operators; `null`: they are none. */
+  /** The unrestricted node for operators, otherwise `null`. */
   readonly operator: NodeHandle | null;
-  /** The node as they may see and change it. */
+  /** The node, filtered by these permissions. */
   readonly node: ClientNode;
-  /** Where they may read and write now; `null`: everywhere. */
+  /** Returns the paths that are currently accessible, or `null` if access is unrestricted. */
   readonly scope: () => Scope | null;
-  /** Why nothing is done for them now; `null`: it is. */
+  /**
+   * Returns the error that all requests currently fail with, or `null` if the permissions are
+   * valid.
+   */
   readonly refusal: () => ClusterError | null;
-  /** Somebody who has them is connected; from there, or from where it was last. Absent: nobody asks. */
+  /**
+   * Records that a client is connected from `address`, which defaults to the last one. Absent if
+   * this is not tracked.
+   */
   readonly seen?: (address?: string) => void;
-  /** They come with a secret that another has replaced, and these are who shows it. */
+  /** Present only for an old secret during a rotation. Tracks the clients that still use it. */
   readonly oldUsers?: OldSecretUsers;
-  /** They last as long as this node runs. */
+  /** True if the permissions cannot change while this node runs. */
   readonly isFixed: boolean;
 };

@@ -17,28 +17,37 @@ import {
 import { coversWeights, isWeightPath } from '../services/index.ts';
 import type { Command, Operation, SeenLease } from '../tree/index.ts';
 
-/** What it takes to do what was refused; empty: nothing more is told. */
+/**
+ * Creates a permission error. `needed` names the missing permission; if it is empty, the message
+ * gives no detail.
+ */
 export const denied = (needed = ''): ClusterError =>
   new ClusterError('ERR_ACCESS_DENIED', `permission denied${needed && `: this needs ${needed}`}`);
 
 export const operatorNeeded = 'the read-write secret of the nodes';
 
-/** Files that may be read stand here, and nowhere else: at a path, or at all that begin with it. */
+/**
+ * A range that may contain readable files: the path `head` if `isExact`, otherwise all paths that
+ * start with `head`.
+ */
 export type Stretch = { readonly head: Path; readonly isExact: boolean };
 
 const isIn = (path: Path, folder: Path): boolean => path === folder || isBelow(path, folder);
 
-/** Of these only operators know, whatever the patterns say. */
+/** Only operators can see these directories, regardless of an account's globs. */
 export const hiddenFolders: readonly Path[] = [accessFolder, seenFolder];
 const isHidden = (path: Path): boolean => hiddenFolders.some((folder) => isIn(path, folder));
 
-/** Where a client that is no operator may read and write. Who may write somewhere may read there. */
+/**
+ * The paths that a client other than an operator may read and write. Write permission implies read
+ * permission.
+ */
 export class Scope {
   readonly #readable: readonly Glob[];
   readonly #writable: readonly Glob[];
-  /** Whose leases are there; `null`: everybody's. */
+  /** The account whose leases are visible, or `null` if all leases are. */
   readonly owner: string | null;
-  /** In walk order, none within another. */
+  /** The readable ranges in walk order. No range contains another. */
   readonly stretches: readonly Stretch[];
 
   constructor(read: readonly Glob[], write: readonly Glob[], owner: string | null) {
@@ -60,13 +69,16 @@ export class Scope {
     return this.#readable.some((glob) => glob.matches(path)) && !isHidden(path);
   }
 
-  /** Whether there may be something to read below `directory`. */
+  /** Returns true if a path below `directory` may be readable. */
   mayReadBelow(directory: Path): boolean {
     const text = directory === rootPath ? '/' : `${directory}/`;
     return this.#readable.some((glob) => glob.mayBegin(text)) && !isHidden(directory);
   }
 
-  /** Whether no name in `directory` is hidden, but for `/ctl` with nothing else in it than the hidden folders. */
+  /**
+   * Returns true if every name in `directory` is visible. The exception is `/ctl` in the root,
+   * which is invisible if it contains only hidden directories.
+   */
   readsAllIn(directory: Path): boolean {
     if (directory === controlFolder) return false;
     const text = directory === rootPath ? '/' : `${directory}/`;
@@ -79,19 +91,24 @@ export class Scope {
     return this.reads && (this.owner === null || this.owner === owner);
   }
 
-  /** The highest directory above `path` with nothing to read below it; `null`: there is none. */
+  /**
+   * Returns the highest directory above `path` with nothing readable below it, or `null` if there
+   * is none.
+   */
   hiddenAbove(path: Path): Path | null {
     const parent = parentOf(path);
     if (parent === null || this.mayReadBelow(parent)) return null;
-    // Below a directory with nothing to read there is nothing to read either.
+    // If nothing below a directory is readable, the same holds for its subdirectories.
     return highestAncestor(path, (directory) => !this.mayReadBelow(directory));
   }
 
-  // Why not; `null`: it may be done. What is there plays no part in it.
+  // The checks below return the error, or `null` if access is allowed. They never depend on the
+  // tree's contents.
 
   /**
-   * To be told of a file, of what stands at a path or in it, or of all that matches. What is no path is no secret.
-   * A path passes if it may be a directory with readable files. A get that finds none checks `toRead`.
+   * Checks a read of a path (`place`) or a glob (`matches`). Invalid paths and globs pass, because
+   * they reveal nothing. A path also passes if it may be a directory with readable files; a get
+   * that finds no such directory must then call `checkRead`.
    */
   toSee(what: 'place' | 'matches', text: string): ClusterError | null {
     if (what === 'matches') {
@@ -100,7 +117,7 @@ export class Scope {
     }
     const path = parsePath(text);
     if (path === null) return null;
-    // That it is a directory tells no more than what may be read in it.
+    // That the path is a directory reveals no more than the readable files in it do.
     return this.mayReadBelow(path) ? null : this.toRead(path);
   }
 
@@ -109,7 +126,10 @@ export class Scope {
     return denied(isHidden(path) ? operatorNeeded : `a right to read "${shown(path)}"`);
   }
 
-  /** To ask for all that matches. What may not be read is left out; where that is all, it is refused. */
+  /**
+   * Checks a glob query. Unreadable matches are filtered out later, so it is rejected only if no
+   * match could be readable.
+   */
   #toMatch(glob: Glob): ClusterError | null {
     if (glob.exact !== null) return this.toRead(glob.exact);
     if (isHidden(glob.prefix)) return denied(operatorNeeded);
@@ -147,7 +167,9 @@ export class Scope {
     }
   }
 
-  /** Who may write a space's file may take its keys, and change nothing else of it. */
+  /**
+   * Write permission on a key space's file allows taking keys from it, but no other change to it.
+   */
   #toTakeKeys({ begin, space }: Extract<Command, { kind: 'takeKeys' }>): ClusterError | null {
     if (begin !== null) return denied(operatorNeeded);
     const file = keySpaceFile(space);
@@ -195,7 +217,7 @@ export const nothing = new Scope([], [], null);
 function stretchesOf(globs: readonly Glob[]): readonly Stretch[] {
   const all = globs
     .map(({ head, exact }) => ({ head: head as Path, isExact: exact !== null }))
-    // Of two that begin alike the one that holds the other comes first.
+    // For equal heads, the prefix range comes first because it contains the exact one.
     .sort((a, b) => comparePaths(a.head, b.head) || Number(a.isExact) - Number(b.isExact));
   const stretches: Stretch[] = [];
   for (const one of all) {

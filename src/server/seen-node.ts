@@ -32,17 +32,21 @@ import {
 import { denied, highestAncestor, type Scope } from './scope.ts';
 import { SeenViews } from './seen-view.ts';
 
-/** What counts now: it may change while somebody waits. */
+/** The client's current permissions, which may change while a request is waiting. */
 export type ScopeNow = {
   readonly scope: () => Scope;
-  /** Why nothing is done now; `null`: it is. */
+  /**
+   * Returns the error that all requests currently fail with, or `null` if the permissions are
+   * valid.
+   */
   readonly refusal: () => ClusterError | null;
 };
 
 /**
- * A node for clients that are no operators: what they may not read is not there, and what they may not write is refused.
- * All that they ask, in whichever protocol, goes through here. Its callbacks run in the apply loop, so they pass their exceptions to the
- * waiter's `ErrorBoundary`.
+ * Wraps a node for clients other than operators: unreadable files appear not to exist, and
+ * unauthorised writes are rejected. All their requests go through this class, in every protocol.
+ * Its callbacks run in the apply loop, so they pass their exceptions to the waiter's
+ * `ErrorBoundary`.
  */
 export class SeenNode implements ClientNode {
   readonly #node: NodeHandle;
@@ -128,13 +132,13 @@ export class SeenNode implements ClientNode {
     this.#node.propose(command, told, inSession, author);
   }
 
-  /** Leases of others are not there. */
+  /** Other clients' leases are reported as expired. */
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter & ErrorBoundary): void {
     const { leases: known } = this.#node.view();
     if (leases.every((id) => known.has(leaseKey(id)))) {
       return this.#keepOwn(leases, renew, waiter);
     }
-    // This node may be behind the one that was asked for the lease.
+    // This node may lag behind the one that granted the lease, so wait for a read barrier.
     this.#node.read({
       ready: () => {
         try {
@@ -211,8 +215,9 @@ export class SeenNode implements ClientNode {
   }
 
   /**
-   * A write fails where a file stands above its path, or files below it. That something is in the way cannot be kept from
-   * who may write there; what it is can.
+   * A write fails if a file exists above its path, or files exist below it. The conflict itself
+   * cannot be hidden from a client that may write there, but its details can: if the conflicting
+   * file is unreadable, this returns a permission error instead.
    */
   #discreet(command: Command, reply: Reply): Reply {
     if (reply.kind !== 'refused') return reply;
@@ -235,8 +240,9 @@ export class SeenNode implements ClientNode {
 }
 
 /**
- * Whether a readable file is found below one of `paths`. This runs in the apply loop and cannot pause, so
- * it gives up after `limits.refusalScanSteps`. The write is then still refused, in the less specific words.
+ * Returns true if a readable file exists below one of `paths`. This runs in the apply loop and
+ * cannot pause, so it gives up after `limits.refusalScanSteps`. The write is then rejected with the
+ * less specific error.
  */
 function showsDirectory(view: View, paths: readonly Path[]): boolean {
   let steps = 0;
@@ -251,7 +257,7 @@ function showsDirectory(view: View, paths: readonly Path[]): boolean {
   return false;
 }
 
-/** A guard was compared to what stands for a directory. */
+/** Returns true if a revision guard failed because the path is a directory (revision -2). */
 const isAtDirectory = ({ code, detail }: { code: string; detail: string }): boolean =>
   code === 'ERR_REV_MISMATCH' && parseRevisionMismatch(detail)?.current === -2;
 

@@ -2,7 +2,10 @@ import { comparePaths, controlFolder, endOfSubtree, type Path, rootPath } from '
 import type { File, SeenDirectories, SeenFiles, SeenLease, View } from '../tree/index.ts';
 import { hiddenFolders, type Scope } from './scope.ts';
 
-/** Views as one scope has them. Of the same files it makes the same map, by which listings are found again. */
+/**
+ * Filters views by a scope. The same file map always yields the same filtered map, because listing
+ * cursors are keyed by it.
+ */
 export class SeenViews {
   readonly #scope: Scope;
   readonly #known = new WeakMap<SeenFiles, Pick<View, 'files' | 'directories'>>();
@@ -23,7 +26,7 @@ export class SeenViews {
     return { revision: view.revision, files, directories, leases };
   }
 
-  /** With those of its files that may be read. */
+  /** Returns the lease with only its readable files, or `undefined` if it is not visible. */
   #lease(lease: SeenLease | undefined): SeenLease | undefined {
     if (lease === undefined || !this.#scope.seesLease(lease)) return undefined;
     const files = [...lease.files.entries()].filter(([path]) => this.#scope.mayRead(path));
@@ -31,7 +34,10 @@ export class SeenViews {
   }
 }
 
-/** The files that may be read. Others are jumped over, by the beginnings of the patterns and by whole directories. */
+/**
+ * The readable files of a view. Scans skip unreadable files by glob prefix and by whole
+ * directories.
+ */
 class FilesInScope implements SeenFiles {
   readonly #files: SeenFiles;
   readonly #scope: Scope;
@@ -91,7 +97,7 @@ class FilesInScope implements SeenFiles {
 const isChildOf = (prefix: string, path: Path): boolean =>
   path.lastIndexOf('/') + 1 === prefix.length && path.startsWith(prefix);
 
-/** Directories below which something may be readable. */
+/** The directories that may contain readable files. */
 class DirectoriesInScope implements SeenDirectories {
   readonly #view: Pick<View, 'files' | 'directories'>;
   readonly #scope: Scope;
@@ -113,7 +119,10 @@ class DirectoriesInScope implements SeenDirectories {
     return path === rootPath && this.#hidesControl() ? count - 1 : count;
   }
 
-  /** Whether `/ctl` exists and contains only what is hidden from every scope. */
+  /**
+   * Returns true if `/ctl` exists and contains only the directories that are hidden from every
+   * scope.
+   */
   #hidesControl(): boolean {
     const { files, directories } = this.#view;
     const exists = (path: Path): boolean => directories.get(path) !== undefined || files.has(path);

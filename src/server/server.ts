@@ -41,45 +41,46 @@ export type ServerParts = {
   readonly random: Random;
   readonly logger: Logger;
   readonly secrets: Secrets;
-  /** Of a text, in hexadecimal digits. Absent: clients have no secrets of their own. */
+  /**
+   * Returns the SHA-256 hash of a string in hexadecimal. If absent, client accounts are disabled.
+   */
   readonly sha256?: (text: string) => string;
-  /** What `status` reports besides the node's own. */
+  /** The information that `status` reports in addition to the node's own state. */
   readonly about: About;
-  /** Globs of files whose changes the log tells of; absent: only those below `/ctl`. */
+  /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
   readonly audit?: readonly string[] | undefined;
-  /** Bounds other than the usual ones, from flags or tests. */
+  /** Overrides of the default limits, from flags or tests. */
   readonly limits?: Partial<ServerLimits>;
   /** See `InternalErrors`. */
   readonly rethrows?: boolean | undefined;
 };
 
-/** What comes of a native client's hello: an answer, and a session if it is welcome. */
+/** The result of a native handshake: the server's hello and, on success, a session. */
 export type Opened =
   | { readonly hello: Extract<ServerHello, { kind: 'welcome' }>; readonly session: NativeSession }
   | {
       readonly hello: Extract<ServerHello, { kind: 'refused' }>;
       readonly session: null;
-      /** The answer has to wait so long; 0: it may leave at once. */
+      /** How long to delay the rejection. */
       readonly afterMs: number;
     };
 
-/** Gives every connection its session, and holds what they share. */
+/** Creates a session for each connection and holds the state that sessions share. */
 export class Server {
   readonly #parts: ServerParts;
   readonly #limits: ServerLimits;
   readonly #access: Access;
   /** Shared with the web view, so that all reads together have one budget. */
   readonly scheduler: Scheduler;
-  /** What clients asked for, and how many waits of theirs hang here. */
   readonly requests = new RequestCounts();
   /** Shared with the listeners, so that one metric counts them all. */
   readonly errors: InternalErrors;
   readonly waiting: Waiting = { waits: 0 };
   readonly #replicas: Replicas = new Map();
   readonly #audited: readonly Glob[];
-  /** Where clients come in. */
+  /** The listeners that accept clients. */
   readonly ports = new Set<ClientPort>();
-  /** Where listings by offset stand, for all clients together. */
+  /** Caches the positions of offset-based listings for all clients. */
   readonly #cursors = new Cursors(limits.cursorPlacesMax);
 
   constructor(parts: ServerParts) {
@@ -91,7 +92,7 @@ export class Server {
     this.scheduler = new Scheduler(parts.clock, this.#limits.scanSliceSteps);
   }
 
-  /** The process; `null` where there is none to speak of. */
+  /** The process that hosts the node, or `null` if there is none. */
   get host(): Host | null {
     return this.#parts.about.host ?? null;
   }
@@ -104,32 +105,35 @@ export class Server {
     return this.#parts.node;
   }
 
-  /** What `health` answers with, for listeners that show it themselves. */
+  /** Returns the `health` response, for listeners that serve it themselves. */
   health(): NodeHealth {
     return healthOf(this.#parts.node, this.host, this.#replicas);
   }
 
-  /** How the cluster is; `null`: only its leader knows. */
+  /** Evaluates the cluster's health. Returns `null` unless this node is the leader. */
   judgement(): Judgement | null {
     return judgementOf(this.#parts.node, this.host);
   }
 
-  /** Some secret is set. Whoever shows the tree to strangers must ask for it. */
+  /**
+   * True if any secret is configured. Front ends that expose the tree must then authenticate their
+   * clients.
+   */
   get guarded(): boolean {
     return this.#access.guarded;
   }
 
-  /** What comes of a secret that somebody at `address` shows, for listeners that ask by themselves. */
+  /** Authenticates a secret from `address`, for listeners that obtain it themselves. */
   judge(secret: string, address: string, program = ''): Verdict {
     return this.#access.judge(utf8(secret), address, program);
   }
 
-  /** See `Access`. */
+  /** See `Authenticator.subscribe`. */
   follow(...of: Parameters<Access['follow']>): Cancel {
     return this.#access.follow(...of);
   }
 
-  /** What comes without a secret. */
+  /** The permissions of a client that presents no secret. */
   get anonymous(): Rights {
     return this.#access.anonymous;
   }
@@ -139,8 +143,9 @@ export class Server {
   }
 
   /**
-   * Why nobody should be sent here, in a word or two; `null`: it is ready. A node without a leader cannot
-   * confirm anything newer than it has, nor can one that is behind; a diverged one for nothing.
+   * Returns a short reason why clients should not be routed to this node, or `null` if it is ready.
+   * A node that has no leader or lags behind cannot confirm that its state is current, and a
+   * diverged node cannot serve any data.
    */
   unready(): string | null {
     const { node } = this.#parts;
@@ -154,9 +159,11 @@ export class Server {
   }
 
   /**
-   * The session of a connection that speaks doozer. It begins as if ACCESS with an empty secret had
-   * been sent. `room`: requests are taken again after the client was full; it may only schedule.
-   * `address`: of the other side, without its port.
+   * Opens a legacy protocol session, with the permissions of an ACCESS request with an empty
+   * secret.
+   *
+   * @param room Called when the connection can accept requests again. It must only schedule work.
+   * @param address The client's address without the port.
    */
   openDoozer(sink: DoozerSink, room: () => void, address = ''): DoozerSession {
     return new DoozerSession({
@@ -170,7 +177,10 @@ export class Server {
     });
   }
 
-  /** Checks a native client's hello: version, cluster name, secret, in this order. */
+  /**
+   * Checks a native client's hello (version, cluster name and secret, in that order) and opens a
+   * session.
+   */
   openNative(hello: ClientHello, sink: NativeSink, room: () => void, address = ''): Opened {
     const status = this.#parts.node.status();
     if (hello.version < nativeProtocol.oldest) {
@@ -189,7 +199,8 @@ export class Server {
     if (verdict.kind === 'unheard') {
       return refused('ERR_OVERLOADED', 'Too many wrong secrets from this address: try again later');
     }
-    // Without a secret a client is let in with what everyone may do, as in doozer: REV and SELF at least.
+    // As in the legacy protocol, a client without a secret gets anonymous access, which always
+    // includes REV and SELF.
     if (verdict.kind === 'wrong' && hello.secret !== '') {
       const detail = "permission denied: the secret is not this cluster's";
       return refused('ERR_ACCESS_DENIED', detail, verdict.afterMs);
@@ -233,7 +244,10 @@ export class Server {
     };
   }
 
-  /** With the nodes that know nothing newer; `null`: none is accepted. */
+  /**
+   * Returns the old secrets with their users, including peers that lack the new secret, or `null`
+   * if no old secret is accepted.
+   */
   #oldSecrets(): readonly OldSecret[] | null {
     const { oldSecrets } = this.#access;
     if (oldSecrets.length === 0) return null;

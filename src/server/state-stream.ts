@@ -9,26 +9,27 @@ export type StateStreamParts = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly tag: number;
-  /** Pieces that the reader takes until it gives more. */
+  /** The number of chunks that may be sent before the reader grants more credits. */
   readonly credits: number;
   readonly answer: (reply: NativeReply, pinBytes: number) => void;
-  /** The last call: why there is no more. */
+  /** Ends the stream with an error. */
   readonly refuse: (error: ClusterError) => void;
-  /** False while the connection has enough unsent bytes. */
+  /** Returns false while the connection's send buffer is full. */
   readonly room: () => boolean;
-  /** Called once, however it ends, and before the last answer. */
+  /** Called exactly once when the stream ends, before the final response. */
   readonly ended: () => void;
 };
 
 /**
- * A snapshot on its way to a reader. Its file is open until the last piece is sent, the reader is gone, or it has taken
- * none for too long. A piece is read when there is a credit and room for it, one in a turn.
+ * Streams a snapshot to a reader. The file stays open until the last chunk is sent, the reader
+ * disconnects, or it times out. At most one chunk is read per event loop iteration, and only if
+ * there is a credit and buffer space for it.
  */
 export class StateStream implements Abandonable {
   readonly #parts: StateStreamParts;
   #credits: number;
   #isOver = false;
-  /** Looks again whether a piece may leave. */
+  /** Rechecks whether a chunk can be sent. */
   #look: (() => void) | null = null;
 
   constructor(parts: StateStreamParts) {
@@ -57,7 +58,7 @@ export class StateStream implements Abandonable {
     this.resume();
   }
 
-  /** There may be room again. */
+  /** Called when the send buffer may have space again. */
   resume(): void {
     this.#look?.();
   }
@@ -85,7 +86,11 @@ export class StateStream implements Abandonable {
     }
   }
 
-  /** Until the reader takes a piece, or is gone. @throws ERR_TIMEOUT when it does neither for too long. */
+  /**
+   * Resolves when a chunk can be sent or the stream has ended.
+   *
+   * @throws ERR_TIMEOUT after `limits.feedQuietMs`.
+   */
   #reader(): Promise<void> {
     return new Promise((resolve, reject) => {
       const { clock, room } = this.#parts;

@@ -3,24 +3,27 @@ import type { Clock, Timer } from '../ports/index.ts';
 
 export type UnfinishedParts = {
   readonly clock: Clock;
-  /** Other than the usual, for tests. */
+  /** Overrides of the default limits, for tests. */
   readonly bytesMax?: number | undefined;
   readonly lengthMs?: number | undefined;
 };
 
 export type HalfFrameParts = {
-  /** Time does not count while the connection is not read: it is not the client that is slow. */
+  /**
+   * The timeout is suspended while the server has paused the connection, since that is not the
+   * client's fault.
+   */
   readonly paused: () => boolean;
-  /** Closes the connection. Nothing that is half there was done. */
+  /** Closes the connection. The partial request was not executed. */
   readonly drop: (reason: string) => void;
 };
 
 /**
- * Frames that have begun and not ended, on all connections together.
+ * The memory and time limits for partially received frames, shared by all connections.
  *
- * Between two frames a client may be silent for days. Within one it may not: what has arrived is kept
- * in memory, before anybody knows whether the client has any right at all. A frame gets `lengthMs`,
- * plus the time that the bytes received so far take on the slowest supported link.
+ * A client may be idle for days between frames, but not within one: the received bytes stay in
+ * memory, possibly before the client has authenticated. A frame is allowed `lengthMs`, plus the
+ * time that the bytes received so far take on the slowest supported link.
  */
 export class Unfinished {
   readonly clock: Clock;
@@ -35,13 +38,16 @@ export class Unfinished {
   }
 }
 
-/** The frame that one connection has begun, if any. */
+/** Tracks the frame that one connection is currently receiving, if any. */
 export class HalfFrame {
   readonly #all: Unfinished;
   readonly #parts: HalfFrameParts;
   #bytes = 0;
   #sinceMs = 0;
-  /** Runs on over the ends of frames, and looks when it fires: a timer a frame would be many. */
+  /**
+   * One timer spans many frames and checks the deadline when it fires, because a timer per frame
+   * would be too costly.
+   */
   #timer: Timer | null = null;
 
   constructor(all: Unfinished, parts: HalfFrameParts) {
@@ -49,7 +55,10 @@ export class HalfFrame {
     this.#parts = parts;
   }
 
-  /** `bytes`: what it holds by now; 0: there is none. `begins`: one has ended, and this is another. */
+  /**
+   * Records that `bytes` of a partial frame are buffered. `begins` is true if the previous frame
+   * has just completed.
+   */
   holds(bytes: number, begins: boolean): void {
     const all = this.#all;
     const isNew = begins || this.#bytes === 0;
@@ -65,7 +74,7 @@ export class HalfFrame {
     this.#timer ??= all.clock.after(all.lengthMs, this.#look);
   }
 
-  /** Its time begins anew. */
+  /** Restarts the frame's timeout. */
   again(): void {
     this.#sinceMs = this.#all.clock.now();
   }

@@ -5,15 +5,18 @@ import type { Event } from '../tree/index.ts';
 import type { Abandonable } from './client-connection.ts';
 import { eventSteps, revisionSteps } from './pending.ts';
 
-/** Whoever a stream's events go to. */
+/** Receives the output of a watch stream. */
 export type StreamEvents = {
-  /** All events up to `progress` have been given with this. None: a progress notification. */
+  /**
+   * Delivers the remaining events up to revision `progress`. An empty list is a progress
+   * notification.
+   */
   readonly events: (events: readonly Event[], progress: Revision) => void;
-  /** The last call: history before `oldest` is forgotten, and `next` was wanted. */
+  /** Ends the stream: it needed revision `next`, but the history before `oldest` was compacted. */
   readonly compacted: (next: Revision, oldest: Revision) => void;
-  /** False while the connection has enough unsent bytes. */
+  /** Returns false while the connection's send buffer is full. */
   readonly room: () => boolean;
-  /** The last call: the stream ended with an unexpected exception. */
+  /** Ends the stream after an unexpected exception. */
   readonly threw: (error: unknown) => void;
 };
 
@@ -22,28 +25,28 @@ export type StreamParts = {
   readonly lane: Lane;
   readonly glob: Glob;
   readonly from: Revision;
-  /** What was there before goes with each event, and counts among its bytes. */
+  /** If true, each event includes the previous value, which counts towards its size. */
   readonly previous: boolean;
   readonly to: StreamEvents;
 };
 
 /**
- * A watch as long as its client wants it. W1: every matching event from `from` on, once, in order, or
- * `compacted`, which says where to resume.
+ * A continuous watch with flow control. It delivers every matching event from revision `from` on,
+ * exactly once and in order, or ends with `compacted`, which says where to resume (invariant W1).
  *
- * A client gives credits, one an event. A stream is live, events come as they happen, until one comes
- * for which there is no credit or no room in the connection. Then nothing is kept but the revision
- * wanted next, and nothing of the node's; later it reads on from history, in slices, until it has caught up.
- * So a slow client costs a number, and a client that is only idle never falls behind.
+ * The client grants one credit per event. The stream is live until an event arrives without a
+ * credit or buffer space. It then unsubscribes from the node and keeps only the next revision. When
+ * resumed, it reads the history in slices until it has caught up. A slow client therefore costs
+ * almost no memory, and an idle watch never falls behind.
  */
 export class WatchStream implements Abandonable, Task {
   readonly #parts: StreamParts;
   #next: Revision;
-  /** The client knows that it has everything up to here. */
+  /** The last revision reported to the client as complete. */
   #told: number;
   #credits = 0;
   #live: Live | null = null;
-  /** It waits for its next slice. */
+  /** True while the stream is scheduled to read a slice of history. */
   #reading = false;
   #over = false;
 
@@ -53,20 +56,20 @@ export class WatchStream implements Abandonable, Task {
     this.#told = parts.from - 1;
   }
 
-  /** The client takes `count` more events. */
+  /** Grants credits for `count` more events. */
   credit(count: number): void {
     this.#credits = Math.min(this.#credits + count, Number.MAX_SAFE_INTEGER);
     this.resume();
   }
 
-  /** Goes on if it stood still for want of credits or room. */
+  /** Continues if the stream was paused for lack of credits or buffer space. */
   resume(): void {
     if (this.#over || this.#live !== null || this.#reading) return;
     this.#reading = true;
     this.#parts.lane.start(this);
   }
 
-  /** Nothing more is sent. */
+  /** Stops the stream without notifying the client. */
   abandon(): void {
     this.#over = true;
     this.#parts.lane.cancel(this);
@@ -81,8 +84,9 @@ export class WatchStream implements Abandonable, Task {
   }
 
   /**
-   * Tells the client how far it has come, if that is `revisionsMin` further than it knows. Never called
-   * while events are being delivered: those of `newest` and before have been.
+   * Sends a progress notification if `latest` is at least `revisionsMin` past the last reported
+   * revision. All events up to `latest` must have been delivered, so this is never called during
+   * delivery.
    */
   notifyProgress(newest: Revision, revisionsMin: number): void {
     if (this.#live?.isDelayed === false) this.#sendProgress(newest, revisionsMin);
@@ -97,7 +101,10 @@ export class WatchStream implements Abandonable, Task {
     this.#parts.to.events([], newest);
   }
 
-  /** Only for the lane. Reads one slice of history, and then continues later, goes live, or pauses. */
+  /**
+   * Called only by the lane. Reads one slice of history, and then continues later, goes live, or
+   * pauses.
+   */
   slice(slice: Slice): boolean {
     const [from, credits] = [this.#next, this.#credits];
     try {
@@ -127,7 +134,7 @@ export class WatchStream implements Abandonable, Task {
       const { event } = past;
       left -= event.revision - this.#next + 1;
       this.#next = event.revision;
-      // Stands still until there are credits, or room.
+      // Pause until there are credits and buffer space.
       if (events.length >= this.#credits || !this.#parts.to.room()) return this.#give(events);
       events.push(event);
       bytes += event.body.length + (previous ? (event.previous?.length ?? 0) : 0);
@@ -143,14 +150,17 @@ export class WatchStream implements Abandonable, Task {
   #goLive(events: readonly Event[]): void {
     this.#give(events);
     if (this.#over) return;
-    // No turn lies between the last look and this: nothing slips through.
+    // This runs synchronously after the last history read, so no event can be missed.
     this.#live = new Live(this);
     this.#live.start(this.#parts.node, this.#parts.glob, this.#next);
-    // Who reads the past is told that this was all.
+    // Tell a client that was reading history that it has caught up.
     this.#sendProgress(this.#parts.node.view().revision, 1);
   }
 
-  /** Only for `Live`. False: the event was not taken, the stream stands still. */
+  /**
+   * Called only by `LiveSubscription`. Returns false if the event was not sent and the stream has
+   * paused.
+   */
   take(event: Event): boolean {
     assert(event.revision >= this.#next, 'W2: a watch sees nothing twice and nothing older');
     this.#next = event.revision;
@@ -163,7 +173,7 @@ export class WatchStream implements Abandonable, Task {
     return true;
   }
 
-  /** Only for `Live`. */
+  /** Called only by `LiveSubscription`. */
   forgotten(oldest: Revision): void {
     this.#live = null;
     this.#end([], oldest);
@@ -188,7 +198,10 @@ export class WatchStream implements Abandonable, Task {
 
 const after = (event: Event): Revision => revision(event.revision + 1);
 
-/** One subscription at the node. It may be called before `start` returns, and is deaf once stopped. */
+/**
+ * A subscription to the node's events. It may receive events before `start` returns, and ignores
+ * them once stopped.
+ */
 class Live implements EventWatcher {
   readonly #stream: WatchStream;
   #cancel: Cancel | null = null;

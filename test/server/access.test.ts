@@ -14,15 +14,15 @@ function rightOf(rw: string, ro: string, given: string): 'write' | 'read' | 'non
   return verdict.rights.operator === null ? 'read' : 'write';
 }
 
-test('the table of secrets: what a client may do who has none', () => {
+test('derives anonymous permissions from the configured secrets', () => {
   expect(rightOf('', '', '')).toBe('write');
   expect(rightOf('w', '', '')).toBe('read');
   expect(rightOf('w', 'r', '')).toBe('none');
-  // Refused where the daemon starts; here it is what doozerd does.
+  // The daemon rejects this configuration at startup. This class behaves like the original doozerd.
   expect(rightOf('', 'r', '')).toBe('write');
 });
 
-test('a secret is compared whole', () => {
+test('accepts only an exact match of the secret', () => {
   expect(rightOf('secret', 'r', 'secret')).toBe('write');
   for (const wrong of ['secre', 'secrets', 'Secret', 'secreT', 'secretsecret', 's', '\0']) {
     expect(rightOf('secret', 'r', wrong), wrong).toBe('none');
@@ -33,7 +33,7 @@ test('a secret is compared whole', () => {
 
 const denied = 'OTHER "permission denied"';
 
-test('an ACCESS behind a waiting REV takes effect at once, though its answer waits', () => {
+test('applies an ACCESS immediately even if its response is queued behind a REV', () => {
   const talk = new Conversation({ rw: 'w', ro: 'r' });
   talk.node.holdsReads = true;
   talk.ask('REV', { tag: 1 });
@@ -44,7 +44,7 @@ test('an ACCESS behind a waiting REV takes effect at once, though its answer wai
   expect(talk.answers).toEqual(['tag=3', 'tag=1 rev=1', 'tag=2']);
 });
 
-test('the answer to a wrong secret waits, longer each time, and nothing else is taken meanwhile', () => {
+test('delays the response to a wrong secret with exponential backoff and stalls the connection', () => {
   const talk = new Conversation({ rw: 'w', ro: 'r' });
   for (const waitMs of [100, 200, 400, 800, 1600, 2000, 2000]) {
     expect(talk.ask('ACCESS', { value: 'guess' })).toBe('nothing');
@@ -62,7 +62,7 @@ test('the answer to a wrong secret waits, longer each time, and nothing else is 
   expect(talk.session.client.full, 'after a quiet minute it begins anew').toBe(false);
 });
 
-test('a client who leaves before the answer leaves no timer behind', () => {
+test('cancels the delay timer when the client disconnects', () => {
   const talk = new Conversation({ rw: 'w', ro: 'r' });
   talk.ask('ACCESS', { value: 'guess' });
   expect(talk.clock.timers).toBe(1);
@@ -70,7 +70,7 @@ test('a client who leaves before the answer leaves no timer behind', () => {
   expect(talk.clock.timers).toBe(0);
 });
 
-test('many connections guess no faster than a few, and neighbours do not feel it', () => {
+test('throttles guesses per address, across connections, without affecting other addresses', () => {
   const clock = new FakeClock();
   const access = accessWith('w', '', clock);
   const judge = (secret: string, address: string) => access.judge(utf8(secret), address).kind;
@@ -83,7 +83,7 @@ test('many connections guess no faster than a few, and neighbours do not feel it
   expect(judge('w', '10.0.0.9')).toBe('right');
 });
 
-test('guesses are counted by machine, and only so many machines', () => {
+test('counts guesses per machine and bounds the number of tracked machines', () => {
   const guesses = new Guesses();
   const first = limits.wrongSecretMsMin;
   expect(guesses.failed('2001:db8:1:2::1', 0)).toBe(first);

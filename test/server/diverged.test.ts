@@ -1,11 +1,11 @@
-// A node whose state a majority diverged, as its clients see it.
+// How clients see a node whose state has diverged from the majority's.
 import { expect, test } from 'vitest';
 import { Conversation } from './support/doozer.ts';
 import { NativeConversation, request, set } from './support/native.ts';
 
 const dropped = 'dropped: the state of this node is condemned';
 
-test('a doozer connection closes, whether it waits or asks', () => {
+test('closes a legacy connection that is waiting or sends a request', () => {
   const talk = new Conversation();
   talk.node.set('/a', 'one');
   expect(talk.ask('WAIT', { tag: 1, path: '/**', rev: 2 })).toBe('nothing');
@@ -17,7 +17,7 @@ test('a doozer connection closes, whether it waits or asks', () => {
   expect(talk.node.proposed).toEqual([]);
 });
 
-test('a doozer connection that is closed hears nothing of it', () => {
+test('does not notify a legacy session that is already closed', () => {
   const talk = new Conversation();
   talk.session.close();
   talk.node.diverge();
@@ -25,7 +25,7 @@ test('a doozer connection that is closed hears nothing of it', () => {
   expect(talk.node.divergedListeners.size).toBe(0);
 });
 
-test('native waits and watches end with an error that sends the client elsewhere', () => {
+test('ends native waits and watches with an error that makes the client try another node', () => {
   const talk = new NativeConversation();
   talk.node.set('/a', 'one');
   expect(talk.ask(request('wait', { glob: '/b', rev: 1 }))).toBe('nothing');
@@ -39,7 +39,7 @@ test('native waits and watches end with an error that sends the client elsewhere
   expect(talk.session.client.waits).toBe(0);
 });
 
-test('a native client may still ask a diverged node who it is and how it is, and nothing of the tree', () => {
+test('serves self, ping and status on a diverged node but rejects requests for the tree', () => {
   const talk = new NativeConversation();
   talk.node.set('/a', 'one');
   talk.node.diverge();

@@ -6,7 +6,7 @@ import { noQuorum } from './support/fake-node.ts';
 
 const open = 'tag=9 value="AAAABBBBCCCCDDDD"';
 
-test('REV, SELF, ACCESS and refused arguments are answered in order behind a REV that waits', () => {
+test('responds to REV, SELF, ACCESS and invalid arguments in order behind a pending REV', () => {
   const talk = new Conversation();
   talk.node.holdsReads = true;
   talk.ask('REV', { tag: 1 });
@@ -15,7 +15,7 @@ test('REV, SELF, ACCESS and refused arguments are answered in order behind a REV
   talk.ask('REV', { tag: 4 });
   talk.ask('ACCESS', { tag: 5 });
   talk.ask(null, { tag: 6 });
-  // What runs apart does not wait for them.
+  // Other requests do not wait for them.
   talk.ask('SET', { tag: 7, path: '/a', rev: 0 });
   expect(talk.answers).toEqual(['tag=7 rev=1']);
   talk.node.releaseReads();
@@ -30,7 +30,7 @@ test('REV, SELF, ACCESS and refused arguments are answered in order behind a REV
   expect(talk.session.client.requests).toBe(0);
 });
 
-test('an answer that is ready passes a REV that comes after it', () => {
+test('does not hold back a response because of a later REV', () => {
   const talk = new Conversation();
   talk.node.holdsReads = true;
   expect(talk.ask('SELF', { tag: 9 })).toBe(open);
@@ -38,7 +38,7 @@ test('an answer that is ready passes a REV that comes after it', () => {
   expect(talk.answers).toEqual([open]);
 });
 
-test('one read barrier answers all that wait, in order of REVs also when one fails', () => {
+test('keeps REV responses in order when their barriers finish out of order or fail', () => {
   const talk = new Conversation();
   talk.node.holdsReads = true;
   talk.ask('REV', { tag: 1 });
@@ -50,20 +50,20 @@ test('one read barrier answers all that wait, in order of REVs also when one fai
   expect(talk.answers).toEqual(['tag=1 OTHER "overloaded: Too many reads"', 'tag=2 rev=0']);
 });
 
-test('REV without a quorum answers what this node has, other reads answer an error', () => {
+test('responds to REV with the local revision without a quorum, and fails other reads', () => {
   const talk = new Conversation();
   talk.node.set('/a', 'x');
   talk.node.failsWith = noQuorum;
   expect(talk.ask('REV', { tag: 1 })).toBe('tag=1 rev=1');
   expect(talk.ask('GET', { tag: 2, path: '/a' })).toBe('tag=2 OTHER "no quorum: Nobody leads"');
-  // A read at a revision needs nobody else.
+  // A read at a fixed revision needs no quorum.
   expect(talk.ask('GET', { tag: 3, path: '/a', rev: 1 })).toBe('tag=3 rev=1 value="x"');
   expect(talk.ask('SET', { tag: 4, path: '/a', rev: -1 })).toBe(
     'tag=4 OTHER "no quorum: Nobody leads"',
   );
 });
 
-test('every error of ours has an answer a doozer client understands', () => {
+test('maps every error code to a legacy error', () => {
   const told: Partial<Record<ErrorCode, string>> = {
     ERR_COMPACTED: 'TOO_LATE',
     ERR_REV_MISMATCH: 'REV_MISMATCH',
@@ -90,13 +90,13 @@ test('every error of ours has an answer a doozer client understands', () => {
   }
 });
 
-test('an error that says itself what doozer clients look for does not say it twice', () => {
+test('does not repeat a detail prefix that the message already has', () => {
   const talk = new Conversation();
   talk.node.failsWith = new ClusterError('ERR_NO_LEADER', 'No quorum: nobody leads');
   expect(talk.ask('NOP')).toBe('OTHER "no quorum: nobody leads"');
 });
 
-test('docs/errors.md says of each code what a doozer client is told', () => {
+test('docs/errors.md documents the legacy error of each code', () => {
   const page = readFileSync(new URL('../../docs/errors.md', import.meta.url), 'utf8');
   for (const section of page.split(/^### /m).slice(1)) {
     const code = section.split('\n', 1)[0] as ErrorCode;
@@ -110,7 +110,7 @@ test('docs/errors.md says of each code what a doozer client is told', () => {
   }
 });
 
-test('a closed connection leaves no wait behind and hears nothing more', () => {
+test('cancels all waits and sends nothing after the connection closes', () => {
   const talk = new Conversation();
   talk.node.holdsReads = true;
   talk.node.holdsWrites = true;
@@ -132,13 +132,13 @@ test('a closed connection leaves no wait behind and hears nothing more', () => {
   expect(talk.session.client.requests).toBe(0);
 });
 
-test('a connection is full with so many requests in flight, and says when there is room again', () => {
+test('reports a connection as full at the request limit and signals when it has capacity again', () => {
   const talk = new Conversation({ limits: { requestsPerConnectionMax: 3 } });
   talk.node.holdsReads = true;
   talk.ask('GET', { path: '/a' });
   talk.ask('REV');
   expect(talk.session.client.full).toBe(false);
-  // A SELF behind a REV waits for it, so it counts too.
+  // A SELF queued behind a REV also counts as in flight.
   talk.ask('SELF');
   expect(talk.session.client.full).toBe(true);
   expect(talk.room).toBe(0);
@@ -147,7 +147,7 @@ test('a connection is full with so many requests in flight, and says when there 
   expect(talk.session.client.full).toBe(false);
 });
 
-test('waits have a bound of their own, beyond which they are refused', () => {
+test('limits waits separately from requests and rejects the excess', () => {
   const talk = new Conversation({
     limits: { watchersPerConnectionMax: 2, requestsPerConnectionMax: 1 },
   });

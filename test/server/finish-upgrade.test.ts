@@ -17,7 +17,7 @@ async function finish(talk: NativeConversation): Promise<string | undefined> {
   return `${answer} ${detail}`.trim();
 }
 
-test('the version is raised once all members know it, and from then on authors are told', async () => {
+test('raises the behaviour version once all members support it, and then reports authors', async () => {
   const talk = talkAt(2);
   const { revision } = talk.node.state;
   expect(talk.server.health().upgradeWaits).toBe(true);
@@ -35,7 +35,7 @@ test('the version is raised once all members know it, and from then on authors a
   expect(await finish(talk)).toMatch(/members/);
   expect(talk.node.state).toMatchObject({ behaviourVersion: 4, revision });
   expect(talk.server.health().upgradeWaits).toBe(false);
-  // Again it does nothing, whoever is there.
+  // Repeating it is a no-op, even if a member is unreachable.
   talk.node.behind = [{ id: otherId, isThere: false }];
   expect(await finish(talk)).toMatch(/members/);
   talk.ask(set(1, '/a', 'x'));
@@ -44,7 +44,7 @@ test('the version is raised once all members know it, and from then on authors a
   expect(talk.replies.at(-1)).toMatchObject({ kind: 'value', by });
 });
 
-test('only an operator finishes an upgrade', async () => {
+test('allows only an operator to finish an upgrade', async () => {
   const reader = talkAt(2, { rw: 'w', ro: 'r', secret: 'r' });
   expect(await finish(reader)).toContain('ERR_ACCESS_DENIED');
   expect(reader.node.state.behaviourVersion).toBe(2);
@@ -53,7 +53,7 @@ test('only an operator finishes an upgrade', async () => {
 test.each([
   [3, 6],
   [4, 10],
-])('under rules %i a node of protocol %i cannot join', async (rules, version) => {
+])('at behaviour version %i, rejects a joining node with protocol %i', async (rules, version) => {
   const { node } = talkAt(rules);
   const joiner = { nodeId: otherId, address: 'n:1', clusterName: 'test', lineage: null };
   const asked = request('join', { ...joiner, membershipIndexSeen: null }) as never;
@@ -63,7 +63,7 @@ test.each([
   });
 });
 
-test('a replica whose release does not know the rules gets no more entries, but a backup does', () => {
+test('stops sending entries to an outdated replica, but not to a backup', () => {
   const talk = talkAt(4);
   const piece = { outcome: 'entries', entries: [], clock: null } as const;
   Object.assign(talk.node.feed, { after: () => piece });

@@ -1,4 +1,4 @@
-// What operators ask a node, and the alarms it raises.
+// Operator requests to a node, and the alarms that it raises.
 import { expect, test } from 'vitest';
 import { Alarms, type LogLevel, nodeId } from '../../src/base/index.ts';
 import type { Host } from '../../src/ports/index.ts';
@@ -24,7 +24,7 @@ class FakeHost implements Host {
 
 const names = ({ alarms }: FakeHost) => alarms.standing.map(({ name }) => name);
 
-test('health tells members, slots and alarms to whoever may read, also on a diverged node', () => {
+test('reports members, slots and alarms to any reader, even on a diverged node', () => {
   const host = new FakeHost();
   const talk = new NativeConversation({ host });
   talk.node.set('/ctl/cal/0', talk.node.id);
@@ -39,7 +39,7 @@ test('health tells members, slots and alarms to whoever may read, also on a dive
   expect(reader.ask(request('health'))).toContain('1 health');
 });
 
-test('the log level may be asked for by readers, and changed by writers', () => {
+test('lets readers query the log level and operators change it', () => {
   const host = new FakeHost();
   const reader = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r', host });
   expect(reader.ask(request('logLevel', { level: null }))).toBe('1 log level info');
@@ -49,12 +49,12 @@ test('the log level may be asked for by readers, and changed by writers', () => 
   expect(host.level).toBe('debug');
 });
 
-test('a transfer needs the right to write, and the leader', () => {
+test('rejects a leadership transfer from a read-only client', () => {
   const reader = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r' });
   expect(reader.ask(request('transfer', { to: null }))).toBe('1 ERR_ACCESS_DENIED');
 });
 
-test('a missing leader is an alarm once that has lasted, and none when there is one again', () => {
+test('raises no-leader after a delay and clears it when a leader returns', () => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
   const watch = new AlarmWatch({ node, clock, host });
@@ -74,7 +74,7 @@ test('a missing leader is an alarm once that has lasted, and none when there is 
   expect(clock.timers).toBe(0);
 });
 
-test('who misses others says why there is no link with them', () => {
+test('includes peer connection errors in the no-leader alarm', () => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
   const watch = new AlarmWatch({ node, clock, host });
@@ -93,7 +93,7 @@ test('who misses others says why there is no link with them', () => {
   watch.stop();
 });
 
-test('an empty slot is an alarm of the leader, after the time that a spare needs to take it', () => {
+test('raises slot-empty on the leader after a spare has had time to fill the slot', () => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
   const watch = new AlarmWatch({ node, clock, host });
@@ -114,7 +114,7 @@ test('an empty slot is an alarm of the leader, after the time that a spare needs
   watch.stop();
 });
 
-test('a slow disk is an alarm once it has been slow for a while', () => {
+test('raises disk-slow only after syncs have been slow for a while', () => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
   const watch = new AlarmWatch({ node, clock, host });
@@ -130,7 +130,7 @@ test('a slow disk is an alarm once it has been slow for a while', () => {
 test.each([
   ['connect ECONNREFUSED', true],
   [null, false],
-])('a node without a leader and with link trouble %s advises -a: %s', (trouble, advises) => {
+])('without a leader and with peer error %s, advises -a: %s', (trouble, advises) => {
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
   node.leader = null;

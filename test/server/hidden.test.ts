@@ -1,5 +1,5 @@
-// What a client may not read shows nowhere. Two trees differ in nothing else: whatever it asks, in whichever way, it
-// gets the same answers.
+// Unreadable data must not leak. If two trees differ only in what a client may not read, every
+// request in every protocol must return the same response on both.
 
 import { expect, test } from 'vitest';
 import { type LeaseId, type Prng, prng, textOf, utf8 } from '../../src/base/index.ts';
@@ -41,7 +41,7 @@ function all<T>(source: Source<T>, after: Path | null = null): T[] {
   return items;
 }
 
-test('a view holds what the patterns match, in every map and from every place', () => {
+test('a scoped view contains exactly the matching files, for every query and start position', () => {
   const chance = prng(1);
   for (let run = 0; run < 80; run++) {
     const node = new FakeNode();
@@ -92,7 +92,7 @@ test('a view holds what the patterns match, in every map and from every place', 
   }
 });
 
-/** A tree, and all the ways in which one client looks at it. */
+/** A tree, with one client connected to it through every front end. */
 class World {
   readonly node = new FakeNode();
   readonly clock = new FakeClock();
@@ -128,7 +128,7 @@ class World {
     const { node } = verdict.rights;
     const frames = (frame: Uint8Array) => {
       const messages: { kind?: string }[] = [JSON.parse(textOf(frame))].flat();
-      // How much there is in the whole cluster may be known.
+      // Cluster-wide totals are not confidential.
       hear(messages.filter(({ kind }) => kind !== 'now'));
     };
     const web = { send: frames, unsentBytes: () => 0, close: hear };
@@ -209,7 +209,7 @@ function someQuestion(chance: Prng, tag: number, newest: number, index: number):
   ])();
 }
 
-test('two trees that differ in what a client may not read look the same to it, in all ways', () => {
+test('gives identical responses on two trees that differ only in unreadable data', () => {
   let [answers, inTheWay] = [0, 0];
   for (let seed = 1; seed <= 40; seed++) {
     const chance = prng(seed);
@@ -223,7 +223,7 @@ test('two trees that differ in what a client may not read look the same to it, i
       const [heard, alsoHeard] = worlds.map((world) => JSON.stringify(world.heard.splice(0)));
       answers += 1;
       if (heard === alsoHeard) return true;
-      // That it cannot write there must be told, whatever is there.
+      // A write that conflicts with a hidden file has to fail, so this difference is allowed.
       if (!`${heard}${alsoHeard}`.includes('read what is in the way')) {
         expect(heard, `seed ${seed}, ${JSON.stringify(rights)}: ${context()}`).toBe(alsoHeard);
       }

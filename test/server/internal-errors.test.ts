@@ -67,7 +67,7 @@ describe('the native protocol', () => {
   });
 });
 
-describe('the protocol of 2011', () => {
+describe('the legacy protocol', () => {
   it.each([
     ['read', 'GET', 'internal error'],
     ['read', 'REV', 'internal error'],
