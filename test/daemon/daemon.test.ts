@@ -148,7 +148,7 @@ describe('what is in the way of a start', () => {
       const path = join(town.data('a'), name);
       mkdirSync(dirname(path), { recursive: true });
       writeFileSync(path, 'theirs');
-      await expect(town.start('a')).rejects.toThrow(/name (an empty|another data) folder/);
+      await expect(town.start('a')).rejects.toThrow(/choose (an empty|another data) directory/);
       expect(readFileSync(path, 'utf8')).toBe('theirs');
     },
   );
