@@ -1,8 +1,18 @@
-// One rule per folder of src/, made from tools/architecture.mjs, and a few for all. Each comment is shown to whoever
-// broke the rule. docs/architecture.md tells why the folders are as they are.
-import { folders, foldersOfKind, protocolParts } from './tools/architecture.mjs';
+// Import rules derived from tools/architecture.mjs. Each rule's comment is printed with its violations.
+// docs/architecture.md explains the layers.
+import {
+  entryPoints,
+  modules,
+  modulesOfKind,
+  nestedModules,
+  webUi,
+} from './tools/architecture.mjs';
 
-const pathsOf = (names) => names.map((name) => `^src/${name}/`);
+/** Matches the files of a module, without those of modules nested in it. */
+function filesOf(name) {
+  const nested = nestedModules(name).map((other) => `${other.slice(name.length + 1)}/`);
+  return nested.length === 0 ? `^src/${name}/` : `^src/${name}/(?!${nested.join('|')})`;
+}
 const literal = (text) => text.replaceAll('.', '\\.');
 const npmTypes = [
   'npm',
@@ -13,31 +23,40 @@ const npmTypes = [
   'npm-unknown',
   'npm-bundled',
 ];
-const partIndexes = `^src/(protocol/(${protocolParts.join('|')})|daemon/config)/index\\.ts$`;
+const indexes = `^src/(${entryPoints.join('|')})/index\\.ts$`;
 const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to });
 
-const folderRules = Object.entries(folders).map(([folder, { may }]) =>
+const moduleRules = Object.entries(modules).flatMap(([name, { may, npm }]) => [
   rule(
-    `folder-${folder}`,
-    `src/${folder} may import only: ${may.join(', ') || 'nothing'}. To change that, change tools/architecture.mjs and say why.`,
-    { path: `^src/${folder}/` },
-    { path: '^src/', pathNot: [`^src/${folder}/`, ...pathsOf(may)] },
+    `module-${name}`,
+    `src/${name} may import only: ${may.join(', ') || 'nothing'}. To change that, edit tools/architecture.mjs and explain why.`,
+    { path: filesOf(name) },
+    { path: '^src/', pathNot: [name, ...may].map(filesOf) },
   ),
-);
-
-const npmRules = Object.entries(folders).map(([folder, { npm }]) =>
   rule(
-    `npm-${folder}`,
-    `src/${folder} may use these packages: ${npm.join(', ') || 'none'}.`,
-    { path: `^src/${folder}/` },
+    `through-index-${name}`,
+    'Import another module through its index.ts, never through a file inside it.',
+    { path: filesOf(name) },
+    { path: '^src/', pathNot: [filesOf(name), indexes] },
+  ),
+  rule(
+    `own-index-${name}`,
+    "Inside a module, import the file itself: importing the module's index.ts creates a cycle.",
+    { path: filesOf(name) },
+    { path: `^src/${name}/index\\.ts$` },
+  ),
+  rule(
+    `npm-${name}`,
+    `src/${name} may use these packages: ${npm.join(', ') || 'none'}.`,
+    { path: filesOf(name) },
     {
       dependencyTypes: npmTypes,
       ...(npm.length > 0 && {
-        pathNot: npm.map((name) => `node_modules/(@types/)?${literal(name)}/`),
+        pathNot: npm.map((used) => `node_modules/(@types/)?${literal(used)}/`),
       }),
     },
   ),
-);
+]);
 
 const commonRules = [
   rule(
@@ -47,22 +66,10 @@ const commonRules = [
     { circular: true },
   ),
   rule(
-    'only-through-index',
-    'Import another folder through its index.ts, never a file inside it.',
-    { path: '^src/([^/]+)/' },
-    { path: '^src/[^/]+/.+', pathNot: ['^src/$1/', '^src/[^/]+/index\\.ts$', partIndexes] },
-  ),
-  rule(
     'drills-and-tools-through-index',
     'Firedrills and tools use a folder of src/ through its index.ts.',
     { path: '^(firedrills|tools)/' },
-    { path: '^src/', pathNot: ['^src/[^/]+/index\\.ts$', partIndexes] },
-  ),
-  rule(
-    'not-your-own-index',
-    "Inside a folder import the file, not the folder's index.ts: that is how cycles begin.",
-    { path: '^src/([^/]+)/.+', pathNot: '^src/[^/]+/index\\.ts$' },
-    { path: '^src/$1/index\\.ts$' },
+    { path: '^src/', pathNot: indexes },
   ),
   rule(
     'not-your-own-part-index',
@@ -73,15 +80,15 @@ const commonRules = [
   rule(
     'only-system-folders-use-node-modules',
     'Pure, types and ported folders have no disk, socket, clock or process of their own: use a port.',
-    { path: pathsOf(foldersOfKind('pure', 'types', 'ported')) },
+    { path: modulesOfKind('pure', 'types', 'ported').map(filesOf) },
     // They only compute: checksums and ciphers. Chance comes from a port.
     { dependencyTypes: ['core'], pathNot: '^(node:)?(crypto|zlib)$' },
   ),
   rule(
     'client-speaks-client-protocol-only',
     'The client library must not pull in the peer codecs, and with them the types of raft.',
-    { path: '^src/(client|connect)/' },
-    { path: '^src/protocol/', pathNot: '^src/protocol/client/' },
+    { path: '^src/client/' },
+    { path: '^src/protocol/', pathNot: '^src/protocol/native/' },
   ),
   rule(
     'bin-only-starts-cli',
@@ -122,8 +129,8 @@ const commonRules = [
       pathNot: [
         '/index\\.ts$',
         '\\.d\\.ts$',
-        '^src/listeners/web/',
-        '^src/embed/node-(worker|copier)\\.ts$',
+        `^${webUi}/`,
+        '^src/server/embed/node-(worker|copier)\\.ts$',
       ],
       numberOfDependentsLessThan: 1,
     },
@@ -131,12 +138,12 @@ const commonRules = [
 ];
 
 export default {
-  forbidden: [...commonRules, ...folderRules, ...npmRules],
+  forbidden: [...commonRules, ...moduleRules],
   options: {
     tsConfig: { fileName: 'tsconfig.json' },
     tsPreCompilationDeps: true,
     doNotFollow: { path: ['node_modules', '^dist/'] },
-    exclude: { path: '^src/listeners/web/' },
+    exclude: { path: `^${webUi}/` },
     enhancedResolveOptions: {
       exportsFields: ['exports'],
       extensions: ['.ts', '.js', '.mjs'],

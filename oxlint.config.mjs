@@ -1,7 +1,11 @@
 // What needs types or knows the folders; formatting and the common lint rules are biome's, and so are tests and tools.
-import { foldersOfKind } from './tools/architecture.mjs';
+import { modulesOfKind, nestedModules } from './tools/architecture.mjs';
 
-const filesOfKind = (...kinds) => foldersOfKind(...kinds).map((name) => `src/${name}/**/*.ts`);
+// A module that contains other modules has no subdirectories of its own.
+const filesOfKind = (...kinds) =>
+  modulesOfKind(...kinds).map(
+    (name) => `src/${name}/${nestedModules(name).length > 0 ? '' : '**/'}*.ts`,
+  );
 
 const globalsOfTheSystem = [
   ['Date', 'Use ticks, ClusterTime or the Clock port.'],

@@ -168,7 +168,7 @@ function wrap(text, width) {
 const pages = [
   {
     name: 'docs/client-api.md',
-    entry: 'dist/src/connect/index.d.ts',
+    entry: 'dist/src/client/connect/index.d.ts',
     head: `# The client library, name by name
 
 Written by \`npm run api\` from what was built; do not edit. [client.md](client.md) tells how to use it. Of each comment
@@ -179,7 +179,7 @@ the first paragraph stands here, and what may be thrown.
   },
   {
     name: 'docs/node-api.md',
-    entry: 'dist/src/embed/index.d.ts',
+    entry: 'dist/src/server/embed/index.d.ts',
     head: `# A node inside a program, name by name
 
 Written by \`npm run api\` from what was built; do not edit. [embedding.md](embedding.md) tells how to use it. What

@@ -1,8 +1,9 @@
-// What the folders of src/ may import. One row a folder, and a row names only those above it. Kinds: pure (values in,
-// values out), types (interfaces only), ported (may wait, but reaches the system only through `ports`), system (may
-// touch disk, socket, clock).
+// The modules of src/ and what each may import. A row may only name rows above it.
 //
-// `.dependency-cruiser.mjs` and `oxlint.config.mjs` make rules of the rows.
+// Kinds: `pure` (no I/O and no waiting), `types` (interfaces only), `ported` (asynchronous, but does I/O only through
+// io/interfaces, so that it runs in the simulator), `system` (uses the disk, sockets or the clock directly).
+//
+// .dependency-cruiser.mjs and oxlint.config.mjs derive their rules from this table.
 
 /**
  * @type {Readonly<Record<string, {
@@ -11,44 +12,72 @@
  *   readonly npm: readonly string[],
  * }>>}
  */
-// biome-ignore format: a table is read in columns.
-export const folders = {
-  base:      { kind: 'pure',   may: [], npm: [] },
-  paths:     { kind: 'pure',   may: ['base'], npm: [] },
-  services:  { kind: 'pure',   may: ['base', 'paths'], npm: [] },
-  raft:      { kind: 'pure',   may: ['base'], npm: [] },
-  tree:      { kind: 'pure',   may: ['base', 'paths'], npm: [] },
-  watch:     { kind: 'pure',   may: ['base', 'paths', 'tree'], npm: [] },
-  protocol:  { kind: 'pure',   may: ['base', 'paths', 'raft', 'tree'], npm: ['msgpackr'] },
-  ports:     { kind: 'types',  may: ['base', 'raft', 'protocol'], npm: [] },
-  platform:  { kind: 'system', may: ['base', 'ports'], npm: ['pino'] },
-  wal:       { kind: 'ported', may: ['base', 'raft', 'protocol', 'ports'], npm: [] },
-  client:    { kind: 'ported', may: ['base', 'paths', 'services', 'protocol', 'ports'], npm: [] },
-  node:      { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'watch', 'protocol', 'ports'], npm: [] },
-  links:     { kind: 'ported', may: ['base', 'raft', 'protocol', 'ports'], npm: [] },
-  tls:       { kind: 'system', may: ['base', 'ports'], npm: [] },
-  transport: { kind: 'system', may: ['base', 'raft', 'protocol', 'ports', 'links', 'tls'], npm: ['ws'] },
-  server:    { kind: 'ported', may: ['base', 'paths', 'services', 'tree', 'watch', 'protocol', 'ports', 'node'], npm: [] },
-  members:   { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'protocol', 'ports', 'node'], npm: [] },
-  naming:    { kind: 'ported', may: ['base', 'paths', 'ports', 'client'], npm: [] },
-  webview:   { kind: 'ported', may: ['base', 'paths', 'services', 'tree', 'protocol', 'ports', 'node'], npm: [] },
-  connect:   { kind: 'system', may: ['base', 'paths', 'services', 'protocol', 'ports', 'tls', 'client', 'naming'], npm: ['ws'] },
-  registrar: { kind: 'system', may: ['base', 'services', 'platform', 'tls', 'client', 'naming', 'connect'], npm: [] },
-  run:       { kind: 'system', may: ['base', 'ports'], npm: [] },
-  http:      { kind: 'system', may: ['base', 'paths', 'services', 'protocol', 'ports', 'server'], npm: [] },
-  listeners: { kind: 'system', may: ['base', 'paths', 'tree', 'watch', 'protocol', 'ports', 'platform', 'tls', 'node', 'server', 'webview', 'http'], npm: ['ws', 'prom-client', 'preact', 'htm'] },
-  store:     { kind: 'system', may: ['base', 'ports'], npm: ['aws4fetch', 'undici'] },
-  backup:    { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'protocol', 'ports', 'wal', 'client', 'node'], npm: [] },
-  life:      { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'protocol', 'ports', 'wal', 'client', 'node', 'server', 'members', 'naming', 'backup'], npm: [] },
-  sim:       { kind: 'ported', may: ['base', 'paths', 'raft', 'tree', 'watch', 'protocol', 'ports', 'wal', 'client', 'links', 'node', 'server', 'members', 'naming', 'backup', 'life'], npm: [] },
-  daemon:    { kind: 'system', may: ['base', 'paths', 'raft', 'tree', 'watch', 'protocol', 'ports', 'platform', 'wal', 'tls', 'transport', 'client', 'node', 'server', 'members', 'naming', 'store', 'backup', 'life', 'connect', 'http', 'listeners'], npm: [] },
-  embed:     { kind: 'system', may: ['base', 'platform', 'naming', 'connect', 'daemon'], npm: [] },
-  gateway:   { kind: 'system', may: ['base', 'paths', 'services', 'protocol', 'ports', 'platform', 'tls', 'client', 'naming', 'connect', 'registrar'], npm: ['prom-client'] },
-  cli:       { kind: 'system', may: ['base', 'paths', 'services', 'protocol', 'ports', 'client', 'naming', 'store', 'backup', 'connect', 'registrar', 'run', 'gateway', 'daemon'], npm: ['commander', 'pino'] },
+// biome-ignore format: aligned columns are easier to read.
+export const modules = {
+  base:                     { kind: 'pure',   may: [], npm: [] },
+  'core/paths':             { kind: 'pure',   may: ['base'], npm: [] },
+  'core/services':          { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
+  'core/health':            { kind: 'pure',   may: ['base'], npm: [] },
+  'core/raft':              { kind: 'pure',   may: ['base'], npm: [] },
+  'core/tree':              { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
+  'core/watch':             { kind: 'pure',   may: ['base', 'core/paths', 'core/tree'], npm: [] },
+  protocol:                 { kind: 'pure',   may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree'], npm: ['msgpackr'] },
+  'io/interfaces':          { kind: 'types',  may: ['base', 'core/health', 'core/raft', 'protocol'], npm: [] },
+  'io/async':               { kind: 'ported', may: ['io/interfaces'], npm: [] },
+  'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: ['pino'] },
+  'io/tls':                 { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: [] },
+  'io/object-store':        { kind: 'system', may: ['base', 'io/interfaces'], npm: ['aws4fetch', 'undici'] },
+  client:                   { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
+  'client/discovery':       { kind: 'ported', may: ['base', 'core/paths', 'io/interfaces', 'client'], npm: [] },
+  'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/tls', 'client', 'client/discovery'], npm: ['ws'] },
+  'server/wal':             { kind: 'ported', may: ['base', 'core/raft', 'protocol', 'io/interfaces'], npm: [] },
+  'server/peer':            { kind: 'ported', may: ['base', 'protocol', 'io/interfaces'], npm: [] },
+  'server/peer/websocket':  { kind: 'system', may: ['base', 'protocol', 'io/interfaces', 'io/tls', 'server/peer'], npm: ['ws'] },
+  'server/node':            { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/watch', 'protocol', 'io/interfaces'], npm: [] },
+  'server/autopilot':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'io/interfaces', 'server/node'], npm: [] },
+  'server/backup':          { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
+  'server/api/rpc':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'server/node'], npm: [] },
+  'server/api/http':        { kind: 'system', may: ['base', 'core/paths', 'core/services', 'protocol', 'io/interfaces', 'server/api/rpc'], npm: [] },
+  'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'server/node'], npm: [] },
+  'server/api/listeners':   { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/web'], npm: ['ws', 'prom-client', 'preact', 'htm'] },
+  'server/lifecycle':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'client', 'client/discovery', 'server/wal', 'server/node', 'server/autopilot', 'server/backup', 'server/api/rpc'], npm: [] },
+  'server/daemon':          { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'io/system', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/wal', 'server/peer/websocket', 'server/backup', 'server/api/http', 'server/api/listeners', 'server/lifecycle'], npm: [] },
+  'server/embed':           { kind: 'system', may: ['base', 'io/system', 'client/discovery', 'client/connect', 'server/daemon'], npm: [] },
+  'agent/registration':     { kind: 'system', may: ['base', 'core/services', 'io/async', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect'], npm: [] },
+  'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async'], npm: [] },
+  'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
+  'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'io/interfaces', 'io/async', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
+  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['commander', 'pino'] },
+  sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/lifecycle'], npm: [] },
 };
 
-/** The parts of `protocol` that have an index.ts of their own. */
-export const protocolParts = ['client', 'dns', 'doozer'];
+/** The top-level directories of src/, each with the other areas that it may import. */
+export const areas = {
+  base: [],
+  core: ['base'],
+  protocol: ['base', 'core'],
+  io: ['base', 'core', 'protocol'],
+  client: ['base', 'core', 'protocol', 'io'],
+  server: ['base', 'core', 'protocol', 'io', 'client'],
+  agent: ['base', 'core', 'protocol', 'io', 'client'],
+  cli: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent'],
+  sim: ['base', 'core', 'protocol', 'io', 'client', 'server'],
+};
 
-export const foldersOfKind = (...kinds) =>
-  Object.keys(folders).filter((name) => kinds.includes(folders[name].kind));
+const names = Object.keys(modules);
+
+/** The directories with a public index.ts. The extra ones let a program load a part without its whole module. */
+export const entryPoints = [...names, 'protocol/native', 'protocol/legacy', 'server/daemon/config'];
+
+/** Browser code, which is served as is and has its own tsconfig. */
+export const webUi = 'src/server/api/web/ui';
+
+export const modulesOfKind = (...kinds) =>
+  names.filter((name) => kinds.includes(modules[name].kind));
+
+/** Returns the modules whose directories lie inside that of `name`. */
+export const nestedModules = (name) => names.filter((other) => other.startsWith(`${name}/`));
+
+/** Returns the innermost module that contains `file`. */
+export const moduleOf = (file) =>
+  names.filter((name) => file.startsWith(`src/${name}/`)).sort((a, b) => b.length - a.length)[0];

@@ -9,10 +9,10 @@ import { filesUnder, top } from './files.mjs';
 import { isGlobalInstall, rejectLinkToTemporaryClone } from './global-install.mjs';
 
 const compiled = ['src', 'firedrills'];
-/** Files of src/embed that `startNode` starts as a thread or a process. */
+/** Files of src/server/embed that `startNode` starts as a thread or a process. */
 const startedByName = ['node-worker', 'node-copier'];
 const outputs = ['.js', '.js.map', '.d.ts'];
-const web = 'src/listeners/web';
+const web = 'src/server/api/web/ui';
 const webEndings = ['.html', '.css', '.js', '.svg', '.ico', '.png'];
 
 const wanted = new Set();
@@ -62,10 +62,10 @@ async function packaged() {
     entryPoints: {
       cli: from('cli'),
       'guard-main': join(top, 'dist', 'src', 'cli', 'guard-main.js'),
-      doozer: from('connect'),
-      node: from('embed'),
+      doozer: from('client/connect'),
+      node: from('server/embed'),
       ...Object.fromEntries(
-        startedByName.map((name) => [name, join(top, 'dist', 'src', 'embed', `${name}.js`)]),
+        startedByName.map((name) => [name, join(top, 'dist', 'src/server/embed', `${name}.js`)]),
       ),
     },
     outdir: join(top, 'dist', 'lib'),
@@ -79,9 +79,10 @@ async function packaged() {
   const files = new Map(outputFiles.map(({ path, contents }) => [relative(top, path), contents]));
   for (const file of beside) files.set(`dist/${file}`, readFileSync(join(top, file)));
   const copy = (file, to) => files.set(`dist/lib/${to}`, readFileSync(join(top, file)));
-  for (const file of filesUnder(web, ...webEndings)) copy(file, `web${file.slice(web.length)}`);
+  for (const file of filesUnder(web, ...webEndings)) copy(file, `ui${file.slice(web.length)}`);
   const types = new Set();
-  for (const name of ['connect', 'embed']) typesOf(`dist/src/${name}/index.d.ts`, types);
+  for (const name of ['client/connect', 'server/embed'])
+    typesOf(`dist/src/${name}/index.d.ts`, types);
   for (const file of types) copy(file, `types${file.slice('dist/src'.length)}`);
   for (const [file, bytes] of files) {
     const path = join(top, file);

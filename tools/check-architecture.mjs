@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { cruise } from 'dependency-cruiser';
 import extractTSConfig from 'dependency-cruiser/config-utl/extract-ts-config';
 import config from '../.dependency-cruiser.mjs';
-import { foldersOfKind, protocolParts, folders as rows } from './architecture.mjs';
-import { filesUnder, foldersIn, top } from './files.mjs';
+import { areas, entryPoints, moduleOf, modules, modulesOfKind, webUi } from './architecture.mjs';
+import { filesUnder, top } from './files.mjs';
 
 process.chdir(top);
 const folders = ['src', 'bin', 'firedrills', 'tools'];
 const files = folders.flatMap((folder) => filesUnder(folder, '.ts', '.js', '.mjs'));
-const sources = files.filter((file) => !file.startsWith('src/listeners/web/'));
+const sources = files.filter((file) => !file.startsWith(`${webUi}/`));
 
 const { forbidden, options } = config;
 const { output } = await cruise(
@@ -53,21 +53,18 @@ process.exitCode = unread.length + violations.length + faults.length > 0 ? 1 : 0
 
 /** What a file may hold by its place, as far as no linter's rule says it. */
 function formFaults(file) {
-  const [, folder = ''] = /^src\/(\w+)\//.exec(file) ?? [];
+  const kind = modules[moduleOf(file)]?.kind;
   const text = readFileSync(join(top, file), 'utf8').replaceAll(
     /\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm,
     '',
   );
   const found = [];
   const isList = /^(?:\s*export (?:type )?\{[^}]*\} from '[^']+';)*\s*$/;
-  if (/^src\/(?:protocol\/)?\w+\/index\.ts$/.test(file) && !isList.test(text))
+  if (entryPoints.some((name) => file === `src/${name}/index.ts`) && !isList.test(text))
     found.push(`${file}: an index.ts re-exports by name and holds nothing of its own`);
-  if (
-    foldersOfKind('types').includes(folder) &&
-    /^(?!(?:import|export)? ?(?:type|interface) )\w/m.test(text)
-  )
+  if (kind === 'types' && /^(?!(?:import|export)? ?(?:type|interface) )\w/m.test(text))
     found.push(`${file}: this folder holds types only, no running line`);
-  if (foldersOfKind('pure').includes(folder) && /\bfor \((?:const|let) \w+ in /.test(text))
+  if (kind === 'pure' && /\bfor \((?:const|let) \w+ in /.test(text))
     found.push(`${file}: the order of keys is no contract; iterate an array or a Map`);
   return found;
 }
@@ -75,26 +72,30 @@ function formFaults(file) {
 /** Where the table, the folders, package.json and tsconfig.pure.json disagree. */
 function tableFaults() {
   const found = [];
-  const names = Object.keys(rows);
+  const names = Object.keys(modules);
   names.forEach((name, i) => {
-    for (const other of rows[name].may) {
+    for (const other of modules[name].may) {
+      const [from, to] = [name, other].map((module) => module.split('/')[0]);
+      if (from !== to && !areas[from].includes(to))
+        found.push(`the area ${from} may not import ${to}: ${name} -> ${other}`);
       if (!names.slice(0, i).includes(other))
         found.push(`${name} may only import rows above: ${other}`);
     }
   });
-  for (const folder of foldersIn('src')) {
-    if (!names.includes(folder)) found.push(`src/${folder} is not in tools/architecture.mjs`);
+  for (const file of sources.filter((name) => name.startsWith('src/'))) {
+    if (moduleOf(file) === undefined)
+      found.push(`${file} is in no module of tools/architecture.mjs`);
   }
-  for (const folder of [...names, ...protocolParts.map((name) => `protocol/${name}`)]) {
+  for (const folder of entryPoints) {
     if (!files.includes(`src/${folder}/index.ts`)) found.push(`src/${folder} has no index.ts`);
   }
   const { dependencies = {} } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
-  const used = Object.values(rows).flatMap(({ npm }) => npm);
+  const used = Object.values(modules).flatMap(({ npm }) => npm);
   for (const name of Object.keys(dependencies)) {
     if (!used.includes(name)) found.push(`no folder may use the dependency "${name}"`);
   }
   const { include } = JSON.parse(readFileSync(join(top, 'tsconfig.pure.json'), 'utf8'));
-  const expected = foldersOfKind('pure')
+  const expected = modulesOfKind('pure')
     .map((name) => `src/${name}`)
     .join(', ');
   if (include.join(', ') !== expected) found.push(`tsconfig.pure.json must include ${expected}`);

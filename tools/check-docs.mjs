@@ -3,7 +3,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import ts from 'typescript';
-import { filesUnder, foldersIn, top } from './files.mjs';
+import { modules } from './architecture.mjs';
+import { filesUnder, top } from './files.mjs';
 
 const read = (file) => readFileSync(join(top, file), 'utf8');
 const faults = [];
@@ -181,8 +182,10 @@ function headingAnchors(text) {
 
 /** What others rely on says what it promises: the library's exported names, and every part of a port. */
 function checkDocstrings() {
-  const entries = ['src/client/index.ts', 'src/connect/index.ts'];
-  const ports = filesUnder('src/ports', '.ts').filter((file) => !file.endsWith('/index.ts'));
+  const entries = ['src/client/index.ts', 'src/client/connect/index.ts'];
+  const ports = filesUnder('src/io/interfaces', '.ts').filter(
+    (file) => !file.endsWith('/index.ts'),
+  );
   const files = [...entries, ...ports].filter((file) => existsSync(join(top, file)));
   if (files.length === 0) return;
   const program = ts.createProgram({
@@ -243,8 +246,8 @@ function membersOf(statement) {
 function checkModules() {
   const page = 'docs/architecture.md';
   const [, table = ''] = /^\| Module \| Does \|\n(.*?)\n\n/ms.exec(read(page)) ?? [];
-  const rows = allMatches(table, /^\| `(\w+)` \|/gm);
-  const folders = foldersIn('src');
+  const rows = allMatches(table, /^\| `([\w/-]+)` \|/gm);
+  const folders = Object.keys(modules);
   for (const name of folders) if (!rows.includes(name)) fault(page, `src/${name} is missing`);
   for (const name of rows) if (!folders.includes(name)) fault(page, `there is no src/${name}`);
 }

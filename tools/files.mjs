@@ -32,19 +32,6 @@ export function filesUnder(folder, ...endings) {
   return found.sort();
 }
 
-/** Folders directly below `folder`, sorted. */
-export function foldersIn(folder) {
-  try {
-    return readdirSync(join(top, folder), { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map((entry) => entry.name)
-      .sort();
-  } catch (error) {
-    if (error.code === 'ENOENT') return [];
-    throw error;
-  }
-}
-
 /** A path as it is shown to people: from where they stand. */
 export function shown(path) {
   return relative(process.cwd(), join(top, path)) || '.';

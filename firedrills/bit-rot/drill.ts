@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { connect } from '../../src/connect/index.ts';
+import { connect } from '../../src/client/connect/index.ts';
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { DoozerClient, verbs } from '../support/doozer-client.ts';

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { type Prng, prng } from '../../src/base/index.ts';
-import { type Client, connect } from '../../src/connect/index.ts';
+import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { UsageError } from '../support/options.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { connect as connectTls } from 'node:tls';
-import { type Client, connect } from '../../src/connect/index.ts';
+import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DoozerClient, verbs } from '../support/doozer-client.ts';
 
 /** On a busy machine many handshakes at once take their time. */

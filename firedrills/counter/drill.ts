@@ -1,4 +1,4 @@
-import { ClusterError, connect } from '../../src/connect/index.ts';
+import { ClusterError, connect } from '../../src/client/connect/index.ts';
 import { Campaign } from '../support/campaign.ts';
 import { faultsOf, killLeaders } from '../support/leader-kills.ts';
 import type { Scratch } from '../support/processes.ts';

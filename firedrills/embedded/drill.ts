@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { connect } from '../../src/connect/index.ts';
+import { connect } from '../../src/client/connect/index.ts';
 import { freePorts, type Scratch } from '../support/processes.ts';
 import type { Story } from '../support/story.ts';
 import { expect, pause, until } from '../support/wait.ts';

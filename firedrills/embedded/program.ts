@@ -1,7 +1,7 @@
 // An application with a node inside: `node program.js FOLDER ADDRESS ADDRESS...`, its own address first. Talks to the
 // drill, which started it, by messages.
-import { ClusterError } from '../../src/connect/index.ts';
-import { startNode } from '../../src/embed/index.ts';
+import { ClusterError } from '../../src/client/connect/index.ts';
+import { startNode } from '../../src/server/embed/index.ts';
 import { nowMs } from '../support/wait.ts';
 import type { FromProgram, ToProgram } from './messages.ts';
 

@@ -1,5 +1,5 @@
 import type { Prng } from '../../src/base/index.ts';
-import { encodeDoozerRequest } from '../../src/protocol/doozer/index.ts';
+import { encodeDoozerRequest } from '../../src/protocol/legacy/index.ts';
 
 const verbs = [1, 2, 3, 5, 6, 7, 9, 14, 16, 20, 99, 0, 4, 8, 100, -1];
 const paths = ['/', '/a', '/a/b', '/**', '/*', '/ctl/name', '', 'x', '/a b', '//', '/\u0000'];

@@ -1,5 +1,5 @@
 // Millions of keys in little memory: a set is a range, and ranges that meet are found in the end.
-import type { KeyForm } from '../../src/connect/index.ts';
+import type { KeyForm } from '../../src/client/connect/index.ts';
 
 /** Keys that differ in nothing but a number: `first` to `last` after `head`. */
 type Range = { readonly head: string; readonly first: number; readonly last: number };

@@ -1,6 +1,6 @@
 // A client that takes sets of keys, one after the other, and notes what it was given.
 import type { Prng } from '../../src/base/index.ts';
-import { ClusterError, connect, type KeyForm } from '../../src/connect/index.ts';
+import { ClusterError, connect, type KeyForm } from '../../src/client/connect/index.ts';
 import { nowMs, pause } from '../support/wait.ts';
 import type { KeyRanges } from './ranges.ts';
 

@@ -1,6 +1,12 @@
 // A process of clients that take one lock by turns: `node clients.js CLIENTS LENGTH_MS ADDRESS...`. Talks to the
 // drill, which started it, by messages.
-import { type Client, ClusterError, connect, type Lock, put } from '../../src/connect/index.ts';
+import {
+  type Client,
+  ClusterError,
+  connect,
+  type Lock,
+  put,
+} from '../../src/client/connect/index.ts';
 import { pause } from '../support/wait.ts';
 import type { FromClients, ToClients, Turn } from './messages.ts';
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { bytesText, ClusterError } from '../../src/base/index.ts';
-import { type Client, connect } from '../../src/connect/index.ts';
+import { type Client, connect } from '../../src/client/connect/index.ts';
 import { CannotRun } from '../support/cannot-run.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { connect } from '../../src/connect/index.ts';
+import { connect } from '../../src/client/connect/index.ts';
 import { Load } from '../support/doozer-client.ts';
 import { type Doozerd, freePorts, type Scratch } from '../support/processes.ts';
 import { acknowledgedAreThere } from '../support/read-back.ts';

@@ -1,4 +1,4 @@
-import { type Client, connect } from '../../src/connect/index.ts';
+import { type Client, connect } from '../../src/client/connect/index.ts';
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { allVote, attachFresh, giveUp, membersOf } from '../support/members.ts';

@@ -1,5 +1,5 @@
 import { type Prng, prng } from '../../src/base/index.ts';
-import { type Client, ClusterError, connect } from '../../src/connect/index.ts';
+import { type Client, ClusterError, connect } from '../../src/client/connect/index.ts';
 import { expect } from '../support/wait.ts';
 
 const counters = 100;

@@ -1,5 +1,5 @@
 import { createHash, randomInt } from 'node:crypto';
-import type { Client } from '../../src/connect/index.ts';
+import type { Client } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { numbersGiven } from '../support/options.ts';
 import type { Scratch } from '../support/processes.ts';

@@ -1,5 +1,5 @@
 // Writes files at 127.0.0.1:PORT, sixteen at a time, and prints the number of each that was acknowledged.
-import { connect } from '../../src/connect/index.ts';
+import { connect } from '../../src/client/connect/index.ts';
 
 const [port = '', from = ''] = process.argv.slice(2);
 const client = await connect({ addresses: [`127.0.0.1:${port}`], onlyThese: true });

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { limits } from '../../src/base/index.ts';
-import type { DoozerResponse } from '../../src/protocol/doozer/index.ts';
+import type { DoozerResponse } from '../../src/protocol/legacy/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { type Ask, DoozerClient, verbs } from '../support/doozer-client.ts';
 import { inMib, isUnharmed, residentBytes } from '../support/health.ts';

@@ -1,5 +1,5 @@
 import { type Prng, prng } from '../../src/base/index.ts';
-import { connect } from '../../src/connect/index.ts';
+import { connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from './cluster.ts';
 import { DoozerClient, verbs } from './doozer-client.ts';
 import { CheckedLoad } from './history/load.ts';

@@ -1,4 +1,4 @@
-import { type Client, connect } from '../../src/connect/index.ts';
+import { type Client, connect } from '../../src/client/connect/index.ts';
 import { type Doozerd, freePorts, type Scratch } from './processes.ts';
 import type { Story } from './story.ts';
 import { expect, until } from './wait.ts';

@@ -5,7 +5,7 @@ import {
   type DoozerResponse,
   decodeDoozerResponse,
   encodeDoozerRequest,
-} from '../../src/protocol/doozer/index.ts';
+} from '../../src/protocol/legacy/index.ts';
 import { pause } from './wait.ts';
 
 export const verbs = {

@@ -1,4 +1,4 @@
-import type { Client } from '../../src/connect/index.ts';
+import type { Client } from '../../src/client/connect/index.ts';
 import type { Campaign } from './campaign.ts';
 import { DoozerClient, verbs } from './doozer-client.ts';
 import { until } from './wait.ts';

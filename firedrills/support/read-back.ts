@@ -1,4 +1,4 @@
-import type { DoozerResponse } from '../../src/protocol/doozer/index.ts';
+import type { DoozerResponse } from '../../src/protocol/legacy/index.ts';
 import { type Acknowledged, DoozerClient, verbs } from './doozer-client.ts';
 
 /** How often a read is refused at most; each refusal takes five seconds. */

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type * as library from '../../src/connect/index.ts';
+import type * as library from '../../src/client/connect/index.ts';
 
 export type Release = {
   readonly version: string;

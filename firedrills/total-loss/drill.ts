@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Client, connect } from '../../src/connect/index.ts';
+import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { UsageError } from '../support/options.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';

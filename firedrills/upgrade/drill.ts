@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { newestVersion } from '../../src/tree/index.ts';
+import { newestVersion } from '../../src/core/tree/index.ts';
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { type Scratch, top } from '../support/processes.ts';

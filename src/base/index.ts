@@ -3,8 +3,6 @@
 // does no I/O, so the deterministic core can use it. Bounds and timeouts are collected in `limits`.
 // The texts in `refusal-details.ts` must never change.
 export { isAbortSignal } from './abort-signal.ts';
-export type { Alarm, AlarmListener } from './alarms.ts';
-export { Alarms } from './alarms.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
 export { backoffMs } from './backoff.ts';
 export type { Brand } from './brand.ts';
@@ -71,8 +69,6 @@ export {
 export type { ErrorBoundary, ErrorSource } from './internal-errors.ts';
 export { InternalErrors, internalError, passTo } from './internal-errors.ts';
 export { isRecord, isTooDeep, parseRecord, tooDeep } from './json.ts';
-export type { ClusterView, Judged, JudgedMember, Judgement } from './judgement.ts';
-export { bringBack, judge, judgedNames, votersNamedBy } from './judgement.ts';
 export type { KeyForm, KeySet } from './keys.ts';
 export { keyForms, keyRandomBits, keysIn } from './keys.ts';
 export { limits } from './limits.ts';

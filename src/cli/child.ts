@@ -33,7 +33,7 @@ export async function startChild(
   stdio: StdioOptions,
 ): Promise<Child> {
   const [program = '', ...args] = words;
-  const { Descendants } = await import('../run/index.ts');
+  const { Descendants } = await import('../agent/supervisor/index.ts');
   const id = randomUUID();
   // A program under nested locks belongs to all of them.
   const marks = [env['DOOZER_HOLD_ID'], holdMark(id)].filter(Boolean).join(' ');

@@ -1,6 +1,6 @@
+import type { ConnectOptions, TlsFiles } from '../client/connect/index.ts';
+import { cleanUri, uriAt } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
-import type { ConnectOptions, TlsFiles } from '../connect/index.ts';
-import { cleanUri, uriAt } from '../naming/index.ts';
 import { Complaint, status, withHelp } from './complaint.ts';
 import { ignoreDebugSignal } from './debug-signal.ts';
 import { doozerProgram, takesArguments, usageText, verbHelp } from './doozer-help.ts';
@@ -209,7 +209,7 @@ async function open(
   signal: AbortSignal,
 ): Promise<Client> {
   const options = await whereOf(flags, terminal);
-  const { connect } = await import('../connect/index.ts');
+  const { connect } = await import('../client/connect/index.ts');
   return connect({ ...options, client: program, signal, openTimeoutMs });
 }
 
@@ -218,7 +218,7 @@ async function whereOf(flags: ParsedFlags, terminal: Terminal): Promise<ConnectO
   const uriText = uriOf(flags, terminal);
   const bootText = bootUriOf(flags, terminal);
   // Loaded here, so that help and mistakes are answered without the weight of sockets.
-  const { parseUri } = await import('../connect/index.ts');
+  const { parseUri } = await import('../client/connect/index.ts');
   const uri = parseUri(uriText);
   if (uri.kind === 'invalid') throw new Complaint(`Error: invalid uri: ${uri.reason}`);
   const options = {
@@ -243,7 +243,7 @@ async function openAt(
   flags: ParsedFlags,
   terminal: Terminal,
 ): Promise<Client> {
-  const { connect, parseUri } = await import('../connect/index.ts');
+  const { connect, parseUri } = await import('../client/connect/index.ts');
   const uri = uriAt(uriOf(flags, terminal), address);
   const parsed = parseUri(uri);
   return connect({

@@ -1,7 +1,7 @@
 // Started by the guard shell (guard.ts) after doozer was killed, to end the program and its descendants.
 // Arguments: the program's process group, the id of the hold, and the time until SIGKILL in tenths of a second.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Descendants } from '../run/index.ts';
+import { Descendants } from '../agent/supervisor/index.ts';
 import { holdMark } from './child.ts';
 import { ignoreDebugSignal } from './debug-signal.ts';
 

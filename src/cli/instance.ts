@@ -1,6 +1,6 @@
 import { limits, shown } from '../base/index.ts';
 import { checkedInstance } from '../client/index.ts';
-import { nameLike } from '../services/index.ts';
+import { nameLike } from '../core/services/index.ts';
 import { Complaint } from './complaint.ts';
 import { allGiven, lastGiven } from './go-flags.ts';
 import { checkedLength } from './hold.ts';

@@ -1,5 +1,5 @@
 import { ClusterError, shown, trimmed } from '../base/index.ts';
-import { parsePath, pathForm } from '../paths/index.ts';
+import { parsePath, pathForm } from '../core/paths/index.ts';
 import type { VerbContext } from './verb.ts';
 
 /** Without the blanks, line ends, quotes and slashes that scripts and editors leave around a path. */

@@ -1,5 +1,5 @@
 import type { Event } from '../client/index.ts';
-import { writtenByField } from '../protocol/client/index.ts';
+import { writtenByField } from '../protocol/native/index.ts';
 import { bytesField, type Json } from './output.ts';
 
 const words = { set: 'set', delete: 'del', nop: '' } as const satisfies Record<

@@ -1,6 +1,6 @@
 import { blanks } from '../base/index.ts';
+import type * as library from '../client/connect/index.ts';
 import type { Compare, Operation, Relation } from '../client/index.ts';
-import type * as library from '../connect/index.ts';
 import { Complaint } from './complaint.ts';
 import { parseRevision } from './numbers.ts';
 import { typographicQuotes, unquote } from './quoted.ts';

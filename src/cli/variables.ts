@@ -1,4 +1,4 @@
-import type { TlsFiles } from '../ports/index.ts';
+import type { TlsFiles } from '../io/interfaces/index.ts';
 import type { Terminal } from './terminal.ts';
 
 /**

@@ -1,6 +1,6 @@
 import type { ClusterError } from '../base/index.ts';
+import type { ConnectOptions } from '../client/connect/index.ts';
 import type { Client } from '../client/index.ts';
-import type { ConnectOptions } from '../connect/index.ts';
 import type { Flag } from './flag-table.ts';
 import {
   type ParsedFlags,

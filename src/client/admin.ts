@@ -5,7 +5,7 @@ import type {
   MemberChange,
   NodeHome,
   NodeReport,
-} from '../protocol/client/index.ts';
+} from '../protocol/native/index.ts';
 import { aBody } from './arguments.ts';
 import { bindMethods } from './bind-methods.ts';
 import { callRules, disconnectRules, entriesRules, loopRules } from './option-rules.ts';

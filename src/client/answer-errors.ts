@@ -1,5 +1,5 @@
 import { ClusterError, errorCodes } from '../base/index.ts';
-import type { NativeReply } from '../protocol/client/index.ts';
+import type { NativeReply } from '../protocol/native/index.ts';
 
 type ErrorReply = Extract<NativeReply, { kind: 'error' }>;
 

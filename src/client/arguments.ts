@@ -1,5 +1,5 @@
 import { ClusterError, errorMessage, limits, utf8 } from '../base/index.ts';
-import { decodeRequests, encodeRequests, type NativeRequest } from '../protocol/client/index.ts';
+import { decodeRequests, encodeRequests, type NativeRequest } from '../protocol/native/index.ts';
 import { sessionless } from './session.ts';
 
 /* Wrong arguments are refused before anything is sent: they certainly did nothing. */

@@ -1,5 +1,5 @@
 import { errorMessage, type LeaseId, type Revision } from '../base/index.ts';
-import type { NativeEvent, NativeFile, WrittenBy } from '../protocol/client/index.ts';
+import type { NativeEvent, NativeFile, WrittenBy } from '../protocol/native/index.ts';
 import type { Added } from './added.ts';
 
 /** A `Buffer`, as far as the program has the types of Node. */

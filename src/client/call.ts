@@ -7,14 +7,14 @@ import {
   type Prng,
   slowTransferMs,
 } from '../base/index.ts';
-import type { Clock, Timer } from '../ports/index.ts';
-import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
+import { offAbort, onAbort } from '../io/async/index.ts';
+import type { Clock, Timer } from '../io/interfaces/index.ts';
+import type { NativeReply, NativeRequest } from '../protocol/native/index.ts';
 import { errorOf, isDecided } from './answer-errors.ts';
 import { pauseMs } from './back-off.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
 import { deadline } from './deadline.ts';
-import { offAbort, onAbort } from './on-abort.ts';
 import {
   type Freshness,
   type Question,

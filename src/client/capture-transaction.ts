@@ -1,6 +1,6 @@
 // Validates the arguments of `transact`, and copies them so that the caller may reuse its arrays and buffers.
 import { isRecord, limits, noLease, shown } from '../base/index.ts';
-import { transactionBytes } from '../protocol/client/index.ts';
+import { transactionBytes } from '../protocol/native/index.ts';
 import { frameOverheadBytes, tooLarge } from './arguments.ts';
 import { asksForExpiry, callRules, isCondition, useCompare } from './option-rules.ts';
 import { captureOptions, type OptionRules } from './options.ts';

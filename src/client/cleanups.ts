@@ -1,7 +1,7 @@
 import { ClusterError, type Prng } from '../base/index.ts';
-import type { Clock } from '../ports/index.ts';
+import { pause } from '../io/async/index.ts';
+import type { Clock } from '../io/interfaces/index.ts';
 import { pauseMs } from './back-off.ts';
-import { pause } from './pause.ts';
 
 type Key = string | symbol;
 type Attempt = () => Promise<unknown>;

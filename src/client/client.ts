@@ -1,6 +1,7 @@
 import { ClusterError, type KeyForm, type LogLevel, type NodeId, shown } from '../base/index.ts';
-import type { LogPosition, MemberChange, NodeHome, NodeReport } from '../protocol/client/index.ts';
-import { whyNoName } from '../services/index.ts';
+import { whyNoName } from '../core/services/index.ts';
+import { onAbort } from '../io/async/index.ts';
+import type { LogPosition, MemberChange, NodeHome, NodeReport } from '../protocol/native/index.ts';
 import { Admin } from './admin.ts';
 import { aBody, aText, aWhole, sizeOf } from './arguments.ts';
 import { bindMethods } from './bind-methods.ts';
@@ -27,7 +28,6 @@ import { Leases } from './leases.ts';
 import type { Listing } from './listing.ts';
 import { type LockOptions, lock, tryLock } from './lock.ts';
 import { loop } from './loop.ts';
-import { onAbort } from './on-abort.ts';
 import {
   callRules,
   campaignRules,

@@ -1,6 +1,6 @@
 import { ClusterError, epochText, type Lineage, limits, type Prng } from '../base/index.ts';
-import type { Clock, Dial, Logger, Timer } from '../ports/index.ts';
-import { type NativeReply, type NativeRequest, nativeProtocol } from '../protocol/client/index.ts';
+import type { Clock, Dial, Logger, Timer } from '../io/interfaces/index.ts';
+import { type NativeReply, type NativeRequest, nativeProtocol } from '../protocol/native/index.ts';
 import { AddressBook } from './address-book.ts';
 import { pauseMs } from './back-off.ts';
 import { type Connection, openConnection, type PendingRequest } from './connection.ts';

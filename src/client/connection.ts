@@ -1,17 +1,17 @@
 import { assert, ClusterError, limits, oddityOf } from '../base/index.ts';
-import type { Clock, Dial, Socket, Timer } from '../ports/index.ts';
+import type { Clock, Dial, Socket, Timer } from '../io/interfaces/index.ts';
 import type {
   ClientHello,
   NativeReply,
   NativeRequest,
   ServerHello,
-} from '../protocol/client/index.ts';
+} from '../protocol/native/index.ts';
 import {
   decodeReplies,
   decodeServerHello,
   encodeClientHello,
   encodeRequests,
-} from '../protocol/client/index.ts';
+} from '../protocol/native/index.ts';
 import { deadline } from './deadline.ts';
 import { beatMs, Liveness } from './liveness.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../ports/index.ts';
+import type { Clock, Timer } from '../io/interfaces/index.ts';
 
 /** A timer that fires this late shows that the event loop was blocked. */
 const blockedMs = 50;

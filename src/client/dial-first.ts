@@ -1,4 +1,4 @@
-import type { Clock } from '../ports/index.ts';
+import type { Clock } from '../io/interfaces/index.ts';
 
 /** The race's outcome: who answered first, or why none did, by address. */
 export type DialOutcome<T> =

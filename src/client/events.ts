@@ -1,5 +1,5 @@
 import type { ClusterError } from '../base/index.ts';
-import type { Clock } from '../ports/index.ts';
+import type { Clock } from '../io/interfaces/index.ts';
 
 /** What a client tells of its connection, and with what. */
 export type ClientEvents = {

@@ -1,5 +1,5 @@
 import { ClusterError } from '../base/index.ts';
-import { offAbort, onAbort } from './on-abort.ts';
+import { offAbort, onAbort } from '../io/async/index.ts';
 
 /** A quarter of a session's window, so that the client's other writes still find room. */
 const concurrentMax = 64;

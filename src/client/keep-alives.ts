@@ -1,6 +1,6 @@
 import { ClusterError, type LeaseId, limits } from '../base/index.ts';
-import type { Timer } from '../ports/index.ts';
-import type { NativeRequest } from '../protocol/client/index.ts';
+import type { Timer } from '../io/interfaces/index.ts';
+import type { NativeRequest } from '../protocol/native/index.ts';
 import { pauseMs } from './back-off.ts';
 import { Call, type CallParts } from './call.ts';
 import type { Connection } from './connection.ts';

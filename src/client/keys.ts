@@ -1,8 +1,8 @@
 // Keys of one space, taken in sets and given one by one.
 import { ClusterError, type KeyForm, type KeySet, keysIn, limits } from '../base/index.ts';
-import type { Clock } from '../ports/index.ts';
+import { offAbort, onAbort } from '../io/async/index.ts';
+import type { Clock } from '../io/interfaces/index.ts';
 import { bindMethods } from './bind-methods.ts';
-import { offAbort, onAbort } from './on-abort.ts';
 import { callRules } from './option-rules.ts';
 import { captureOptions } from './options.ts';
 import type { CallOptions, WaitOptions } from './types.ts';

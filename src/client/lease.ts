@@ -1,5 +1,5 @@
 import { ClusterError, isRecord, type LeaseId, leaseId, noLease } from '../base/index.ts';
-import type { Clock, Timer } from '../ports/index.ts';
+import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { Added } from './added.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { KeptLease } from './keep-alives.ts';

@@ -1,4 +1,4 @@
-import { comparePaths, type Path } from '../paths/index.ts';
+import { comparePaths, type Path } from '../core/paths/index.ts';
 import type { Added } from './added.ts';
 import { bindMethods } from './bind-methods.ts';
 

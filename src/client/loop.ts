@@ -1,4 +1,4 @@
-import { offAbort, onAbort } from './on-abort.ts';
+import { offAbort, onAbort } from '../io/async/index.ts';
 import type { EventOptions } from './types.ts';
 
 /**

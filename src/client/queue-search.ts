@@ -1,6 +1,6 @@
 // Finds entries in the queue of a lock or election with a few small reads, however long the queue is.
 import { ClusterError, shown } from '../base/index.ts';
-import { compileGlob, pathForm } from '../paths/index.ts';
+import { compileGlob, pathForm } from '../core/paths/index.ts';
 import { type FileContent, WalkedFile } from './bodies.ts';
 import type { Requests } from './requests.ts';
 import type { CallOptions, ReadOptions } from './types.ts';

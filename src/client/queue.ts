@@ -1,10 +1,10 @@
 import { ClusterError } from '../base/index.ts';
+import { offAbort, onAbort } from '../io/async/index.ts';
 import { mayPass } from './answer-errors.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { Event } from './bodies.ts';
 import type { JoinLimiter } from './join-limiter.ts';
 import type { Lease } from './lease.ts';
-import { offAbort, onAbort } from './on-abort.ts';
 import { childOf, entryBefore, headOf, type SeenEntry } from './queue-search.ts';
 import { createEntry, type EntryClient, forgetEntry } from './shared-lease.ts';
 import { type Compare, del, when } from './transaction.ts';

@@ -1,5 +1,4 @@
 import { ClusterError, leaseId, limits, type Prng, utf8 } from '../base/index.ts';
-import type { Clock } from '../ports/index.ts';
 import {
   type Instance,
   type InstanceState,
@@ -9,7 +8,9 @@ import {
   nameLike,
   parseInstance,
   whyNoName,
-} from '../services/index.ts';
+} from '../core/services/index.ts';
+import { offAbort, onAbort, pause } from '../io/async/index.ts';
+import type { Clock } from '../io/interfaces/index.ts';
 import { mayPass } from './answer-errors.ts';
 import { aLeaseLength } from './arguments.ts';
 import { pauseMs } from './back-off.ts';
@@ -18,8 +19,6 @@ import type { Event } from './bodies.ts';
 import type { KeepAlives } from './keep-alives.ts';
 import type { Lease, LeaseOptions } from './lease.ts';
 import type { Leases } from './leases.ts';
-import { offAbort, onAbort } from './on-abort.ts';
-import { pause } from './pause.ts';
 import type { EventOptions, GrantOptions, Reading, WatchOptions } from './types.ts';
 
 /** What is registered; all but the address may be left out. */

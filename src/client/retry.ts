@@ -1,5 +1,5 @@
 import type { ClusterError, ErrorCode } from '../base/index.ts';
-import type { InSession, NativeReply, NativeRequest } from '../protocol/client/index.ts';
+import type { InSession, NativeReply, NativeRequest } from '../protocol/native/index.ts';
 
 /**
  * How a request may be repeated.

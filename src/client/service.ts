@@ -1,12 +1,16 @@
 import { ClusterError, type Prng } from '../base/index.ts';
-import type { Clock } from '../ports/index.ts';
-import { type Endpoint, type ServiceFile, ServiceTable, serviceFolder } from '../services/index.ts';
+import {
+  type Endpoint,
+  type ServiceFile,
+  ServiceTable,
+  serviceFolder,
+} from '../core/services/index.ts';
+import { offAbort, onAbort, pause } from '../io/async/index.ts';
+import type { Clock } from '../io/interfaces/index.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { WalkedFile } from './bodies.ts';
 import { type Changes, type ChangesClient, changes } from './changes.ts';
 import { loop } from './loop.ts';
-import { offAbort, onAbort } from './on-abort.ts';
-import { pause } from './pause.ts';
 import type { EventOptions, WaitOptions } from './types.ts';
 
 /** What is known of one service, kept up to date. While the cluster does not answer it stays as it was. */

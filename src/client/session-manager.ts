@@ -1,5 +1,5 @@
 import { backoffMs, ClusterError, limits } from '../base/index.ts';
-import type { Timer } from '../ports/index.ts';
+import type { Timer } from '../io/interfaces/index.ts';
 import { pauseMs } from './back-off.ts';
 import { Call, type CallParts } from './call.ts';
 import type { KeepAlives } from './keep-alives.ts';

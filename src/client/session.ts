@@ -1,5 +1,5 @@
 import { assert, type ClusterError, type LeaseId, noSession, sessionId } from '../base/index.ts';
-import type { InSession } from '../protocol/client/index.ts';
+import type { InSession } from '../protocol/native/index.ts';
 
 /** What a request in no session carries. */
 export const sessionless: InSession = { session: noSession, seq: 0, ackedBelow: 0 };

@@ -1,11 +1,11 @@
 import { ClusterError, limits } from '../base/index.ts';
-import type { Clock, Timer } from '../ports/index.ts';
-import type { NativeReply, NativeRequest } from '../protocol/client/index.ts';
+import { offAbort, onAbort } from '../io/async/index.ts';
+import type { Clock, Timer } from '../io/interfaces/index.ts';
+import type { NativeReply, NativeRequest } from '../protocol/native/index.ts';
 import { errorOf } from './answer-errors.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
 import { deadline } from './deadline.ts';
-import { offAbort, onAbort } from './on-abort.ts';
 import type { LogState } from './types.ts';
 
 type Piece = Extract<NativeReply, { readonly kind: 'piece' }>;

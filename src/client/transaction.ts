@@ -1,5 +1,5 @@
 import { ClusterError, type LeaseId, noLease } from '../base/index.ts';
-import { sequencePath } from '../paths/index.ts';
+import { sequencePath } from '../core/paths/index.ts';
 import {
   type NativeCompare,
   type NativeOperation,
@@ -7,7 +7,7 @@ import {
   type NativeReply,
   type NativeResult,
   relations,
-} from '../protocol/client/index.ts';
+} from '../protocol/native/index.ts';
 import { aBody, aText, aWhole } from './arguments.ts';
 import { isArrayCallback } from './bind-methods.ts';
 import { FileContent } from './bodies.ts';

@@ -1,5 +1,5 @@
 import type { Lineage, LogIndex, Membership, NodeId, Prng } from '../base/index.ts';
-import type { Clock, Dial, Logger } from '../ports/index.ts';
+import type { Clock, Dial, Logger } from '../io/interfaces/index.ts';
 import type {
   ClockPair,
   LogDigest,
@@ -7,7 +7,7 @@ import type {
   NodeHealth,
   NodeReport,
   WrittenBy,
-} from '../protocol/client/index.ts';
+} from '../protocol/native/index.ts';
 import type { FileContent } from './bodies.ts';
 
 /** What a client reaches the world through. */

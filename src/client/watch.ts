@@ -1,13 +1,13 @@
 import { assert, ClusterError, type Prng } from '../base/index.ts';
-import type { Clock, Timer } from '../ports/index.ts';
-import type { NativeEvent, NativeReply, NativeRequest } from '../protocol/client/index.ts';
+import { offAbort, onAbort } from '../io/async/index.ts';
+import type { Clock, Timer } from '../io/interfaces/index.ts';
+import type { NativeEvent, NativeReply, NativeRequest } from '../protocol/native/index.ts';
 import { errorOf } from './answer-errors.ts';
 import { pauseMs } from './back-off.ts';
 import { bindMethods } from './bind-methods.ts';
 import { Event } from './bodies.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
-import { offAbort, onAbort } from './on-abort.ts';
 
 /** Events that a watch queues for its reader, at most: the node has credit for no more. */
 export const watchCapacity = 256;

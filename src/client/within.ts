@@ -1,8 +1,8 @@
 import { ClusterError } from '../base/index.ts';
-import type { Clock } from '../ports/index.ts';
+import { offAbort, onAbort } from '../io/async/index.ts';
+import type { Clock } from '../io/interfaces/index.ts';
 import { aTime } from './arguments.ts';
 import { deadline } from './deadline.ts';
-import { offAbort, onAbort } from './on-abort.ts';
 import type { EventOptions, WaitOptions } from './types.ts';
 
 /** So long a wait whose time is up may tidy up, such as its place in a queue. */

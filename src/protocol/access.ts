@@ -1,6 +1,6 @@
 import { decodeText, isTooDeep, limits, parseRecord, tooDeep } from '../base/index.ts';
-import { compileGlob } from '../paths/index.ts';
-import { operatorName } from '../tree/index.ts';
+import { compileGlob } from '../core/paths/index.ts';
+import { operatorName } from '../core/tree/index.ts';
 
 /*
  * Secrets with rights. `/ctl/access/NAME` says what the client who shows NAME's secret may do:

@@ -1,5 +1,5 @@
 import { asciiAt } from '../base/index.ts';
-import { type Author, authorOf } from '../tree/index.ts';
+import { type Author, authorOf } from '../core/tree/index.ts';
 import { isAsciiAt, type Reader } from './reader.ts';
 import type { Writer } from './writer.ts';
 

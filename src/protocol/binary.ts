@@ -9,7 +9,7 @@ import type {
   Term,
 } from '../base/index.ts';
 import { parseClusterId } from '../base/index.ts';
-import type { Position } from '../raft/index.ts';
+import type { Position } from '../core/raft/index.ts';
 import { Reader } from './reader.ts';
 import { type Part as AnyPart, tables } from './table.ts';
 import { bytesOf, type Writer } from './writer.ts';

@@ -6,7 +6,7 @@ import {
   noLease,
   noSession,
 } from '../base/index.ts';
-import type { Path } from '../paths/index.ts';
+import type { Path } from '../core/paths/index.ts';
 import {
   type Command,
   type CommandEnvelope,
@@ -18,7 +18,7 @@ import {
   type TreeLimits,
   usualLimits,
   type Write,
-} from '../tree/index.ts';
+} from '../core/tree/index.ts';
 import { putAuthor, readAuthor } from './author.ts';
 import {
   byKind,

@@ -1,6 +1,6 @@
 import type { Membership } from '../base/index.ts';
 import { noBytes } from '../base/index.ts';
-import type { Entry, EntryPayload, SnapshotMeta } from '../raft/index.ts';
+import type { Entry, EntryPayload, SnapshotMeta } from '../core/raft/index.ts';
 import { clusterTime, decode, fields, logIndex, position, term } from './binary.ts';
 import { decodeMembership, encodeMembership } from './membership.ts';
 import { Reader } from './reader.ts';

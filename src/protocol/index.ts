@@ -1,4 +1,10 @@
-export { type KeySpace, leftIn, nextKeyOf, operatorName, parseKeySpace } from '../tree/index.ts';
+export {
+  type KeySpace,
+  leftIn,
+  nextKeyOf,
+  operatorName,
+  parseKeySpace,
+} from '../core/tree/index.ts';
 export {
   type AccessEntry,
   formatAccess,
@@ -26,6 +32,7 @@ export {
   type FullCopy,
   type Increment,
 } from './backup.ts';
+export { changeOf } from './change.ts';
 export { decodeEnvelope, encodeEnvelope, nilOrigin, originOf } from './command.ts';
 export {
   decodeEntry,

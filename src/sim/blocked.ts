@@ -1,7 +1,7 @@
 // Detects states in which the cluster cannot make progress without an operator.
 import { isVoter, type Membership, type NodeId } from '../base/index.ts';
-import type { NodeStatus } from '../node/index.ts';
-import type { RaftView } from '../raft/index.ts';
+import type { RaftView } from '../core/raft/index.ts';
+import type { NodeStatus } from '../server/node/index.ts';
 import type { Machine } from './machine.ts';
 
 /**

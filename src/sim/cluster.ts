@@ -1,6 +1,6 @@
-import type { CopyReport } from '../backup/index.ts';
 import { ClusterError, limits, type NodeId } from '../base/index.ts';
 import { Client, type ClientOptions } from '../client/index.ts';
+import type { CopyReport } from '../server/backup/index.ts';
 import { votersInNewestLog } from './blocked.ts';
 import { Checkers } from './checkers/checkers.ts';
 import { type KnownCopy, OldCopies } from './checkers/old-copies.ts';

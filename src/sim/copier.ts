@@ -1,9 +1,10 @@
 // The backup copier that runs alongside a simulated node.
-import { Copier, type CopyReport, type Vault } from '../backup/index.ts';
+
 import { limits } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
-import type { ClientWanted, LifeBackup } from '../life/index.ts';
-import type { Logger } from '../ports/index.ts';
+import type { Logger } from '../io/interfaces/index.ts';
+import { Copier, type CopyReport, type Vault } from '../server/backup/index.ts';
+import type { ClientWanted, LifeBackup } from '../server/lifecycle/index.ts';
 import type { Process } from './process.ts';
 import type { SimStore } from './store.ts';
 

@@ -1,4 +1,4 @@
-import { slotPath } from '../paths/index.ts';
+import { slotPath } from '../core/paths/index.ts';
 import type { Cluster } from './cluster.ts';
 import { until } from './until.ts';
 

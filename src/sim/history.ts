@@ -1,7 +1,7 @@
 // The history of client requests and responses, in real-time order. Workloads write it and checkers
 // read it.
 import { assert, type ErrorCode, type KeyForm } from '../base/index.ts';
-import type { WrittenBy } from '../protocol/client/index.ts';
+import type { WrittenBy } from '../protocol/native/index.ts';
 import { KeysGiven } from './keys-given.ts';
 
 /** A client request. Bodies are strings, and each write in a run has a unique body. */

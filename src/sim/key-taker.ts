@@ -1,8 +1,8 @@
 // Short-lived clients that take keys of every form. A cluster restored from backup must never issue
 // one of these keys again.
 import { ClusterError, type KeyForm, keyForms } from '../base/index.ts';
-import { path } from '../paths/index.ts';
-import type { TreeState } from '../tree/index.ts';
+import { path } from '../core/paths/index.ts';
+import type { TreeState } from '../core/tree/index.ts';
 import type { Cluster } from './cluster.ts';
 import type { SimNet } from './net/net.ts';
 import { Process } from './process.ts';

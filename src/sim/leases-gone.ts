@@ -1,5 +1,5 @@
 import { limits } from '../base/index.ts';
-import type { Lease } from '../tree/index.ts';
+import type { Lease } from '../core/tree/index.ts';
 import type { Cluster } from './cluster.ts';
 import type { Machine } from './machine.ts';
 import { Violation } from './witness.ts';

@@ -1,4 +1,3 @@
-import { type Copier, type CopyReport, knowsSuccessor } from '../backup/index.ts';
 import {
   AssertionError,
   ClusterError,
@@ -7,6 +6,10 @@ import {
   type Prng,
   unlimitedBudget,
 } from '../base/index.ts';
+import { compileGlob } from '../core/paths/index.ts';
+import type { TreeState } from '../core/tree/index.ts';
+import type { Logger } from '../io/interfaces/index.ts';
+import { type Copier, type CopyReport, knowsSuccessor } from '../server/backup/index.ts';
 import {
   Life,
   type LifeBackup,
@@ -15,11 +18,8 @@ import {
   type LifeParts,
   type LifeWorld,
   ReplicaLife,
-} from '../life/index.ts';
-import type { NodeHandle } from '../node/index.ts';
-import { compileGlob } from '../paths/index.ts';
-import type { Logger } from '../ports/index.ts';
-import type { TreeState } from '../tree/index.ts';
+} from '../server/lifecycle/index.ts';
+import type { NodeHandle } from '../server/node/index.ts';
 import { copierBeside } from './copier.ts';
 import type { SimDisk } from './disk/disk.ts';
 import { MountedDisk } from './disk/mounted.ts';

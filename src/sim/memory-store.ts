@@ -1,6 +1,6 @@
 // An in-memory object store with fault injection.
 import { ClusterError, compareText, sameBytes } from '../base/index.ts';
-import type { ObjectStore, StoredObject } from '../ports/index.ts';
+import type { ObjectStore, StoredObject } from '../io/interfaces/index.ts';
 
 export type StoreCall = 'create' | 'claim' | 'read' | 'list' | 'remove' | 'nowMs';
 

@@ -1,4 +1,4 @@
-import type { PeerLinks } from '../ports/index.ts';
+import type { PeerLinks } from '../io/interfaces/index.ts';
 import type { Process } from './process.ts';
 import type { LifeName, Witness } from './witness.ts';
 

@@ -1,4 +1,4 @@
-import type { LogStore } from '../ports/index.ts';
+import type { LogStore } from '../io/interfaces/index.ts';
 import type { LifeName, Witness } from './witness.ts';
 
 /** Wraps a log so that the witness sees every save. */

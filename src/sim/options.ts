@@ -1,5 +1,5 @@
 // The node options that a plan implies.
-import type { LifeOptions } from '../life/index.ts';
+import type { LifeOptions } from '../server/lifecycle/index.ts';
 import { machinesMax, type Plan } from './plan.ts';
 
 export const letters = 'ABCDEFGHIJ';

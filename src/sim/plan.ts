@@ -1,9 +1,9 @@
 // Everything a run does, drawn from its seed before it begins. What happens in between (delays, losses, who
 // wins an election) comes from generators of their own, so that leaving a step out leaves the rest as it is.
 import { type Prng, prng } from '../base/index.ts';
-import type { Timing } from '../node/index.ts';
+import type { Timing } from '../server/node/index.ts';
 import type { DiskSpeed } from './disk/disk.ts';
-import { drawLoss, type Loss } from './loss.ts';
+import { drawLoss, type Loss } from './faults/loss.ts';
 import type { NetSettings } from './net/network.ts';
 import type { Pace } from './process.ts';
 import { drawReplicas, type ReplicaPlan } from './replica-plan.ts';

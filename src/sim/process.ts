@@ -1,5 +1,5 @@
 import type { Prng } from '../base/index.ts';
-import type { Clock, Timer } from '../ports/index.ts';
+import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { World } from './world.ts';
 
 /** How a process keeps time: its clock began at `startMs`, and runs `rate` times as fast as the world's. */

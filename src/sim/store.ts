@@ -1,6 +1,6 @@
 // Where backups are kept, in made-up time, with everything that can be the matter with such a place.
 import { ClusterError, limits, type Prng } from '../base/index.ts';
-import type { ObjectStore, StoredObject } from '../ports/index.ts';
+import type { ObjectStore, StoredObject } from '../io/interfaces/index.ts';
 import { type MemoryStore, memoryStore, type StoreCall } from './memory-store.ts';
 import type { Process } from './process.ts';
 import type { World } from './world.ts';

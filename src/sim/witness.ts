@@ -1,8 +1,8 @@
 import type { BootNumber, NodeId } from '../base/index.ts';
-import type { NodeStatus } from '../node/index.ts';
+import type { Persist } from '../core/raft/index.ts';
+import type { Event, TreeState } from '../core/tree/index.ts';
 import type { PeerFrame } from '../protocol/index.ts';
-import type { Persist } from '../raft/index.ts';
-import type { Event, TreeState } from '../tree/index.ts';
+import type { NodeStatus } from '../server/node/index.ts';
 
 /** One start of one node, from its recovery to its end. */
 export type LifeName = {

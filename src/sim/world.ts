@@ -1,5 +1,5 @@
 import { assert, type Prng, prng } from '../base/index.ts';
-import type { Timer } from '../ports/index.ts';
+import type { Timer } from '../io/interfaces/index.ts';
 
 type Action = { readonly atMs: number; readonly order: number; act: (() => void) | null };
 

@@ -23,9 +23,9 @@ test('a forbidden import fails, and its rule is named', () => {
   }
   symlinkSync(join(top, 'node_modules'), join(folder, 'node_modules'));
   const sources = {
-    'src/raft/types.ts': 'export type Term = number;\n',
-    'src/raft/index.ts': "export type { Term } from './types.ts';\n",
-    'src/base/index.ts': "export type { Term } from '../raft/index.ts';\n",
+    'src/core/raft/types.ts': 'export type Term = number;\n',
+    'src/core/raft/index.ts': "export type { Term } from './types.ts';\n",
+    'src/base/index.ts': "export type { Term } from '../core/raft/index.ts';\n",
   };
   for (const [file, text] of Object.entries(sources)) {
     mkdirSync(dirname(join(folder, file)), { recursive: true });
@@ -36,6 +36,6 @@ test('a forbidden import fails, and its rule is named', () => {
     encoding: 'utf8',
   });
   const rules = stderr.split('\n').filter((line) => /^\S+: src/.test(line));
-  expect(rules).toEqual(['folder-base: src/base/index.ts -> src/raft/index.ts']);
+  expect(rules).toEqual(['module-base: src/base/index.ts -> src/core/raft/index.ts']);
   expect(status).toBe(1);
 });

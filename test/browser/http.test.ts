@@ -5,8 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { startProxy } from '../http/support/proxy.ts';
-import { Served, until } from '../listeners/support/served.ts';
+import { startProxy } from '../server/api/http/support/proxy.ts';
+import { Served, until } from '../server/api/listeners/support/served.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 
 const chromium = new Chromium();

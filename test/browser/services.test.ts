@@ -1,10 +1,10 @@
 // The services in the web view, in a real browser.
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { path } from '../../src/paths/index.ts';
-import { openWeb } from '../listeners/support/web.ts';
-import type { FakeNode } from '../server/support/fake-node.ts';
-import { quietHost } from '../server/support/quiet-host.ts';
+import { path } from '../../src/core/paths/index.ts';
+import { openWeb } from '../server/api/listeners/support/web.ts';
+import type { FakeNode } from '../server/api/rpc/support/fake-node.ts';
+import { quietHost } from '../server/api/rpc/support/quiet-host.ts';
 import { Chromium, hasBrowser, seriousFindings } from './support/browser.ts';
 
 const chromium = new Chromium();

@@ -6,7 +6,7 @@ import { errorText } from '../../src/cli/errors.ts';
 import { nameInSecret, parseAccess } from '../../src/protocol/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
-import { Town } from '../daemon/support/town.ts';
+import { Town } from '../server/daemon/support/town.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 let cluster: FakeCluster;

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { s3Env } from '../store/support/env.ts';
-import { s3Server } from '../store/support/s3-server.ts';
+import { s3Env } from '../io/object-store/support/env.ts';
+import { s3Server } from '../io/object-store/support/s3-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 it('does not mark a bucket whose listing omits new objects', async () => {

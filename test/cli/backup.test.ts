@@ -2,15 +2,15 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { Copier, initStore } from '../../src/backup/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
-import { doozerd } from '../../src/cli/doozerd.ts';
-import { openStore } from '../../src/store/index.ts';
-import { Living } from '../backup/living.ts';
+import { doozerd } from '../../src/cli/doozerd/main.ts';
+import { openStore } from '../../src/io/object-store/index.ts';
+import { Copier, initStore } from '../../src/server/backup/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
-import { silentLogger } from '../server/support/silent.ts';
-import { memoryStore } from '../store/support/memory-store.ts';
+import { memoryStore } from '../io/object-store/support/memory-store.ts';
+import { silentLogger } from '../server/api/rpc/support/silent.ts';
+import { Living } from '../server/backup/living.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 

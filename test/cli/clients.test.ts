@@ -4,8 +4,8 @@ import { ClusterError } from '../../src/base/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { atAll, type Connected, groupsOf } from '../../src/cli/operators/connections.ts';
 import type { VerbContext } from '../../src/cli/verb.ts';
-import type { Daemon } from '../../src/daemon/index.ts';
-import { Town } from '../daemon/support/town.ts';
+import type { Daemon } from '../../src/server/daemon/index.ts';
+import { Town } from '../server/daemon/support/town.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 const secrets = { rw: 'w', ro: 'r' };

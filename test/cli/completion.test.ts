@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { doozerdFlagTable } from '../../src/cli/doozerd-help.ts';
+import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
 import { doozerFlagTable, verbs } from '../../src/cli/verbs.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { quote, unquote } from '../../src/cli/quoted.ts';
-import { prettyLine } from '../../src/platform/pretty-line.ts';
-import { Town } from '../daemon/support/town.ts';
+import { prettyLine } from '../../src/io/system/pretty-line.ts';
+import { Town } from '../server/daemon/support/town.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 const text = 'a\u001b[2J\u0007\r\u007f\u009b\u202e\u2028é\nforged';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { AssertionError, ClusterError } from '../../src/base/index.ts';
-import { doozerd } from '../../src/cli/doozerd.ts';
-import type { DaemonOptions } from '../../src/daemon/index.ts';
+import { doozerd } from '../../src/cli/doozerd/main.ts';
+import type { DaemonOptions } from '../../src/server/daemon/index.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 async function run(words: string[], env: Record<string, string> = {}) {

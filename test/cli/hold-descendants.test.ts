@@ -2,12 +2,12 @@
 
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../src/connect/index.ts';
-import { allProcesses, processAt, signalTo } from '../../src/run/processes.ts';
+import { allProcesses, processAt, signalTo } from '../../src/agent/supervisor/processes.ts';
+import type { Client } from '../../src/client/connect/index.ts';
+import { isThere } from '../agent/supervisor/runs.ts';
+import { canHideProc, startWithoutProc } from '../agent/supervisor/without-proc.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../client/fake-server.ts';
-import { isThere } from '../run/runs.ts';
-import { canHideProc, startWithoutProc } from '../run/without-proc.ts';
 import { until } from '../support/until.ts';
 import { startProgram } from './program.ts';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { startChild } from '../../src/cli/child.ts';
 import { doozer } from '../../src/cli/doozer.ts';
-import type { Client } from '../../src/connect/index.ts';
+import type { Client } from '../../src/client/connect/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../client/fake-server.ts';
 import { until } from '../support/until.ts';

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { textOf } from '../../src/base/index.ts';
 import { Complaint } from '../../src/cli/complaint.ts';
 import { doozer } from '../../src/cli/doozer.ts';
-import type { Client } from '../../src/connect/index.ts';
+import type { Client } from '../../src/client/connect/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../client/fake-server.ts';
 import { until } from '../support/until.ts';

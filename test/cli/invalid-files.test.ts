@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { Town } from '../daemon/support/town.ts';
+import { Town } from '../server/daemon/support/town.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 let town;

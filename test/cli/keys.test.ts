@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { keysInNextEpoch } from '../../src/tree/index.ts';
+import { keysInNextEpoch } from '../../src/core/tree/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { status } from '../../src/cli/complaint.ts';
-import { doozerdFlagTable } from '../../src/cli/doozerd-help.ts';
+import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
 import { doozerFlagTable, verbs } from '../../src/cli/verbs.ts';
 import { releaseVersion } from '../../src/cli/version.ts';
 import { folder, pages } from '../../tools/man/pages.ts';

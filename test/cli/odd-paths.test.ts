@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { pathForm } from '../../src/paths/index.ts';
+import { pathForm } from '../../src/core/paths/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { serve } from '../client/fake-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';

@@ -9,8 +9,8 @@ import { checkQuorum, isSilent, memberNamed } from '../../src/cli/operators/memb
 import { columns, spanText } from '../../src/cli/operators/table.ts';
 import { wrapped } from '../../src/cli/operators/wrapped.ts';
 import type { Health } from '../../src/client/index.ts';
-import type { Daemon } from '../../src/daemon/index.ts';
-import { Town } from '../daemon/support/town.ts';
+import type { Daemon } from '../../src/server/daemon/index.ts';
+import { Town } from '../server/daemon/support/town.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 import { clocks, health, idA, idB, idC, idD, member, surveyOf, three } from './made-up-survey.ts';
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { doozerd } from '../../src/cli/doozerd.ts';
-import { Town } from '../daemon/support/town.ts';
+import { doozerd } from '../../src/cli/doozerd/main.ts';
+import { Town } from '../server/daemon/support/town.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 import { doozerdLines, doozerLines, traces } from './random-lines.ts';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
-import { folderCommands } from '../../src/cli/doozerd-folder.ts';
-import { doozerdFlagTable } from '../../src/cli/doozerd-help.ts';
+import { folderCommands } from '../../src/cli/doozerd/folder.ts';
+import { doozerdFlagTable } from '../../src/cli/doozerd/help.ts';
 import type { Flag } from '../../src/cli/flag-table.ts';
 import type { Verb } from '../../src/cli/verb.ts';
 import { doozerFlagTable, verbs } from '../../src/cli/verbs.ts';

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/base/index.ts';
 import { quote, unquote } from '../../src/cli/quoted.ts';
 import { parseTransaction } from '../../src/cli/txn-text.ts';
-import * as library from '../../src/connect/index.ts';
+import * as library from '../../src/client/connect/index.ts';
 
 const { count, create, del, get, put, when } = library;
 const read = (...lines: string[]) => parseTransaction(lines.join('\n'), library);

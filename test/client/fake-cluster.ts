@@ -10,9 +10,7 @@ import {
   textOf,
   utf8,
 } from '../../src/base/index.ts';
-import type { Path } from '../../src/paths/index.ts';
-import type { NativeEvent } from '../../src/protocol/client/index.ts';
-import { eventFor } from '../../src/server/native-answers.ts';
+import type { Path } from '../../src/core/paths/index.ts';
 import {
   type Authorship,
   apply,
@@ -22,7 +20,9 @@ import {
   newestVersion,
   type Reply,
   type TreeState,
-} from '../../src/tree/index.ts';
+} from '../../src/core/tree/index.ts';
+import type { NativeEvent } from '../../src/protocol/native/index.ts';
+import { eventFor } from '../../src/server/api/rpc/native/answers.ts';
 import { FakeNode } from './fake-node.ts';
 
 export class FakeCluster {

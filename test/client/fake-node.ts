@@ -14,8 +14,9 @@ import {
   soleMembership,
   term,
 } from '../../src/base/index.ts';
-import { compileGlob, type Path } from '../../src/paths/index.ts';
-import { systemRandom } from '../../src/platform/index.ts';
+import { compileGlob, type Path } from '../../src/core/paths/index.ts';
+import { Cursors, leaseKey } from '../../src/core/tree/index.ts';
+import { systemRandom } from '../../src/io/system/index.ts';
 import {
   decodeClientHello,
   decodeRequests,
@@ -24,11 +25,10 @@ import {
   type NativeEvent,
   type NativeReply,
   type NativeRequest,
-} from '../../src/protocol/client/index.ts';
-import { wroteReply } from '../../src/server/native-answers.ts';
-import { readReply } from '../../src/server/native-reads.ts';
-import { commandOf, type WriteRequest } from '../../src/server/native-writes.ts';
-import { Cursors, leaseKey } from '../../src/tree/index.ts';
+} from '../../src/protocol/native/index.ts';
+import { wroteReply } from '../../src/server/api/rpc/native/answers.ts';
+import { readReply } from '../../src/server/api/rpc/native/reads.ts';
+import { commandOf, type WriteRequest } from '../../src/server/api/rpc/native/writes.ts';
 
 import { finish } from '../support/scan.ts';
 import type { FakeCluster } from './fake-cluster.ts';

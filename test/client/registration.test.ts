@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { prng } from '../../src/base/index.ts';
 import type { InstanceOptions } from '../../src/client/index.ts';
 import { checkedInstance, Registered } from '../../src/client/registration.ts';
-import type { Path } from '../../src/paths/index.ts';
+import type { Path } from '../../src/core/paths/index.ts';
 import { codeOf, outcomeOf, World } from './world.ts';
 
 const file = '/service/web/i-7';

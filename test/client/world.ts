@@ -1,7 +1,7 @@
 import { ClusterError, must, prng } from '../../src/base/index.ts';
 import { Client, type ClientOptions, type ClientParts } from '../../src/client/index.ts';
-import type { Dial, Socket } from '../../src/ports/index.ts';
-import type { NativeRequest } from '../../src/protocol/client/index.ts';
+import type { Dial, Socket } from '../../src/io/interfaces/index.ts';
+import type { NativeRequest } from '../../src/protocol/native/index.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import type { FakeNode, Fate } from './fake-node.ts';

@@ -1,6 +1,6 @@
 // Every case of the suite, put to real nodes over TCP: bytes in, bytes out.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { DaemonOptions } from '../../src/daemon/index.ts';
+import type { DaemonOptions } from '../../src/server/daemon/index.ts';
 import { type Case, caseFiles, readCases, type Setting } from './support/cases.ts';
 import { FourKinds, kinds } from './support/four-kinds.ts';
 import { runCase } from './support/run.ts';

@@ -1,7 +1,7 @@
 // Whoever judges is judged first: a suite that cannot fail says nothing.
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { addressOf, listenOn } from '../../src/platform/index.ts';
+import { addressOf, listenOn } from '../../src/io/system/index.ts';
 import type { Case, Step } from './support/cases.ts';
 import { runCase } from './support/run.ts';
 import { fill, match, say } from './support/template.ts';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ClusterError, must, textOf, utf8 } from '../../src/base/index.ts';
-import type { Disk, DiskFile } from '../../src/ports/index.ts';
+import type { Disk, DiskFile } from '../../src/io/interfaces/index.ts';
 
 export type DiskUnderTest = { readonly disk: Disk; readonly dispose: () => Promise<void> };
 

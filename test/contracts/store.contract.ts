@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { prng, utf8 } from '../../src/base/index.ts';
-import type { ObjectStore, StoredObject } from '../../src/ports/index.ts';
-import { holdsClaims } from '../../src/store/index.ts';
+import type { ObjectStore, StoredObject } from '../../src/io/interfaces/index.ts';
+import { holdsClaims } from '../../src/io/object-store/index.ts';
 
 export async function listed(
   store: ObjectStore,

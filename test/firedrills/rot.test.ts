@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import { completeRecords } from '../../firedrills/bit-rot/rot.ts';
 import { must } from '../../src/base/index.ts';
+import { entry, fresh, hard, listener, open, persist } from '../server/wal/support.ts';
 import { type MemoryDisk, memoryDisk } from '../support/memory-disk.ts';
-import { entry, fresh, hard, listener, open, persist } from '../wal/support.ts';
 
 const segment = 'log/00000001.seg';
 const ringFrom = 4096;

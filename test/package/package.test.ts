@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { Town } from '../daemon/support/town.ts';
+import { Town } from '../server/daemon/support/town.ts';
 import { examplesOf } from './support/examples.ts';
 import { listLoaded } from './support/loaded.ts';
 import { Project } from './support/project.ts';

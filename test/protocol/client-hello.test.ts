@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { bootNumber } from '../../src/base/index.ts';
-import type { ServerHello } from '../../src/protocol/client/index.ts';
+import type { ServerHello } from '../../src/protocol/native/index.ts';
 import {
   decodeClientHello,
   decodeServerHello,
   encodeRequests,
   encodeServerHello,
   nativeProtocol,
-} from '../../src/protocol/client/index.ts';
+} from '../../src/protocol/native/index.ts';
 import { cluster, failureOf, nodeA, nodeB, packed } from './support.ts';
 
 describe('native hellos', () => {

@@ -7,13 +7,13 @@ import type {
   NativeOperation,
   NativeReply,
   NativeRequest,
-} from '../../src/protocol/client/index.ts';
+} from '../../src/protocol/native/index.ts';
 import {
   decodeReplies,
   decodeRequests,
   encodeReplies,
   encodeRequests,
-} from '../../src/protocol/client/index.ts';
+} from '../../src/protocol/native/index.ts';
 import { hexOf, packed } from './support.ts';
 
 const whole = fc.maxSafeNat();

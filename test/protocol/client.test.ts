@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { noLease, noSession, utf8 } from '../../src/base/index.ts';
-import type { NativeRequest } from '../../src/protocol/client/index.ts';
+import type { NativeRequest } from '../../src/protocol/native/index.ts';
 import {
   decodeReplies,
   decodeRequests,
   encodeReplies,
   encodeRequests,
-} from '../../src/protocol/client/index.ts';
+} from '../../src/protocol/native/index.ts';
 import { failureOf, fromHex, nodeA, nodeB, packed } from './support.ts';
 
 const set: NativeRequest = {

@@ -1,23 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import {
-  decodeClientHello,
-  decodeReplies,
-  decodeRequests,
-  decodeServerHello,
-  encodeClientHello,
-  encodeReplies,
-  encodeRequests,
-  encodeServerHello,
-} from '../../src/protocol/client/index.ts';
-import type { DoozerRequest, DoozerResponse } from '../../src/protocol/doozer/index.ts';
-import {
-  decodeDoozerRequest,
-  decodeDoozerResponse,
-  emptyDoozerRequest,
-  emptyDoozerResponse,
-  encodeDoozerRequest,
-  encodeDoozerResponse,
-} from '../../src/protocol/doozer/index.ts';
+import { byNobody, type CommandEnvelope } from '../../src/core/tree/index.ts';
 import {
   decodeEntry,
   decodeEnvelope,
@@ -36,7 +18,25 @@ import {
   encodeSnapshotMeta,
   encodeStartsReport,
 } from '../../src/protocol/index.ts';
-import { byNobody, type CommandEnvelope } from '../../src/tree/index.ts';
+import type { DoozerRequest, DoozerResponse } from '../../src/protocol/legacy/index.ts';
+import {
+  decodeDoozerRequest,
+  decodeDoozerResponse,
+  emptyDoozerRequest,
+  emptyDoozerResponse,
+  encodeDoozerRequest,
+  encodeDoozerResponse,
+} from '../../src/protocol/legacy/index.ts';
+import {
+  decodeClientHello,
+  decodeReplies,
+  decodeRequests,
+  decodeServerHello,
+  encodeClientHello,
+  encodeReplies,
+  encodeRequests,
+  encodeServerHello,
+} from '../../src/protocol/native/index.ts';
 import { fromHex } from './support.ts';
 
 export type Codec = {

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { bootNumber, nodeId, utf8 } from '../../src/base/index.ts';
-import type { Path } from '../../src/paths/index.ts';
+import type { Path } from '../../src/core/paths/index.ts';
+import { type Command, usualLimits } from '../../src/core/tree/index.ts';
 import { decodeEnvelope, encodeEnvelope, nilOrigin, originOf } from '../../src/protocol/index.ts';
-import { type Command, usualLimits } from '../../src/tree/index.ts';
 import { cluster, envelopeOf, withByte } from './support.ts';
 
 const path = (text: string) => text as Path;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { doozerErrors, doozerVerbs } from '../../src/protocol/doozer/index.ts';
+import { doozerErrors, doozerVerbs } from '../../src/protocol/legacy/index.ts';
 
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 const page = read('docs/protocol.md');

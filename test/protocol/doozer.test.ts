@@ -1,7 +1,7 @@
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { DoozerRequest, DoozerResponse } from '../../src/protocol/doozer/index.ts';
+import type { DoozerRequest, DoozerResponse } from '../../src/protocol/legacy/index.ts';
 import {
   decodeDoozerRequest,
   decodeDoozerResponse,
@@ -9,7 +9,7 @@ import {
   emptyDoozerResponse,
   encodeDoozerRequest,
   encodeDoozerResponse,
-} from '../../src/protocol/doozer/index.ts';
+} from '../../src/protocol/legacy/index.ts';
 import { fromHex, hexOf } from './support.ts';
 
 const int32 = fc.integer();

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { emptyMembership, logIndex, noTime, term } from '../../src/base/index.ts';
+import type { EntryPayload } from '../../src/core/raft/index.ts';
 import {
   decodeEntry,
   decodeMembership,
@@ -10,7 +11,6 @@ import {
   encodeSnapshotMeta,
   entryHeaderBytes,
 } from '../../src/protocol/index.ts';
-import type { EntryPayload } from '../../src/raft/index.ts';
 import {
   addressesOf,
   commandEntry,

@@ -1,7 +1,7 @@
 import { unpack } from 'msgpackr';
 import { expect, test } from 'vitest';
 import { utf8 } from '../../src/base/index.ts';
-import { decodeReplies, encodeReplies } from '../../src/protocol/client/index.ts';
+import { decodeReplies, encodeReplies } from '../../src/protocol/native/index.ts';
 
 const by = { name: 'deploy', address: '10.0.0.7', time: 1_798_153_610_000 };
 const eventAt = (revision: number) =>

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../src/base/index.ts';
-import { DoozerFramer } from '../../src/protocol/doozer/index.ts';
+import { DoozerFramer } from '../../src/protocol/legacy/index.ts';
 import { fromHex, hexOf } from './support.ts';
 
 const framed = (body: Uint8Array): Uint8Array => {

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { utf8 } from '../../src/base/index.ts';
-import { decodeDoozerRequest } from '../../src/protocol/doozer/index.ts';
 import { decodeEnvelope } from '../../src/protocol/index.ts';
+import { decodeDoozerRequest } from '../../src/protocol/legacy/index.ts';
 import type { Directive } from '../support/datadriven.ts';
 import { describeScenarios } from '../support/datadriven.ts';
 import { type Codec, codecs, present } from './codecs.ts';

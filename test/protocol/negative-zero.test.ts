@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodeRequests } from '../../src/protocol/client/index.ts';
+import { decodeRequests } from '../../src/protocol/native/index.ts';
 import { fromHex } from './support.ts';
 
 test('a number that is sent as the float -0 is read as 0', () => {

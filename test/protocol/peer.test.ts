@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { bootNumber, limits, logIndex, nodeId, term, utf8 } from '../../src/base/index.ts';
+import type { Message } from '../../src/core/raft/index.ts';
 import type { NodeMessage, PeerFrame } from '../../src/protocol/index.ts';
 import {
   decodePeerFrame,
@@ -9,7 +10,6 @@ import {
   peerProtocol,
   splitPeerFrame,
 } from '../../src/protocol/index.ts';
-import type { Message } from '../../src/raft/index.ts';
 import {
   cluster,
   commandEntry,

@@ -11,8 +11,8 @@ import {
   term,
   utf8,
 } from '../../src/base/index.ts';
-import type { Entry, EntryPayload } from '../../src/raft/index.ts';
-import type { Command, CommandEnvelope } from '../../src/tree/index.ts';
+import type { Entry, EntryPayload } from '../../src/core/raft/index.ts';
+import type { Command, CommandEnvelope } from '../../src/core/tree/index.ts';
 
 // As another client may write, without records.
 const packr = new Packr({ useRecords: false });

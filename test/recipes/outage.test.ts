@@ -1,7 +1,7 @@
 // The recipes share one outage, because it must outlast their leases of ten seconds.
 
 import { afterAll, expect, test } from 'vitest';
-import { Town } from '../daemon/support/town.ts';
+import { Town } from '../server/daemon/support/town.ts';
 import { until } from '../support/until.ts';
 import { addJobs, startRecipe } from './run.ts';
 

@@ -2,8 +2,8 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import type { Client } from '../../src/connect/index.ts';
-import { Town } from '../daemon/support/town.ts';
+import type { Client } from '../../src/client/connect/index.ts';
+import { Town } from '../server/daemon/support/town.ts';
 import { until } from '../support/until.ts';
 import { addJobs, folder, startRecipe } from './run.ts';
 

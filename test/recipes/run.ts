@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { onTestFinished } from 'vitest';
-import type { Client } from '../../src/connect/index.ts';
+import type { Client } from '../../src/client/connect/index.ts';
 import { until } from '../support/until.ts';
 
 export const folder = new URL('../../docs/recipes/', import.meta.url);

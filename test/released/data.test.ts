@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { releases } from '../../firedrills/support/released.ts';
-import { connect } from '../../src/connect/index.ts';
+import { connect } from '../../src/client/connect/index.ts';
 import { eventually, Sandbox } from './support.ts';
 
 let sandbox;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { vi } from 'vitest';
 import { installRelease, releases } from '../../firedrills/support/released.ts';
-import { connect } from '../../src/connect/index.ts';
+import { connect } from '../../src/client/connect/index.ts';
 
 export const top = fileURLToPath(new URL('../../', import.meta.url));
 

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { describe, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { releasedLibrary, releases } from '../../firedrills/support/released.ts';
-import { newestVersion } from '../../src/tree/index.ts';
+import { newestVersion } from '../../src/core/tree/index.ts';
 import { eventually, Sandbox } from './support.ts';
 
 /** Uses the released library until `stop`: holds a lock, increments a counter and watches it. */

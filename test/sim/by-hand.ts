@@ -1,7 +1,7 @@
 // A cluster in the simulator that a test drives by hand: machines are named by their letters, A founded it.
 import { type NodeId, textOf } from '../../src/base/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import { slotPath } from '../../src/paths/index.ts';
+import { slotPath } from '../../src/core/paths/index.ts';
 import { Cluster, type OldCopy } from '../../src/sim/cluster.ts';
 import type { Machine } from '../../src/sim/machine.ts';
 import { calmSettings } from '../../src/sim/net/network.ts';

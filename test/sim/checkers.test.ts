@@ -9,8 +9,9 @@ import {
   term,
   utf8,
 } from '../../src/base/index.ts';
-import { path } from '../../src/paths/index.ts';
-import type { Entry } from '../../src/raft/index.ts';
+import { path } from '../../src/core/paths/index.ts';
+import type { Entry } from '../../src/core/raft/index.ts';
+import { byNobody, emptyTree } from '../../src/core/tree/index.ts';
 import { Cluster } from '../../src/sim/checkers/cluster.ts';
 import { Commands } from '../../src/sim/checkers/commands.ts';
 import { Copies } from '../../src/sim/checkers/copies.ts';
@@ -28,7 +29,6 @@ import { Starts } from '../../src/sim/checkers/starts.ts';
 import { States } from '../../src/sim/checkers/states.ts';
 import { Writes } from '../../src/sim/checkers/writes.ts';
 import { History } from '../../src/sim/history.ts';
-import { byNobody, emptyTree } from '../../src/tree/index.ts';
 import { envelopeOf } from '../support/envelope.ts';
 import { breach, id, members } from './checkers-support.ts';
 

@@ -1,6 +1,6 @@
 // A made-up disk with one process after the other, for tests that ask it for one thing at a time.
 import { must, textOf, utf8 } from '../../src/base/index.ts';
-import type { Disk, DiskFile } from '../../src/ports/index.ts';
+import type { Disk, DiskFile } from '../../src/io/interfaces/index.ts';
 import { SimDisk } from '../../src/sim/disk/disk.ts';
 import { FileImage } from '../../src/sim/disk/image.ts';
 import { MountedDisk } from '../../src/sim/disk/mounted.ts';

@@ -2,14 +2,14 @@
 // on its way any part that the order on disk allows.
 import { expect } from 'vitest';
 import { ClusterError, logIndex, type Prng, prng, sameBytes, utf8 } from '../../src/base/index.ts';
-import type { Recovered } from '../../src/ports/index.ts';
+import type { Entry, HardState, Persist, Position } from '../../src/core/raft/index.ts';
+import type { Recovered } from '../../src/io/interfaces/index.ts';
 import { decodeEntry } from '../../src/protocol/index.ts';
-import type { Entry, HardState, Persist, Position } from '../../src/raft/index.ts';
+import type { Wal } from '../../src/server/wal/index.ts';
 import { SimDisk } from '../../src/sim/disk/disk.ts';
 import { MountedDisk } from '../../src/sim/disk/mounted.ts';
 import { Process } from '../../src/sim/process.ts';
 import { World } from '../../src/sim/world.ts';
-import type { Wal } from '../../src/wal/index.ts';
 import {
   at,
   entry,
@@ -25,7 +25,7 @@ import {
   textIn,
   turnOfTheLoop,
   writeSnapshot,
-} from '../wal/support.ts';
+} from '../server/wal/support.ts';
 
 /** What a node may rely on after a crash: one of these. */
 export type State = {

@@ -11,10 +11,7 @@ import {
   term,
   utf8,
 } from '../../src/base/index.ts';
-import { compileGlob, type Glob, path } from '../../src/paths/index.ts';
-import { agrees } from '../../src/sim/checkers/agrees.ts';
-import { Book } from '../../src/sim/checkers/naive/book.ts';
-import type { NaiveTree } from '../../src/sim/checkers/naive/tree.ts';
+import { compileGlob, type Glob, path } from '../../src/core/paths/index.ts';
 import {
   apply,
   type Command,
@@ -30,7 +27,10 @@ import {
   type TreeState,
   type Write,
   walk,
-} from '../../src/tree/index.ts';
+} from '../../src/core/tree/index.ts';
+import { agrees } from '../../src/sim/checkers/agrees.ts';
+import { Book } from '../../src/sim/checkers/naive/book.ts';
+import type { NaiveTree } from '../../src/sim/checkers/naive/tree.ts';
 import { id } from './checkers-support.ts';
 
 const paths = ['/a', '/b', '/a/b', '/n', '/n/m', '/q', '/ctl/err', '/c'].map((text) => path(text));

@@ -1,7 +1,7 @@
 // The made-up network, where it must not be kinder than a real one, and links between members that moved.
 import { describe, expect, test } from 'vitest';
 import { type BootNumber, limits, type NodeId, noBytes } from '../../src/base/index.ts';
-import type { Logger } from '../../src/ports/index.ts';
+import type { Logger } from '../../src/io/interfaces/index.ts';
 import type { PeerFrame } from '../../src/protocol/index.ts';
 import { dialFrom } from '../../src/sim/net/dial.ts';
 import { SimLinks } from '../../src/sim/net/links.ts';

@@ -1,9 +1,9 @@
 // Members and clients behind links with little bandwidth.
 import { expect, test } from 'vitest';
 import { limits } from '../../src/base/index.ts';
-import { write } from '../../src/sim/cut-off.ts';
+import { write } from '../../src/sim/faults/cut-off.ts';
+import { checkSlowLink } from '../../src/sim/faults/slow-links.ts';
 import { calmSettings, clientsWay } from '../../src/sim/net/network.ts';
-import { checkSlowLink } from '../../src/sim/slow-links.ts';
 import { ByHand } from './by-hand.ts';
 
 const rate = 32 * 1024;

@@ -1,8 +1,8 @@
 // Which machines may lose what was durable: no more than the others can make good for.
 import { expect, test } from 'vitest';
-import { slotPath } from '../../src/paths/index.ts';
-import { overrule } from '../../src/sim/overrule.ts';
-import { spoil } from '../../src/sim/spoil.ts';
+import { slotPath } from '../../src/core/paths/index.ts';
+import { overrule } from '../../src/sim/faults/overrule.ts';
+import { spoil } from '../../src/sim/faults/spoil.ts';
 import { ByHand } from './by-hand.ts';
 
 const isSpoilt = (hand: ByHand) => spoil(hand.cluster, () => 'nothing');

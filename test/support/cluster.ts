@@ -15,18 +15,8 @@ import {
   textOf,
   utf8,
 } from '../../src/base/index.ts';
-import { type ControllerOptions, MembershipController } from '../../src/members/index.ts';
-import {
-  type LocalCopier,
-  Node,
-  type NodeEvents,
-  type NodeOptions,
-  type NodeStatus,
-  usualOptions,
-} from '../../src/node/index.ts';
-import { compileGlob, nodeFile, parsePath, slotPath } from '../../src/paths/index.ts';
-import type { Random } from '../../src/ports/index.ts';
-import type { MembershipChange } from '../../src/raft/index.ts';
+import { compileGlob, nodeFile, parsePath, slotPath } from '../../src/core/paths/index.ts';
+import type { MembershipChange } from '../../src/core/raft/index.ts';
 import {
   type Command,
   children,
@@ -36,7 +26,17 @@ import {
   sessionsVersion,
   usualLimits,
   type View,
-} from '../../src/tree/index.ts';
+} from '../../src/core/tree/index.ts';
+import type { Random } from '../../src/io/interfaces/index.ts';
+import { type ControllerOptions, MembershipController } from '../../src/server/autopilot/index.ts';
+import {
+  type LocalCopier,
+  Node,
+  type NodeEvents,
+  type NodeOptions,
+  type NodeStatus,
+  usualOptions,
+} from '../../src/server/node/index.ts';
 import { FakeClock, settled } from './fake-clock.ts';
 import { KeptStore } from './kept-store.ts';
 import { noting } from './noting.ts';

@@ -1,5 +1,5 @@
 import { bootNumber, nodeId, noSession } from '../../src/base/index.ts';
-import { byNobody, type Command, type CommandEnvelope } from '../../src/tree/index.ts';
+import { byNobody, type Command, type CommandEnvelope } from '../../src/core/tree/index.ts';
 
 /** Wraps a command as the log stores it: the `n`th from node A, with no session or author. */
 export const envelopeOf = (command: Command, n = 1): CommandEnvelope => ({

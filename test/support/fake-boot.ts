@@ -1,9 +1,8 @@
 // A fake boot cluster for discovery tests, with files, revisions, transactions and leases.
 import { ClusterError } from '../../src/base/index.ts';
-
+import type { BootClient } from '../../src/client/discovery/index.ts';
 import type { Lease } from '../../src/client/index.ts';
-import type { BootClient } from '../../src/naming/index.ts';
-import type { NativeCompare, NativeOperation } from '../../src/protocol/client/index.ts';
+import type { NativeCompare, NativeOperation } from '../../src/protocol/native/index.ts';
 import type { FakeClock } from './fake-clock.ts';
 
 type File = { body: Uint8Array; created: number; revision: number; lease: number };

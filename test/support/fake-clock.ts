@@ -1,5 +1,5 @@
 // A fake clock that only advances when a test tells it to.
-import type { Clock, Timer } from '../../src/ports/index.ts';
+import type { Clock, Timer } from '../../src/io/interfaces/index.ts';
 
 type Armed = { atMs: number; readonly order: number; readonly then: () => void };
 

@@ -1,5 +1,5 @@
 import { InternalErrors } from '../../src/base/index.ts';
-import { silentLogger } from '../server/support/silent.ts';
+import { silentLogger } from '../server/api/rpc/support/silent.ts';
 
 /** Rethrows unexpected exceptions instead of containing them, so that they fail the test. */
 export const strictErrors = new InternalErrors({

@@ -8,10 +8,10 @@ import {
   noTerm,
   noTime,
 } from '../../src/base/index.ts';
-import type { Clock, LogStore, Recovered, SnapshotStore } from '../../src/ports/index.ts';
+import type { Entry, HardState, Persist, SnapshotMeta } from '../../src/core/raft/index.ts';
+import { emptyTree, snapshotDecoder, type TreeState } from '../../src/core/tree/index.ts';
+import type { Clock, LogStore, Recovered, SnapshotStore } from '../../src/io/interfaces/index.ts';
 import { decodeEntry, encodeEntry } from '../../src/protocol/index.ts';
-import type { Entry, HardState, Persist, SnapshotMeta } from '../../src/raft/index.ts';
-import { emptyTree, snapshotDecoder, type TreeState } from '../../src/tree/index.ts';
 
 const noSnapshot: SnapshotMeta = {
   index: noIndex,

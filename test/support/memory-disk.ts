@@ -1,7 +1,7 @@
 // An in-memory disk that simulates power failures. Synced data survives. Each unsynced sector and
 // each unsynced directory change is kept or lost independently.
 import { assert, ClusterError, type Prng } from '../../src/base/index.ts';
-import type { Disk, DiskFile } from '../../src/ports/index.ts';
+import type { Disk, DiskFile } from '../../src/io/interfaces/index.ts';
 
 const sectorBytes = 512;
 

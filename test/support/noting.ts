@@ -1,4 +1,4 @@
-import type { Logger } from '../../src/ports/index.ts';
+import type { Logger } from '../../src/io/interfaces/index.ts';
 
 /** Returns a logger that appends one line per message to `lines`. */
 export function noting(lines: string[]): Logger {

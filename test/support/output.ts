@@ -1,4 +1,4 @@
-import type { Output } from '../../src/raft/index.ts';
+import type { Output } from '../../src/core/raft/index.ts';
 
 /** Returns a Raft output that is empty except for the given fields. */
 export const outputOf = (asked: Partial<Output> = {}): Output => ({

@@ -1,4 +1,4 @@
-import type { Event, File } from '../../src/tree/index.ts';
+import type { Event, File } from '../../src/core/tree/index.ts';
 
 /** Copies an event's fields into a plain object for comparison. */
 export const plainEvent = ({

@@ -1,4 +1,4 @@
-import type { Glob, Path } from '../../src/paths/index.ts';
+import type { Glob, Path } from '../../src/core/paths/index.ts';
 import {
   type Cursors,
   matchesOf,
@@ -6,7 +6,7 @@ import {
   scanChild,
   scanItem,
   type View,
-} from '../../src/tree/index.ts';
+} from '../../src/core/tree/index.ts';
 
 /** Runs a scan to its end. */
 export function finish<T>(scan: Scan<T>): T {

@@ -1,7 +1,7 @@
 // Fake links between nodes in one process. Frames are encoded to bytes, so that nodes never share
 // objects.
 import type { BootNumber, NodeId } from '../../src/base/index.ts';
-import type { Clock, PeerEvents, PeerLinks } from '../../src/ports/index.ts';
+import type { Clock, PeerEvents, PeerLinks } from '../../src/io/interfaces/index.ts';
 import {
   decodePeerFrame,
   encodePeerFrame,

@@ -58,7 +58,7 @@ export function startNode(plan) {
   };
 }
 
-const connect = async (options) => (await room('connect')).connect(options);
+const connect = async (options) => (await room('client/connect')).connect(options);
 
 export const connectTo = (...addresses) => connect({ addresses, openTimeoutMs: startMs });
 

@@ -2,8 +2,8 @@
 import { crc32 } from 'node:zlib';
 import { load } from './load.mjs';
 
-const { headerBytes, recordsFrom, ringSlotBytes } = await load('wal/layout');
-const { recordBytes, recordHeaderBytes } = await load('wal/record');
+const { headerBytes, recordsFrom, ringSlotBytes } = await load('server/wal/layout');
+const { recordBytes, recordHeaderBytes } = await load('server/wal/record');
 
 const envelopeBytes = 24;
 const bufferOf = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);

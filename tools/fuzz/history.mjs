@@ -4,9 +4,9 @@ import { load } from './load.mjs';
 import { concat, encodeText } from './mutate.mjs';
 
 const { soleMembership } = await load('base/index');
-const { changeOf } = await load('node/change');
+const { changeOf } = await load('protocol/change');
 const { encodeEnvelope } = await load('protocol/index');
-const tree = await load('tree/index');
+const tree = await load('core/tree/index');
 
 export const nodeId = 'NODEAAAAAAAAAAAA';
 export const lineage = { clusterId: 'CLUSTERAAAAAAAAA', epoch: 1, epochId: '' };

@@ -3,10 +3,10 @@ import { ensureEqual } from './check.mjs';
 import { applyAll, checkState, entriesOf, metaOf, nodeId, silentLogger } from './history.mjs';
 import { load } from './load.mjs';
 
-const { Node, usualOptions } = await load('node/index');
+const { Node, usualOptions } = await load('server/node/index');
 const { decodeEntry, encodeEntry } = await load('protocol/index');
-const { Server, Unfinished, Unsent } = await load('server/index');
-const { memoryLog } = await load('wal/index');
+const { Server, Unfinished, Unsent } = await load('server/api/rpc/index');
+const { memoryLog } = await load('server/wal/index');
 
 const state = applyAll(entriesOf());
 const ignore = () => {};

@@ -4,7 +4,7 @@ import { entriesOf, leaseId, sessionId } from './history.mjs';
 import { load } from './load.mjs';
 import { concat } from './mutate.mjs';
 
-const { decodeRequests, encodeRequests } = await load('protocol/client/index');
+const { decodeRequests, encodeRequests } = await load('protocol/native/index');
 const { decodeEnvelope, encodeEnvelope } = await load('protocol/index');
 
 /** Replaces the fields of a golden message that name paths, revisions, leases and sessions. */

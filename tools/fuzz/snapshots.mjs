@@ -3,9 +3,9 @@ import { applyAll, entriesOf, snapshotOf } from './history.mjs';
 import { load } from './load.mjs';
 import { concat, mutateBytes, valueMutator } from './mutate.mjs';
 
-const { DigestSum, noDigest } = await load('tree/digest');
-const { emptyTree, newestVersion } = await load('tree/index');
-const { leaseDigest, savedReply } = await load('tree/lease');
+const { DigestSum, noDigest } = await load('core/tree/digest');
+const { emptyTree, newestVersion } = await load('core/tree/index');
+const { leaseDigest, savedReply } = await load('core/tree/lease');
 
 const states = [emptyTree()];
 for (let version = 1; version <= newestVersion; version++) {

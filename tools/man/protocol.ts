@@ -6,7 +6,7 @@ import {
   doozerErrors,
   doozerFlags,
   doozerVerbs,
-} from '../../src/protocol/doozer/index.ts';
+} from '../../src/protocol/legacy/index.ts';
 import { body, bold, definition, page, seeAlso } from './roff.ts';
 
 const description = `The protocol of doozer as clients have spoken it since 2011, over TCP, without a greeting, a version, or

@@ -1,4 +1,4 @@
-// doozer-uri(7): what `src/naming` reads.
+// doozer-uri(7): what `src/client/discovery` reads.
 import { body, page, seeAlso } from './roff.ts';
 
 const syntax = `  doozer:?ca=HOST:PORT&ca=HOST:PORT&cn=NAME&sk=SECRET

@@ -1,5 +1,5 @@
 import { textOf, utf8 } from '../../../src/base/index.ts';
-import type { Path } from '../../../src/paths/index.ts';
+import type { Path } from '../../../src/core/paths/index.ts';
 import {
   agrees,
   checkWatch,

@@ -1,5 +1,10 @@
 import { type Prng, prng } from '../../../src/base/index.ts';
-import { type Client, ClusterError, connect, oldestRevision } from '../../../src/connect/index.ts';
+import {
+  type Client,
+  ClusterError,
+  connect,
+  oldestRevision,
+} from '../../../src/client/connect/index.ts';
 import {
   type Asked,
   ask,

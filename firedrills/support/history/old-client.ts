@@ -1,5 +1,5 @@
-import { ClusterError } from '../../../src/connect/index.ts';
-import { doozerErrors } from '../../../src/protocol/doozer/index.ts';
+import { ClusterError } from '../../../src/client/connect/index.ts';
+import { doozerErrors } from '../../../src/protocol/legacy/index.ts';
 import {
   type Asked,
   isSingle,

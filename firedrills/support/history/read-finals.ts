@@ -1,5 +1,10 @@
 import { textOf } from '../../../src/base/index.ts';
-import { type Client, ClusterError, connect, oldestRevision } from '../../../src/connect/index.ts';
+import {
+  type Client,
+  ClusterError,
+  connect,
+  oldestRevision,
+} from '../../../src/client/connect/index.ts';
 import { type Shown, shown } from '../../../src/sim/index.ts';
 
 /** The history as one node remembers it at the end, and its files. */

@@ -1,6 +1,6 @@
 // `doozer access change`: replaces a client's rights and keeps its secrets.
 import { decodeText, utf8 } from '../../base/index.ts';
-import { accessFolder } from '../../paths/index.ts';
+import { accessFolder } from '../../core/paths/index.ts';
 import { formatAccess, parseAccess, type SecretHash } from '../../protocol/index.ts';
 import { Complaint } from '../complaint.ts';
 import type { VerbContext } from '../verb.ts';
@@ -25,7 +25,7 @@ export async function change(context: VerbContext, text: string): Promise<void> 
       `Error: cannot read the secrets in ${path}; run "doozer access remove ${name}", then add the client again`,
     );
   }
-  const { put, when } = await import('../../connect/index.ts');
+  const { put, when } = await import('../../client/connect/index.ts');
   const { succeeded } = await client.transact({
     compares: [when.changed(path, '=', file.revision)],
     ifTrue: [put(path, formatAccess({ ...rights, secrets }))],

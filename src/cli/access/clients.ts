@@ -1,6 +1,6 @@
 // Clients with a secret of their own, as the cluster has them.
 import type { Client } from '../../client/index.ts';
-import { accessFolder, seenFolder } from '../../paths/index.ts';
+import { accessFolder, seenFolder } from '../../core/paths/index.ts';
 import {
   type AccessEntry,
   isAccessName,

@@ -1,7 +1,7 @@
 // What people type for names and patterns: taken as they mean it, or refused with the reason and the way out.
 import { existsSync } from 'node:fs';
 import { blanks, limits, utf8 } from '../../base/index.ts';
-import { accessFolder, controlFolder, keysFolder, seenFolder } from '../../paths/index.ts';
+import { accessFolder, controlFolder, keysFolder, seenFolder } from '../../core/paths/index.ts';
 import { isAccessName, operatorName } from '../../protocol/index.ts';
 import { Complaint } from '../complaint.ts';
 import { allGiven } from '../go-flags.ts';

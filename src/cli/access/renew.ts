@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { accessFolder, seenFolder } from '../../paths/index.ts';
+import { accessFolder, seenFolder } from '../../core/paths/index.ts';
 import {
   type AccessEntry,
   formatAccess,
@@ -123,7 +123,7 @@ async function change(
   secrets: readonly SecretHash[],
   seen: LastSeen | null,
 ): Promise<void> {
-  const { put, when } = await import('../../connect/index.ts');
+  const { put, when } = await import('../../client/connect/index.ts');
   const file = `${accessFolder}/${name}`;
   const { succeeded } = await client.transact({
     compares: [when.changed(file, '=', revision)],

@@ -1,4 +1,4 @@
-import type { Vault } from '../../backup/index.ts';
+import type { Vault } from '../../server/backup/index.ts';
 import { lastGiven } from '../go-flags.ts';
 import type { VerbContext } from '../verb.ts';
 
@@ -12,6 +12,6 @@ export type Action = {
 
 /** The daemon's way to a store is loaded only here: other commands do not wait for it. */
 export async function vaultAt(url: string, { flags, terminal }: VerbContext): Promise<Vault> {
-  const { openVault } = await import('../../daemon/index.ts');
+  const { openVault } = await import('../../server/daemon/index.ts');
   return openVault(url, lastGiven(flags, 'backup-key'), terminal.env);
 }

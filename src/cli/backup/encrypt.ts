@@ -1,4 +1,4 @@
-import type { Vault } from '../../backup/index.ts';
+import type { Vault } from '../../server/backup/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { isOn } from '../go-flags.ts';
 import { type Action, vaultAt } from './action.ts';
@@ -10,8 +10,8 @@ export const encrypt: Action = {
     const vault = await vaultAt(url, context);
     const { key, store } = vault;
     if (key === null) throw new Complaint('Error: encrypt needs -backup-key FILE', status.usage);
-    const { encryptObject, unencryptedObjects } = await import('../../backup/index.ts');
-    const { keptObjectBytesMax } = await import('../../run/index.ts');
+    const { encryptObject, unencryptedObjects } = await import('../../server/backup/index.ts');
+    const { keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
     const isConfirmed = isOn(context.flags, 'yes');
     let remaining = 0;
     for await (const name of unencryptedObjects(store, await dataPrefixes(vault))) {
@@ -37,10 +37,10 @@ export const encrypt: Action = {
 
 /** Verifies that the store uses the key, and returns the prefixes of its data objects. */
 async function dataPrefixes(vault: Vault): Promise<readonly string[]> {
-  const { keptDataPrefixes } = await import('../../run/index.ts');
+  const { keptDataPrefixes } = await import('../../agent/supervisor/index.ts');
   const kept = await keptDataPrefixes(vault.store, vault.key?.fingerprint ?? null);
   if (kept !== null) return kept;
-  const { checkStore, clustersIn } = await import('../../backup/index.ts');
+  const { checkStore, clustersIn } = await import('../../server/backup/index.ts');
   await checkStore(vault);
   return (await clustersIn(vault.store)).map((cluster) => `${cluster}/`);
 }

@@ -1,8 +1,15 @@
 // Files of a backup, without a restored cluster: looked at, and put back where they are missing.
-import type { Restored, StoredFile } from '../../backup/index.ts';
+
 import { ClusterError, limits, utf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { compileGlob, controlFolder, type Glob, isBelow, parsePath } from '../../paths/index.ts';
+import {
+  compileGlob,
+  controlFolder,
+  type Glob,
+  isBelow,
+  parsePath,
+} from '../../core/paths/index.ts';
+import type { Restored, StoredFile } from '../../server/backup/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { errorAt } from '../errors.ts';
 import { lastGiven } from '../go-flags.ts';
@@ -20,7 +27,7 @@ export const get: Action = {
     const glob = compileGlob(text);
     if (glob === null) throw wrong(`"${text}" is no path and no glob, such as /config/**`);
     const { state, wallMs } = await restored(context, url);
-    const { filesIn, textOfMs } = await import('../../backup/index.ts');
+    const { filesIn, textOfMs } = await import('../../server/backup/index.ts');
     const moment = `${textOfMs(wallMs)}, revision ${state.revision}`;
     const { isJson, note, terminal } = context;
     let lines: string[] = [];
@@ -44,7 +51,7 @@ async function restored(context: VerbContext, url: string): Promise<Restored> {
   const wanted = wantedAt(lastGiven(flags, 'at'), note, wrong);
   const keyFile = lastGiven(flags, 'backup-key');
   const cluster = lastGiven(flags, 'c');
-  const { readState } = await import('../../daemon/index.ts');
+  const { readState } = await import('../../server/daemon/index.ts');
   const asked = { url, keyFile, cluster, wanted, progress: progressTold(note) };
   const { restored: found } = await readState(asked, terminal.env);
   for (const what of found.damage) note(`${what}; gone around`);

@@ -1,7 +1,7 @@
 // A store as a whole: marked once, and what is in it.
 
-import type { StoredCluster, StoredEpoch, Vault } from '../../backup/index.ts';
 import { bytesText } from '../../base/index.ts';
+import type { StoredCluster, StoredEpoch, Vault } from '../../server/backup/index.ts';
 import { columns } from '../operators/table.ts';
 import { jsonLine } from '../output.ts';
 import { type Action, vaultAt } from './action.ts';
@@ -11,8 +11,8 @@ export const init: Action = {
   run: async (context, [url = '']) => {
     const vault = await vaultAt(url, context);
     const { store } = vault;
-    const { clustersWithData, initStore } = await import('../../backup/index.ts');
-    const { holdsClaims, verifyStore } = await import('../../store/index.ts');
+    const { clustersWithData, initStore } = await import('../../server/backup/index.ts');
+    const { holdsClaims, verifyStore } = await import('../../io/object-store/index.ts');
     // One that is out of reach says so more plainly to a read than to a claim.
     await store.read('doozer-backup');
     await verifyStore(store);
@@ -41,7 +41,7 @@ export const list: Action = {
   run: async (context, [url = '']) => {
     const vault = await vaultAt(url, context);
     const { checkReadable, hasMarker, lostMarkerText, storedClusters } = await import(
-      '../../backup/index.ts'
+      '../../server/backup/index.ts'
     );
     await checkReadable(vault);
     if (!(await hasMarker(vault))) context.note(lostMarkerText(vault));
@@ -69,7 +69,7 @@ type Held = {
 };
 
 async function heldOf(vault: Vault, cluster: StoredCluster, epoch: StoredEpoch): Promise<Held> {
-  const { extentOf, textOfMs } = await import('../../backup/index.ts');
+  const { extentOf, textOfMs } = await import('../../server/backup/index.ts');
   const extent = await extentOf(vault, epoch);
   return {
     cluster: cluster.clusterName,

@@ -1,5 +1,5 @@
 // What `doozerd restore` and `doozer backup get` share.
-import type { Wanted } from '../../backup/index.ts';
+import type { Wanted } from '../../server/backup/index.ts';
 import type { Complaint } from '../complaint.ts';
 import { parseMoment } from './moments.ts';
 

@@ -1,4 +1,4 @@
-import { accessFolder, seenFolder } from '../../paths/index.ts';
+import { accessFolder, seenFolder } from '../../core/paths/index.ts';
 import { formatAccess, parseAccess } from '../../protocol/index.ts';
 import { change } from '../access/change.ts';
 import { clientJson, clientTable, namedClients, rightsText } from '../access/clients.ts';
@@ -104,7 +104,7 @@ async function add(context: VerbContext, text: string): Promise<void> {
   const file = `${accessFolder}/${name}`;
   const client = await context.connect();
   const others = await namedClients(client);
-  const { del, get, put, when } = await import('../../connect/index.ts');
+  const { del, get, put, when } = await import('../../client/connect/index.ts');
   const decision = await client.transact({
     compares: [when.absent(file)],
     // Who was seen under this name before was another.
@@ -137,7 +137,7 @@ async function remove(context: VerbContext, text: string): Promise<void> {
   const names = (await namedClients(client)).map(({ name }) => name);
   // What was written by hand may have a name that is none.
   const name = names.includes(text) ? text : nameGiven(text);
-  const { del, when } = await import('../../connect/index.ts');
+  const { del, when } = await import('../../client/connect/index.ts');
   const file = `${accessFolder}/${name}`;
   const { succeeded } = await client.transact({
     compares: [when.exists(file)],

@@ -141,7 +141,7 @@ async function deleteAll(
 }
 
 async function deletePart(client: Client, part: readonly Seen[]): Promise<string[]> {
-  const { del } = await import('../../connect/index.ts');
+  const { del } = await import('../../client/connect/index.ts');
   const changed: string[] = [];
   let left = part;
   while (left.length > 0) {

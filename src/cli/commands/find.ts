@@ -1,6 +1,6 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { writtenByField } from '../../protocol/client/index.ts';
+import { writtenByField } from '../../protocol/native/index.ts';
 import { type Json, jsonLine } from '../output.ts';
 import { canBe, slashHint } from '../path-argument.ts';
 import { showing } from '../progress.ts';

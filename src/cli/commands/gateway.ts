@@ -1,7 +1,7 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterError } from '../../base/index.ts';
-import { whyNoName } from '../../services/index.ts';
+import { whyNoName } from '../../core/services/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { allGiven, lastGiven } from '../go-flags.ts';
 import { adminFlag } from '../shared-flags.ts';
@@ -59,7 +59,7 @@ NAME.localhost and NAME.service.DOMAIN reach the service NAME without a route, b
 private addresses. In a forwarded request the proxy and every address in its headers must be allowed. Behind a
 TCP load balancer or NAT, where all clients look private, use -implicit none.`,
   run: async ({ connectOptions, flags, terminal }) => {
-    const { startGateway } = await import('../../gateway/index.ts');
+    const { startGateway } = await import('../../agent/gateway/index.ts');
     const admin = lastGiven(flags, 'admin') ?? '127.0.0.1:8047';
     const running = await startGateway({
       cluster: await connectOptions(),

@@ -1,5 +1,5 @@
 import type { Event } from '../../client/index.ts';
-import { timeText } from '../../protocol/client/index.ts';
+import { timeText } from '../../protocol/native/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { allGiven, lastGiven } from '../go-flags.ts';
 import { oldestOf, timeAt } from '../known-history.ts';

@@ -1,6 +1,6 @@
 import { keyForms, limits, shown } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
-import { heldKeysFile, keysFolder } from '../../paths/index.ts';
+import { heldKeysFile, keysFolder } from '../../core/paths/index.ts';
 import { leftIn, nextKeyOf, parseKeySpace } from '../../protocol/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { isOn, lastGiven } from '../go-flags.ts';

@@ -1,6 +1,6 @@
 import { programName, textOf } from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
-import { writtenByField } from '../../protocol/client/index.ts';
+import { writtenByField } from '../../protocol/native/index.ts';
 import { status } from '../complaint.ts';
 import { folderOf } from '../hold.ts';
 import { columns, spanText } from '../operators/table.ts';

@@ -1,6 +1,6 @@
 // Commands that ask one question.
 import type { FileContent } from '../../client/index.ts';
-import { writtenByField, writtenByText } from '../../protocol/client/index.ts';
+import { writtenByField, writtenByText } from '../../protocol/native/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { errorAt } from '../errors.ts';
 import { bytesField } from '../output.ts';

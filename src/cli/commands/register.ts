@@ -35,7 +35,7 @@ each check.`,
   run: async (context, [service = '', address = '']) => {
     const { note, terminal } = context;
     // Loaded here, as sockets are.
-    const registrar = await import('../../registrar/index.ts');
+    const registrar = await import('../../agent/registration/index.ts');
     const plan = await complaining(async () => {
       const given = lastGiven(context.flags, 'advertise');
       const place = registrar.servicePlace(address, given !== null);

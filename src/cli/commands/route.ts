@@ -1,7 +1,7 @@
 import { domainToASCII } from 'node:url';
 import { ClusterError, escapeControls, limits, shown, utf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { nameOf, parsePath } from '../../paths/index.ts';
+import { nameOf, parsePath } from '../../core/paths/index.ts';
 import {
   anyHost,
   type HostRoutes,
@@ -15,7 +15,7 @@ import {
   routesText,
   serviceFolder,
   whyNoName,
-} from '../../services/index.ts';
+} from '../../core/services/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { isOn, lastGiven } from '../go-flags.ts';
 import { columns } from '../operators/table.ts';

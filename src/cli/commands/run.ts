@@ -2,6 +2,7 @@ import { realpathSync, write } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
+import type { RunFolder, RunView } from '../../agent/supervisor/index.ts';
 import {
   ClusterError,
   errorMessage,
@@ -10,8 +11,7 @@ import {
   parseDuration,
   shown,
 } from '../../base/index.ts';
-import type { RunFolder, RunView } from '../../run/index.ts';
-import { whyNoName } from '../../services/index.ts';
+import { whyNoName } from '../../core/services/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { durationText } from '../durations.ts';
 import { allGiven, isOn, lastGiven } from '../go-flags.ts';
@@ -188,7 +188,7 @@ With -json it prints {"name", "record", "program", "keepers", "stopped", "isDisk
 "kept", "folder", "host", "lines", "others"}; of a run that only other machines have {"name", "others"}.`,
   run: async (context, [name, ...words]) => {
     const { flags } = context;
-    const runs = await import('../../run/index.ts');
+    const runs = await import('../../agent/supervisor/index.ts');
     const state = resolve(lastGiven(flags, 'state') ?? runs.stateFolder(context.terminal.env));
     const wish = wishOf(flags);
     if (name === undefined && wish === 'look') return list(context, state);
@@ -251,7 +251,7 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
   const checks = await checksOf(flags, cluster.place);
   const kept = await keptOf(context, folder, cluster.env);
   const { hasProc, isKept, isSuccessor, isWatched, keep, leaveProcessOne, unitName } = await import(
-    '../../run/index.ts'
+    '../../agent/supervisor/index.ts'
   );
   const cwd = workingFolder(terminal.env);
   if (!isSuccessor()) {
@@ -309,7 +309,7 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
 async function printUnit(context: VerbContext, folder: RunFolder, cwd: string, stopMs: number) {
   const { env } = context.terminal;
   const { name } = folder;
-  const { viewOf } = await import('../../run/index.ts');
+  const { viewOf } = await import('../../agent/supervisor/index.ts');
   const view = viewOf(folder);
   if (view !== null && view.keepers.length > 0 && !view.record?.unit) {
     const way = `before its unit is started: doozer run -stop ${name}`;
@@ -383,7 +383,7 @@ async function show(
   view: RunView,
   others: Others | string | null,
 ): Promise<number> {
-  const { choicesOf, lastLines } = await import('../../run/index.ts');
+  const { choicesOf, lastLines } = await import('../../agent/supervisor/index.ts');
   const shownNow = {
     ...view,
     folder: folder.path,
@@ -419,7 +419,7 @@ async function restartThem(context: VerbContext, name: string, others: Others): 
 }
 
 async function list(context: VerbContext, state: string): Promise<number> {
-  const runs = await import('../../run/index.ts');
+  const runs = await import('../../agent/supervisor/index.ts');
   const folders = runs.runNames(state).map((name) => new runs.RunFolder(state, name));
   const others = folders.filter((folder) => folder.isOfAnother());
   for (const { name } of others) context.note(`${name} is another user's`);
@@ -435,7 +435,7 @@ async function give(
   folder: RunFolder,
   order: 'stop' | 'restart',
 ): Promise<number> {
-  const { isKept, order: give, viewOf } = await import('../../run/index.ts');
+  const { isKept, order: give, viewOf } = await import('../../agent/supervisor/index.ts');
   const times = timesOf(context);
   const { name } = folder;
   if (order === 'restart' && !isKept(folder)) {

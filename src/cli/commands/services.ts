@@ -12,7 +12,7 @@ import {
   weightFile,
   weightMax,
   whyNoName,
-} from '../../services/index.ts';
+} from '../../core/services/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import { lastGiven } from '../go-flags.ts';
 import { columns, spanText } from '../operators/table.ts';

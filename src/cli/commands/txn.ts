@@ -46,7 +46,7 @@ where it is no UTF-8, "bodyBase64" of get.
   END`,
   run: async ({ connect, isJson, terminal }) => {
     const text = textOfInput(await terminal.readInput(limits.frameBytesMax));
-    const transaction = parseTransaction(text, await import('../../connect/index.ts'));
+    const transaction = parseTransaction(text, await import('../../client/connect/index.ts'));
     const client = await connect();
     const decision: Decision = await client.transact(transaction);
     const operations = decision.succeeded ? transaction.ifTrue : transaction.ifFalse;

@@ -1,3 +1,5 @@
+import { limits } from '../../base/index.ts';
+import type { Health } from '../../client/index.ts';
 import {
   type Alarm,
   bringBack,
@@ -5,10 +7,8 @@ import {
   type Judged,
   judge,
   judgedNames,
-  limits,
   votersNamedBy,
-} from '../../base/index.ts';
-import type { Health } from '../../client/index.ts';
+} from '../../core/health/index.ts';
 import { type OldSecretStatus, oldSecretsOfNodes } from './old-secrets.ts';
 import { type ReplicaStatus, replicasIn } from './replicas.ts';
 import type { Answer, Survey } from './survey.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import type { ConnectionReport } from '../../protocol/client/index.ts';
+import type { ConnectionReport } from '../../protocol/native/index.ts';
 import type { VerbContext } from '../verb.ts';
 import { atNode, survey } from './survey.ts';
 

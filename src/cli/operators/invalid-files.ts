@@ -1,9 +1,9 @@
 // Finds the access and route files that nodes and gateways ignore, for `doozer status`.
 import { ClusterError, decodeText, escapeControls, limits, shown } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { accessFolder } from '../../paths/index.ts';
+import { accessFolder } from '../../core/paths/index.ts';
+import { parseRouteFile, routesFolder, servicesFolder } from '../../core/services/index.ts';
 import { isAccessName } from '../../protocol/index.ts';
-import { parseRouteFile, routesFolder, servicesFolder } from '../../services/index.ts';
 import { type NamedClient, namedClients } from '../access/clients.ts';
 import type { VerbContext } from '../verb.ts';
 import type { Problem } from './cluster-status.ts';

@@ -1,6 +1,6 @@
 import { ClusterError, limits, majority, type NodeId } from '../../base/index.ts';
+import { parseAddress } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
-import { parseAddress } from '../../naming/index.ts';
 import { Complaint } from '../complaint.ts';
 import { durationText } from '../durations.ts';
 import type { VerbContext } from '../verb.ts';

@@ -1,5 +1,5 @@
-import type { Alarm } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
+import type { Alarm } from '../../core/health/index.ts';
 import type { Answer } from './survey.ts';
 
 /** A node that is no member, as far as somebody who answered knows of it. */

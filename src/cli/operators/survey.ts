@@ -1,6 +1,6 @@
 import { ClusterError } from '../../base/index.ts';
+import { parseUri } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
-import { parseUri } from '../../naming/index.ts';
 import type { VerbContext } from '../verb.ts';
 
 /** How long one member is waited for. All are asked at once. */

@@ -1,5 +1,5 @@
+import type { RunPlan } from '../../agent/supervisor/index.ts';
 import { errorMessage, parseDuration, shown } from '../../base/index.ts';
-import type { RunPlan } from '../../run/index.ts';
 import { allGiven, isOn, lastGiven, type ParsedFlags } from '../go-flags.ts';
 import { misused } from './misused.ts';
 
@@ -36,7 +36,7 @@ export async function checksOf(
     throw misused(`-port ${shown(port)}: a number from 1 to 65535 is wanted, such as 8080`);
   }
   // Loaded here, as it is heavy.
-  const { keepChecking, parseCheck, runCheck } = await import('../../registrar/index.ts');
+  const { keepChecking, parseCheck, runCheck } = await import('../../agent/registration/index.ts');
   // Some programs listen on 127.0.0.1, others on ::1.
   const here = `localhost:${port}`;
   const askerOf = (text: string, at: string) => {

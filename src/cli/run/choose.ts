@@ -1,5 +1,5 @@
+import type { RunFolder } from '../../agent/supervisor/index.ts';
 import { shown } from '../../base/index.ts';
-import type { RunFolder } from '../../run/index.ts';
 import { Complaint, status } from '../complaint.ts';
 import type { VerbContext } from '../verb.ts';
 import { misused } from './misused.ts';
@@ -10,7 +10,9 @@ export async function choose(
   folder: RunFolder,
   given: string,
 ): Promise<number> {
-  const { choiceNames, isKept, viewOf, writeAnswer } = await import('../../run/index.ts');
+  const { choiceNames, isKept, viewOf, writeAnswer } = await import(
+    '../../agent/supervisor/index.ts'
+  );
   const { name } = folder;
   const choice = choiceNames.find((one) => one === given);
   if (choice === undefined) {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { OnePlan, RegisterPlan } from '../../agent/registration/index.ts';
+import type { Cluster, RunFolder, RunPlan } from '../../agent/supervisor/index.ts';
 import { ClusterError } from '../../base/index.ts';
-import type { OnePlan, RegisterPlan } from '../../registrar/index.ts';
-import type { Cluster, RunFolder, RunPlan } from '../../run/index.ts';
 import { Complaint } from '../complaint.ts';
 import { allGiven, isOn, lastGiven } from '../go-flags.ts';
 import { checkedLength, whoAmI } from '../hold.ts';
@@ -33,12 +33,12 @@ export async function clusterOf(
       `others find "${name}" by a port, as in: -port 8080; to keep it alive on this machine alone, use -local`,
     );
   }
-  const registrar = await import('../../registrar/index.ts');
+  const registrar = await import('../../agent/registration/index.ts');
   const cluster = await context.connectOptions();
   const env = { DOOZER_URI: uri, ...(bootUri && { DOOZER_BOOT_URI: bootUri }) };
   const service = port === null ? null : await serviceOf(context, name, port);
   const place = service?.place ?? null;
-  const { order } = await import('../../run/index.ts');
+  const { order } = await import('../../agent/supervisor/index.ts');
   const restart = () => order(folder, 'restart', times);
   const beside: RegisterPlan['beside'] = (client, id, over) =>
     void obeyRestarts(client, { name, id }, restart, over);
@@ -69,7 +69,7 @@ export async function checkCluster({
   terminal,
 }: VerbContext): Promise<void> {
   if (lastGiven(flags, 'a') ?? variable(terminal.env, 'DOOZER_URI')) return;
-  const { connect } = await import('../../connect/index.ts');
+  const { connect } = await import('../../client/connect/index.ts');
   try {
     const client = await connect({ ...(await connectOptions()), openTimeoutMs });
     await client.close();
@@ -81,7 +81,7 @@ export async function checkCluster({
 }
 
 async function serviceOf(context: VerbContext, name: string, port: string) {
-  const { advertisedPlace, servicePlace } = await import('../../registrar/index.ts');
+  const { advertisedPlace, servicePlace } = await import('../../agent/registration/index.ts');
   const given = lastGiven(context.flags, 'advertise');
   return complaining(async () => {
     const place = servicePlace(port, given !== null);
@@ -99,7 +99,7 @@ function registered(plan: Omit<RegisterPlan, 'check' | 'watch'>): Cluster {
   let last: Parameters<Cluster['tell']> | null = null;
   let report: Cluster['tell'] = () => undefined;
   const keep = async (): Promise<void> => {
-    const { keepRegistered } = await import('../../registrar/index.ts');
+    const { keepRegistered } = await import('../../agent/registration/index.ts');
     const watch: RegisterPlan['watch'] = (told) => {
       report = told;
       if (last !== null) told(...last);

@@ -1,8 +1,8 @@
 import { realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, normalize, resolve, sep } from 'node:path';
+import type { Keeping, KeptPlace, RunFolder } from '../../agent/supervisor/index.ts';
 import { shown } from '../../base/index.ts';
-import type { Keeping, KeptPlace, RunFolder } from '../../run/index.ts';
 import { allGiven, isOn, lastGiven } from '../go-flags.ts';
 import type { VerbContext } from '../verb.ts';
 import { lastStartOf } from './last-start.ts';
@@ -27,7 +27,7 @@ export async function keptOf(
   if (excluded.length > 0 && given.length === copied.length) {
     throw misused(`-exclude needs -keep, as in: ${example}`);
   }
-  const { Keeping, keptObjectBytesMax } = await import('../../run/index.ts');
+  const { Keeping, keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
   const cwd = terminal.env['DOOZER_RUN_CWD'] ?? process.cwd();
   const lastStart = isOn(flags, 'one') ? lastStartOf(context, folder.name) : null;
   const plan = { places: [], commands, beforeSave, cwd, env, lastStart };
@@ -37,8 +37,8 @@ export async function keptOf(
     throw misused(`${stray} needs -keep, as in: ${example}`);
   }
   const [{ keyOf, seal, unseal }, { openStore }] = await Promise.all([
-    import('../../backup/index.ts'),
-    import('../../store/index.ts'),
+    import('../../server/backup/index.ts'),
+    import('../../io/object-store/index.ts'),
   ]);
   const key = keyFile === null ? null : keyOf(await readFile(keyFile), keyFile);
   const sealing = {

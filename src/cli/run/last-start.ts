@@ -1,6 +1,6 @@
+import type { LastStart, Turn } from '../../agent/supervisor/index.ts';
 import type { Lineage } from '../../base/index.ts';
 import { put, when } from '../../client/index.ts';
-import type { LastStart, Turn } from '../../run/index.ts';
 import { whoAmI } from '../hold.ts';
 import type { VerbContext } from '../verb.ts';
 import { quickly } from './others.ts';

@@ -1,6 +1,6 @@
 import { textOf } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { parseInstance, serviceFolder } from '../../services/index.ts';
+import { parseInstance, serviceFolder } from '../../core/services/index.ts';
 import type { VerbContext } from '../verb.ts';
 
 /** The lock under which one of several machines runs NAME. */
@@ -26,7 +26,7 @@ export async function quickly<T>(
   { connectOptions }: VerbContext,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
-  const { connect } = await import('../../connect/index.ts');
+  const { connect } = await import('../../client/connect/index.ts');
   const client = await connect({ ...(await connectOptions()), openTimeoutMs });
   try {
     return await work(client);

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import type { choicesOf, RunView } from '../../agent/supervisor/index.ts';
 import { lineForShell } from '../../base/index.ts';
-import type { choicesOf, RunView } from '../../run/index.ts';
 import { spanText } from '../operators/table.ts';
 import { titled, wrapped } from '../operators/wrapped.ts';
 import { type Others, othersRows } from './others.ts';

@@ -1,10 +1,10 @@
 import { keyForms, logLevels } from '../../base/index.ts';
-import { accessFolder, keysFolder, type Path } from '../../paths/index.ts';
-import { servicesFolder } from '../../services/index.ts';
+import { accessFolder, keysFolder, type Path } from '../../core/paths/index.ts';
+import { servicesFolder } from '../../core/services/index.ts';
 import { flagTableOf } from '../doozer-help.ts';
-import { folderCommands, folderOptions } from '../doozerd-folder.ts';
-import { doozerdFlagTable } from '../doozerd-help.ts';
-import { restoreFlags } from '../doozerd-restore.ts';
+import { folderCommands, folderOptions } from '../doozerd/folder.ts';
+import { doozerdFlagTable } from '../doozerd/help.ts';
+import { restoreFlags } from '../doozerd/restore.ts';
 import { type Flag, kindsOf } from '../flag-table.ts';
 import { type BadFlag, type ParsedFlags, parseGoFlags, parseSpreadFlags } from '../go-flags.ts';
 import { flagParserOf, type Verb } from '../verb.ts';

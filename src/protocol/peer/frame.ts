@@ -1,5 +1,5 @@
 import { limits } from '../../base/index.ts';
-import type { Message } from '../../raft/index.ts';
+import type { Message } from '../../core/raft/index.ts';
 import { decode } from '../binary.ts';
 import { encode } from '../writer.ts';
 import { message } from './messages.ts';

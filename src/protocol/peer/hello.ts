@@ -1,4 +1,4 @@
-import { authorsVersion, deadlinesVersion } from '../../tree/index.ts';
+import { authorsVersion, deadlinesVersion } from '../../core/tree/index.ts';
 import {
   bootNumber,
   decode,

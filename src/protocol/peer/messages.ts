@@ -1,5 +1,5 @@
 import type { Term } from '../../base/index.ts';
-import type { Entry, Message, Position, VoteAnswer } from '../../raft/index.ts';
+import type { Entry, Message, Position, VoteAnswer } from '../../core/raft/index.ts';
 import {
   flag,
   kind,

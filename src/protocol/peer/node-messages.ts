@@ -1,5 +1,5 @@
 import { limits, noBytes } from '../../base/index.ts';
-import type { RefusalReason, SnapshotMeta } from '../../raft/index.ts';
+import type { RefusalReason, SnapshotMeta } from '../../core/raft/index.ts';
 import {
   bootNumber,
   flag,

@@ -5,11 +5,11 @@ import {
   type NodeId,
   votersOf,
 } from '../../base/index.ts';
-import type { NodeStatus } from '../../node/index.ts';
-import { controlFolder } from '../../paths/index.ts';
+import { controlFolder } from '../../core/paths/index.ts';
+import type { Persist } from '../../core/raft/index.ts';
+import type { Event, TreeState } from '../../core/tree/index.ts';
 import type { PeerFrame } from '../../protocol/index.ts';
-import type { Persist } from '../../raft/index.ts';
-import type { Event, TreeState } from '../../tree/index.ts';
+import type { NodeStatus } from '../../server/node/index.ts';
 import type { History, Operation } from '../history.ts';
 import { type LifeName, Violation, type Witness } from '../witness.ts';
 import { Ages } from './ages.ts';

@@ -1,5 +1,4 @@
 import { AssertionError, type LogIndex, noTime, type Term } from '../../base/index.ts';
-import { decodeEnvelope } from '../../protocol/index.ts';
 import {
   apply,
   byNobody,
@@ -11,7 +10,8 @@ import {
   emptyTree,
   type Reply,
   type TreeState,
-} from '../../tree/index.ts';
+} from '../../core/tree/index.ts';
+import { decodeEnvelope } from '../../protocol/index.ts';
 import { Violation } from '../witness.ts';
 import { agrees, differAt } from './agrees.ts';
 import type { Counts } from './counts.ts';

@@ -1,4 +1,4 @@
-import type { Entry } from '../../raft/index.ts';
+import type { Entry } from '../../core/raft/index.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
 import { type Made, placeText, samePayload } from './seen-entries.ts';

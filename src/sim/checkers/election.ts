@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/index.ts';
-import type { NodeStatus } from '../../node/index.ts';
+import type { Message } from '../../core/raft/index.ts';
 import type { PeerFrame } from '../../protocol/index.ts';
-import type { Message } from '../../raft/index.ts';
+import type { NodeStatus } from '../../server/node/index.ts';
 import { type LifeName, Violation } from '../witness.ts';
 import type { Cluster } from './cluster.ts';
 import type { Counts } from './counts.ts';

@@ -1,5 +1,5 @@
 import { sameBytes } from '../../base/index.ts';
-import { describeEvent, type Event } from '../../tree/index.ts';
+import { describeEvent, type Event } from '../../core/tree/index.ts';
 import { Violation } from '../witness.ts';
 import type { NodeLog } from './node-log.ts';
 

@@ -1,6 +1,6 @@
 import { type Lineage, must } from '../../base/index.ts';
-import type { NodeStatus } from '../../node/index.ts';
-import type { Event, TreeState } from '../../tree/index.ts';
+import type { Event, TreeState } from '../../core/tree/index.ts';
+import type { NodeStatus } from '../../server/node/index.ts';
 import { type LifeName, Violation, type Witness } from '../witness.ts';
 import type { Log } from './checkers.ts';
 import { NodeLog } from './node-log.ts';

@@ -1,4 +1,4 @@
-import { type Command, leaseKey, type TreeState } from '../../tree/index.ts';
+import { type Command, leaseKey, type TreeState } from '../../core/tree/index.ts';
 import type { History, Hold, Holder, Operation } from '../history.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';

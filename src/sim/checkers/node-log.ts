@@ -1,6 +1,6 @@
 import type { BootNumber, NodeId } from '../../base/index.ts';
-import type { HardState, Persist, Position, RaftView } from '../../raft/index.ts';
-import type { TreeState } from '../../tree/index.ts';
+import type { HardState, Persist, Position, RaftView } from '../../core/raft/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
 import { Violation } from '../witness.ts';
 import { type Made, placeText, root, type SeenEntries } from './seen-entries.ts';
 

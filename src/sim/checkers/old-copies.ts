@@ -1,8 +1,8 @@
 import type { NodeId } from '../../base/index.ts';
-import type { NodeStatus } from '../../node/index.ts';
+import type { Persist } from '../../core/raft/index.ts';
+import type { Event, TreeState } from '../../core/tree/index.ts';
 import type { PeerFrame } from '../../protocol/index.ts';
-import type { Persist } from '../../raft/index.ts';
-import type { Event, TreeState } from '../../tree/index.ts';
+import type { NodeStatus } from '../../server/node/index.ts';
 import { type LifeName, Violation, type Witness } from '../witness.ts';
 import type { Checkers } from './checkers.ts';
 import { emptyCopy, type LogCopy } from './node-log.ts';

@@ -1,5 +1,5 @@
-import type { NodeStatus } from '../../node/index.ts';
-import type { Event, TreeState } from '../../tree/index.ts';
+import type { Event, TreeState } from '../../core/tree/index.ts';
+import type { NodeStatus } from '../../server/node/index.ts';
 import { type LifeName, Violation, type Witness } from '../witness.ts';
 import type { EventTable } from './events.ts';
 import { NodeLog } from './node-log.ts';

@@ -1,5 +1,5 @@
 import { type Membership, sameBytes, sameMembership } from '../../base/index.ts';
-import type { Entry, EntryPayload, Position } from '../../raft/index.ts';
+import type { Entry, EntryPayload, Position } from '../../core/raft/index.ts';
 import { Violation } from '../witness.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { type Lineage, sameLineage, sameMembership } from '../../base/index.ts';
-import type { NodeHandle } from '../../node/index.ts';
-import { digestText, type TreeState } from '../../tree/index.ts';
+import { digestText, type TreeState } from '../../core/tree/index.ts';
+import type { NodeHandle } from '../../server/node/index.ts';
 import { Violation } from '../witness.ts';
 import type { NodeLog } from './node-log.ts';
 

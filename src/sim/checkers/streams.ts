@@ -1,6 +1,6 @@
 import { textOf } from '../../base/index.ts';
-import { compileGlob } from '../../paths/index.ts';
-import type { NativeReply, NativeRequest } from '../../protocol/client/index.ts';
+import { compileGlob } from '../../core/paths/index.ts';
+import type { NativeReply, NativeRequest } from '../../protocol/native/index.ts';
 import type { NativeTap } from '../net/network.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';

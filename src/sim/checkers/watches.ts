@@ -1,4 +1,4 @@
-import { compileGlob } from '../../paths/index.ts';
+import { compileGlob } from '../../core/paths/index.ts';
 import type { Shown, WatchRecord } from '../history.ts';
 import { Violation } from '../witness.ts';
 import { differAt } from './agrees.ts';

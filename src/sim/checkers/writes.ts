@@ -1,6 +1,6 @@
 import { type ErrorCode, fileLeaseWindow, noSession, textOf } from '../../base/index.ts';
-import { errorFile, type Path } from '../../paths/index.ts';
-import { type Author, type Command, describeReply, type Reply } from '../../tree/index.ts';
+import { errorFile, type Path } from '../../core/paths/index.ts';
+import { type Author, type Command, describeReply, type Reply } from '../../core/tree/index.ts';
 import type { Asked, History, Operation } from '../history.ts';
 import { Violation } from '../witness.ts';
 import { toldBy } from '../workloads/commands.ts';

@@ -1,4 +1,4 @@
-import type { Disk, DiskFile, DiskLock } from '../../ports/index.ts';
+import type { Disk, DiskFile, DiskLock } from '../../io/interfaces/index.ts';
 import type { Process } from '../process.ts';
 import type { SimDisk } from './disk.ts';
 import { refused } from './failure.ts';

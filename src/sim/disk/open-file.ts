@@ -1,5 +1,5 @@
 import { assert } from '../../base/index.ts';
-import type { DiskFile } from '../../ports/index.ts';
+import type { DiskFile } from '../../io/interfaces/index.ts';
 import type { Process } from '../process.ts';
 import { misdirect } from './damage.ts';
 import type { SimDisk } from './disk.ts';

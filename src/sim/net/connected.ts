@@ -1,6 +1,6 @@
 import type { Prng } from '../../base/index.ts';
 import { Client } from '../../client/index.ts';
-import type { ClientWanted } from '../../life/index.ts';
+import type { ClientWanted } from '../../server/lifecycle/index.ts';
 import type { Process } from '../process.ts';
 import { dialFrom } from './dial.ts';
 import type { SimNet } from './net.ts';

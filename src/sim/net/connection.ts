@@ -1,6 +1,6 @@
 import { assert, type Direction, TransferMeter } from '../../base/index.ts';
-import type { LinkWire } from '../../links/index.ts';
-import type { Wire } from '../../server/index.ts';
+import type { Wire } from '../../server/api/rpc/index.ts';
+import type { LinkWire } from '../../server/peer/index.ts';
 import type { Process } from '../process.ts';
 import { Lane, type Parcel, type Receiver } from './lane.ts';
 import type { Network, Way } from './network.ts';

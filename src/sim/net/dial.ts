@@ -1,5 +1,5 @@
 import { ClusterError } from '../../base/index.ts';
-import type { Dial, Socket } from '../../ports/index.ts';
+import type { Dial, Socket } from '../../io/interfaces/index.ts';
 import type { Process } from '../process.ts';
 import type { WireKind } from './connection.ts';
 import type { SimNet } from './net.ts';

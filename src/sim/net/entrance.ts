@@ -1,6 +1,5 @@
 import { ClusterError, limits } from '../../base/index.ts';
-import type { Entrance } from '../../life/index.ts';
-import type { Logger } from '../../ports/index.ts';
+import type { Logger } from '../../io/interfaces/index.ts';
 import {
   type Connection,
   DoozerConnection,
@@ -9,7 +8,8 @@ import {
   type Server,
   Unfinished,
   Unsent,
-} from '../../server/index.ts';
+} from '../../server/api/rpc/index.ts';
+import type { Entrance } from '../../server/lifecycle/index.ts';
 import type { Process } from '../process.ts';
 import type { End } from './connection.ts';
 import type { SimNet } from './net.ts';

@@ -1,6 +1,12 @@
 import { assert, noBytes } from '../../base/index.ts';
-import type { LinksOf } from '../../life/index.ts';
-import { closeCodes, helloOf, Links, PeerLink, type PeerLinkParts } from '../../links/index.ts';
+import type { LinksOf } from '../../server/lifecycle/index.ts';
+import {
+  closeCodes,
+  helloOf,
+  Links,
+  PeerLink,
+  type PeerLinkParts,
+} from '../../server/peer/index.ts';
 import type { Process } from '../process.ts';
 import type { End } from './connection.ts';
 import type { SimNet } from './net.ts';

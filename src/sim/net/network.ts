@@ -1,5 +1,5 @@
 import type { Prng } from '../../base/index.ts';
-import type { NativeReply, NativeRequest } from '../../protocol/client/index.ts';
+import type { NativeReply, NativeRequest } from '../../protocol/native/index.ts';
 import { tallyOf } from '../tally.ts';
 import type { World } from '../world.ts';
 import type { Shape } from './shapes.ts';

@@ -2,7 +2,7 @@
 // late, after they have acknowledged the answer, and beyond their window, as no library of ours does. Each shows a secret
 // of its own, and tries what belongs to others.
 import type { LeaseId, SessionId } from '../../base/index.ts';
-import type { Command, InSession, Reply } from '../../tree/index.ts';
+import type { Command, InSession, Reply } from '../../core/tree/index.ts';
 import type { Asked, Told } from '../history.ts';
 import type { Machine } from '../machine.ts';
 import { commandOf, toldBy } from './commands.ts';

@@ -1,6 +1,6 @@
 import { fileLeaseWindow, keysIn, type LeaseId, textOf, utf8 } from '../../base/index.ts';
-import { type Path, parsePath } from '../../paths/index.ts';
-import type { Command, Compare, Operation, Reply, Write } from '../../tree/index.ts';
+import { type Path, parsePath } from '../../core/paths/index.ts';
+import type { Command, Compare, Operation, Reply, Write } from '../../core/tree/index.ts';
 import type {
   Asked,
   AskedCompare,

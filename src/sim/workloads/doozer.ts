@@ -1,6 +1,6 @@
 // Clients with a client of 2011: one connection to one node, tags, no second try.
 import { type ErrorCode, limits, noBytes, textOf, utf8 } from '../../base/index.ts';
-import type { Socket } from '../../ports/index.ts';
+import type { Socket } from '../../io/interfaces/index.ts';
 import {
   DoozerFramer,
   type DoozerRequest,
@@ -11,7 +11,7 @@ import {
   doozerVerbs,
   emptyDoozerRequest,
   encodeDoozerRequest,
-} from '../../protocol/doozer/index.ts';
+} from '../../protocol/legacy/index.ts';
 import type { Asked, Shown, Told } from '../history.ts';
 import { connect } from '../net/dial.ts';
 import type { Requester } from './requester.ts';

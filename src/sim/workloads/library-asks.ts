@@ -1,7 +1,7 @@
 // Requests as a program makes them with the library, and what it is told.
 import { noLease, textOf } from '../../base/index.ts';
 import type { Client, Operation as ClientOperation, Event, Lease } from '../../client/index.ts';
-import type { Operation } from '../../tree/index.ts';
+import type { Operation } from '../../core/tree/index.ts';
 import type { Asked, History, Holder, Shown, Told, ToldResult } from '../history.ts';
 import { transactionOf } from './commands.ts';
 

@@ -1,6 +1,6 @@
 // Where clients take turns with the library's own locks. What the library writes for them stands in no
 // history of requests: it is told by where it is.
-import type { Command } from '../../tree/index.ts';
+import type { Command } from '../../core/tree/index.ts';
 
 /** The folders of the locks. */
 export const turnFolders = ['/turns/a', '/turns/b'] as const;

@@ -1,8 +1,8 @@
 // A cluster with one node of each kind that a client may meet.
 
-import type { Client } from '../../../src/connect/index.ts';
-import type { Daemon, DaemonOptions } from '../../../src/daemon/index.ts';
-import { slots, Town } from '../../daemon/support/town.ts';
+import type { Client } from '../../../src/client/connect/index.ts';
+import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
+import { slots, Town } from '../../server/daemon/support/town.ts';
 import { until } from '../../support/until.ts';
 import { fill } from './template.ts';
 import { Wire } from './wire.ts';

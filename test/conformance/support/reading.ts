@@ -6,7 +6,7 @@ import {
   decodeDoozerResponse,
   doozerErrors,
   doozerVerbs,
-} from '../../../src/protocol/doozer/index.ts';
+} from '../../../src/protocol/legacy/index.ts';
 
 /** Longer paths and values are told by their length. */
 const shownBytesMax = 80;

@@ -2,7 +2,7 @@
 import { room } from '../dist.mjs';
 import { logger, tableOf } from './gateway-table.mjs';
 
-const { DnsServer } = await room('gateway', 'dns.js');
+const { DnsServer } = await room('agent/gateway', 'dns.js');
 const [address, services, instancesEach] = process.argv.slice(2);
 const instances = Array.from({ length: services * instancesEach }, (_, i) => ({
   service: `web-${i % services}`,

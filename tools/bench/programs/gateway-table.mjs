@@ -1,8 +1,8 @@
 // What a gateway knows, without a cluster.
 import { room } from '../dist.mjs';
 
-const { Table } = await room('gateway', 'table.js');
-const { systemClock } = await room('platform');
+const { Table } = await room('agent/gateway', 'table.js');
+const { systemClock } = await room('io/system');
 
 export const clock = systemClock();
 export const logger = { info: () => {}, error: console.error, debug: () => {} };

@@ -15,7 +15,7 @@ const parts = {
     listen((_, response) => response.writeHead(200, headers).end(body));
   },
   doozer: async () => {
-    const { HttpProxy } = await room('gateway', 'proxy/proxy.js');
+    const { HttpProxy } = await room('agent/gateway', 'proxy/proxy.js');
     const { clock, logger, tableOf } = await import('./gateway-table.mjs');
     const directory = tableOf([{ service: 'web', address: instance }]);
     await new HttpProxy({ directory, clock, logger }).listen(address);

@@ -2,7 +2,7 @@
 // LENGTH_MS NAME ADDRESS...`. Says `ready` when all files are there, and keeps its leases alive until it is killed.
 import { room } from '../dist.mjs';
 
-const { connect } = await room('connect');
+const { connect } = await room('client/connect');
 
 const [clients, files, lengthMs] = process.argv.slice(2, 5).map(Number);
 const name = process.argv[5];

@@ -6,9 +6,9 @@ import { bodyOf, pathOf } from '../folder.mjs';
 import { entryOf, node } from './entries.mjs';
 
 // Older builds want a checksum.
-const { checksum, openDisk } = await room('platform');
-const { apply, emptyTree, encodeSnapshot, sessionsVersion, usualLimits } = await room('tree');
-const { openWal } = await room('wal');
+const { checksum, openDisk } = await room('io/system');
+const { apply, emptyTree, encodeSnapshot, sessionsVersion, usualLimits } = await room('core/tree');
+const { openWal } = await room('server/wal');
 
 const quiet = { error: console.error, info: () => {}, debug: () => {}, child: () => quiet };
 const lineage = { clusterId: 'C'.repeat(16), epoch: 1, epochId: '' };

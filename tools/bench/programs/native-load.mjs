@@ -4,7 +4,7 @@
 import { room } from '../dist.mjs';
 import { closedLoop, now, parseWords } from './closed-loop.mjs';
 
-const { connect } = await room('connect');
+const { connect } = await room('client/connect');
 const spec = parseWords(process.argv.slice(2));
 const { depth, size, addrs } = spec;
 const body = new Uint8Array(size).map((_, i) => (i * 31) & 255);

@@ -4,7 +4,7 @@ import { performance } from 'node:perf_hooks';
 import { room } from '../dist.mjs';
 import { bodyOf, pathOf } from '../folder.mjs';
 
-const { connect } = await room('connect');
+const { connect } = await room('client/connect');
 
 const [rate, files, valueBytes] = process.argv.slice(2, 5).map(Number);
 const address = process.argv[5];

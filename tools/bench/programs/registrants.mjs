@@ -2,7 +2,7 @@
 // instances in all, numbered from FIRST on. Says `ready` when all are registered, and keeps them until it is killed.
 import { room } from '../dist.mjs';
 
-const { connect } = await room('connect');
+const { connect } = await room('client/connect');
 
 const [clients, instances, first, services] = process.argv.slice(2, 6).map(Number);
 const addresses = process.argv.slice(6);

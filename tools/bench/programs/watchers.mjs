@@ -5,7 +5,7 @@ import { room } from '../dist.mjs';
 import { pathOf } from '../folder.mjs';
 import { keyOf } from './closed-loop.mjs';
 
-const { connect } = await room('connect');
+const { connect } = await room('client/connect');
 
 const [watches, clients] = process.argv.slice(2, 4).map(Number);
 const [mode, address] = process.argv.slice(4);

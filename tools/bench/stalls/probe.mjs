@@ -73,7 +73,7 @@ export class Probe {
   }
 
   async connect(secret) {
-    const { connect } = await room('connect');
+    const { connect } = await room('client/connect');
     const timeouts = { openTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
     const client = await connect({ addresses: [this.address], secret, ...timeouts });
     this.#connections.push(client);

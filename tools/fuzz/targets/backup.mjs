@@ -7,12 +7,12 @@ import { load } from '../load.mjs';
 import { concat, encodeText, mutateBytes, textGenerator } from '../mutate.mjs';
 import { generateSnapshot } from '../snapshots.mjs';
 
-const backup = await load('backup/index');
-const { hashOf } = await load('backup/entries');
-const names = await load('backup/names');
+const backup = await load('server/backup/index');
+const { hashOf } = await load('server/backup/entries');
+const names = await load('server/backup/names');
 const protocol = await load('protocol/index');
 const { memoryStore } = await load('sim/memory-store');
-const { digestText } = await load('tree/index');
+const { digestText } = await load('core/tree/index');
 
 const key = backup.keyOf(encodeText('k'.repeat(32)), 'key');
 const wallMs = 1_700_000_000_000;

@@ -6,8 +6,8 @@ import { load } from '../load.mjs';
 import { generateCommand as generate } from '../requests.mjs';
 
 const { decodeEnvelope, encodeEnvelope } = await load('protocol/index');
-const { checkRelayed } = await load('server/relay');
-const tree = await load('tree/index');
+const { checkRelayed } = await load('server/api/rpc/common/relay');
+const tree = await load('core/tree/index');
 
 const states = [];
 for (let version = tree.sessionsVersion; version <= tree.newestVersion; version++) {

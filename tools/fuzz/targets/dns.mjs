@@ -4,8 +4,8 @@ import { ensure, ensureEqual } from '../check.mjs';
 import { load } from '../load.mjs';
 import { concat, mutateBytes, mutateText } from '../mutate.mjs';
 
-const { Zone } = await load('gateway/zone');
-const { readQuery } = await load('protocol/dns/index');
+const { Zone } = await load('agent/gateway/zone');
+const { readQuery } = await load('agent/gateway/dns-wire/index');
 
 const endpoint = (id, address, weight = 100) => ({ id, address, weight, ports: { Metrics: 9090 } });
 const services = new Map([

@@ -6,8 +6,8 @@ import { load } from '../load.mjs';
 import { concat, encodeText, mutateBytes } from '../mutate.mjs';
 import { chunksOf } from '../random.mjs';
 
-const doozer = await load('protocol/doozer/index');
-const { DoozerConnection } = await load('server/index');
+const doozer = await load('protocol/legacy/index');
+const { DoozerConnection } = await load('server/api/rpc/index');
 
 const withoutLength = (frame) => frame.subarray(4);
 

@@ -4,9 +4,9 @@ import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
 import { encodeText, mutateText, textGenerator, valueMutator } from '../mutate.mjs';
 
-const { readTable, tableText } = await load('gateway/table-text');
-const { decodeList, encodeList } = await load('run/keep/save-list');
-const { parseIni } = await load('store/shared-files');
+const { readTable, tableText } = await load('agent/gateway/table-text');
+const { decodeList, encodeList } = await load('agent/supervisor/keep/save-list');
+const { parseIni } = await load('io/object-store/shared-files');
 
 const jsonWords = [...'{}[]",:', 'null', '[]', '{}', '{"toString":1}', '-1', '"x"', '../'];
 

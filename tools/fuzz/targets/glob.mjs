@@ -4,7 +4,7 @@ import { load } from '../load.mjs';
 import { textGenerator } from '../mutate.mjs';
 
 const { limits } = await load('base/index');
-const { compileGlob, parsePath } = await load('paths/index');
+const { compileGlob, parsePath } = await load('core/paths/index');
 
 const isPath = (text) => text === '/' || /^(\/[\w.:@+=~,-]+)+$/.test(text);
 

@@ -3,10 +3,10 @@ import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
 import { textGenerator } from '../mutate.mjs';
 
-const { isRefusal, readHead } = await load('gateway/proxy/head');
-const { Conditions } = await load('http/conditions');
-const { Parameters, targetOf, treePath } = await load('http/target');
-const { routeHost, routePath } = await load('services/index');
+const { isRefusal, readHead } = await load('agent/gateway/proxy/head');
+const { Conditions } = await load('server/api/http/conditions');
+const { Parameters, targetOf, treePath } = await load('server/api/http/target');
+const { routeHost, routePath } = await load('core/services/index');
 
 const problems = ['ERR_BAD_ARGUMENT', 'ERR_BAD_PATH', 'ERR_TOO_LARGE'];
 const names = ['rev', 'length', 'list', 'limit', 'form', 'glob'];

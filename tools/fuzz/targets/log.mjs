@@ -14,7 +14,7 @@ import { load } from '../load.mjs';
 import { memoryDisk } from '../memory-disk.mjs';
 import { mutateBytes } from '../mutate.mjs';
 
-const { checkFolder, openWal } = await load('wal/index');
+const { checkFolder, openWal } = await load('server/wal/index');
 
 const segmentBytes = 16 * 1024;
 const options = {

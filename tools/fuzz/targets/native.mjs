@@ -6,9 +6,9 @@ import { load } from '../load.mjs';
 import { concat } from '../mutate.mjs';
 import { generateCommand, generateRequests, requests } from '../requests.mjs';
 
-const client = await load('protocol/client/index');
-const { NativeConnection } = await load('server/index');
-const { decodeReply, encodeReply } = await load('tree/index');
+const client = await load('protocol/native/index');
+const { NativeConnection } = await load('server/api/rpc/index');
+const { decodeReply, encodeReply } = await load('core/tree/index');
 
 function generateSession(random) {
   const { newest, oldest } = client.nativeProtocol;

@@ -7,9 +7,9 @@ import { textGenerator } from '../mutate.mjs';
 const { parseDuration } = await load('base/index');
 const { parseSpan } = await load('cli/durations');
 const flags = await load('cli/go-flags');
-const { parseAddress, parseListenAddress } = await load('naming/address');
-const { parseUri, uriAt } = await load('naming/uri');
-const { ipBytes, ipText } = await load('services/index');
+const { parseAddress, parseListenAddress } = await load('client/discovery/address');
+const { parseUri, uriAt } = await load('client/discovery/uri');
+const { ipBytes, ipText } = await load('core/services/index');
 
 const addresses = [
   '10.0.0.1:8046',

@@ -4,10 +4,10 @@ import { codec, golden } from '../codec.mjs';
 import { load } from '../load.mjs';
 
 const { firstMembership, prng } = await load('base/index');
-const { usualTiming } = await load('node/index');
-const { raftOptionsOf } = await load('node/raft-options');
+const { usualTiming } = await load('server/node/index');
+const { raftOptionsOf } = await load('server/node/raft-options');
 const protocol = await load('protocol/index');
-const { Raft } = await load('raft/index');
+const { Raft } = await load('core/raft/index');
 
 const [self, ...peers] = ['A', 'B', 'C'].map((letter) => `NODE${letter.repeat(12)}`);
 const origin = { index: 0, term: 0 };

@@ -5,7 +5,7 @@ import { load } from '../load.mjs';
 import { chunksOf } from '../random.mjs';
 import { generateSnapshot } from '../snapshots.mjs';
 
-const tree = await load('tree/index');
+const tree = await load('core/tree/index');
 
 const later = entriesOf().slice(2);
 const decode = (chunks) => unlessRejected(['ERR_DISK_CORRUPT'], () => decodeSnapshot(chunks));

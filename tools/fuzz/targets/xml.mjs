@@ -3,7 +3,7 @@ import { ensureEqual } from '../check.mjs';
 import { load } from '../load.mjs';
 import { textGenerator } from '../mutate.mjs';
 
-const { parseXml, textIn } = await load('store/xml');
+const { parseXml, textIn } = await load('io/object-store/xml');
 
 const documents = [
   '<?xml version="1.0"?>\n<ListBucketResult xmlns="urn:s3"><Prefix/><IsTruncated>true</IsTruncated>' +

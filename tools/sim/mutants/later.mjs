@@ -4,7 +4,7 @@ export const laterMutants = [
     id: 'digest-trust-leader',
     bug: 'a node is condemned by the word of its leader alone',
     source: 'consensus rule: digest',
-    file: 'src/node/digests.js',
+    file: 'src/server/node/digests.js',
     edits: [
       [
         'this.#judgement = judge(this.#parts.id, membership, claims);',
@@ -17,7 +17,7 @@ export const laterMutants = [
     id: 'digest-majority-of-heard',
     bug: 'a majority of those that were heard condemns',
     source: 'consensus rule: digest, a strict majority of all voters',
-    file: 'src/node/digest-judge.js',
+    file: 'src/server/node/digest-judge.js',
     edits: [
       [
         'hasQuorum(membership, (id) => holders.includes(id))',
@@ -30,7 +30,7 @@ export const laterMutants = [
     id: 'digest-any-index',
     bug: 'trees are compared at any index',
     source: 'consensus rule: digest, at equal index',
-    file: 'src/node/digest-judge.js',
+    file: 'src/server/node/digest-judge.js',
     edits: [['const place = `\x24{index} ', 'const place = `']],
     needs: 'nothing if progress or a new checker catches it: healthy nodes are condemned',
   },
@@ -38,7 +38,7 @@ export const laterMutants = [
     id: 'condemned-campaigns',
     bug: 'a node whose tree is wrong campaigns',
     source: 'consensus rule: digest, a condemned node does not lead',
-    file: 'src/raft/state.js',
+    file: 'src/core/raft/state.js',
     edits: [['if (raft.isDiverged || isAloneInDoubt(raft))', 'if (isAloneInDoubt(raft))']],
     needs: 'a fault that makes one node’s tree wrong',
   },
@@ -46,7 +46,7 @@ export const laterMutants = [
     id: 'condemned-serves',
     bug: 'a node whose tree is wrong answers clients',
     source: 'consensus rule: digest, a condemned node does not serve',
-    file: 'src/node/node.js',
+    file: 'src/server/node/node.js',
     edits: [['this.#parts.quarantine.divergence === null && ', '']],
     needs: 'a fault that makes one node’s tree wrong',
   },
@@ -54,7 +54,7 @@ export const laterMutants = [
     id: 'prevote-refuses-own-leader',
     bug: 'a pre-vote of the own known leader is refused, and pre-votes count as having heard it',
     source: 'hashicorp/raft#606, #609; rows 11 and 12',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       ['if (leader === null || leader === from || !raft.isSticky)', 'if (leader === null)'],
       [
@@ -69,15 +69,15 @@ export const laterMutants = [
     id: 'suspect-alone-campaigns',
     bug: 'a node that sees no voter but itself, and knows that it lost some of its log, campaigns',
     source: 'Jepsen NATS 2.12.1: a damaged node leads; row 44',
-    file: 'src/raft/state.js',
+    file: 'src/core/raft/state.js',
     edits: [['if (raft.isDiverged || isAloneInDoubt(raft))', 'if (raft.isDiverged)']],
     also: [
       {
-        file: 'src/raft/quorum.js',
+        file: 'src/core/raft/quorum.js',
         edits: [['voters.length > 1 && voters.every(agrees)', '[...voters].every(agrees)']],
       },
       {
-        file: 'src/life/store.js',
+        file: 'src/server/lifecycle/store.js',
         edits: [
           ['if (suspect === null || suspect.index === anyIndex)', 'if (suspect !== undefined)'],
         ],
@@ -89,7 +89,7 @@ export const laterMutants = [
     id: 'no-noop',
     bug: 'a new leader appends nothing of its own term',
     source: 'Raft 8',
-    file: 'src/raft/roles.js',
+    file: 'src/core/raft/roles.js',
     edits: [["appendAsLeader(raft, { kind: 'noop' }, log.lastTime);", '']],
     needs:
       'a bound on how long a read may take while nobody writes: the next write takes the place of the no-op',
@@ -98,7 +98,7 @@ export const laterMutants = [
     id: 'last-words-stay',
     bug: 'what a node said last is written after it was removed, and stays for ever',
     source: 'etcd#20967: zombies; row 47',
-    file: 'src/tree/apply.js',
+    file: 'src/core/tree/apply.js',
     edits: [
       [
         'if (!isMember(state.membership, node) && !isMember(state.membershipInForce, node))\n        return;',
@@ -111,7 +111,7 @@ export const laterMutants = [
     id: 'set-aside-unconfirmed',
     bug: 'one node’s word is enough to set the data aside',
     source: 'consensus rule: REMOVED is confirmed',
-    file: 'src/life/life.js',
+    file: 'src/server/lifecycle/life.js',
     edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
     needs: 'somebody who says so wrongly: removed-on-unknown is both together',
   },
@@ -119,7 +119,7 @@ export const laterMutants = [
     id: 'mark-while-behind',
     bug: 'a watch that stands still for want of credits is marked as if it had been told all',
     source: 'etcd’s robustness tests: bookmarkable; etcd#15220; row 29',
-    file: 'src/server/watch-stream.js',
+    file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [['if (this.#live === null || newest - this.#told', 'if (newest - this.#told']],
     needs: 'a watch that stands still while 500 revisions pass',
   },

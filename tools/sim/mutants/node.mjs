@@ -4,14 +4,14 @@ export const node = [
     id: 'feed-uncommitted',
     bug: 'who copies the log is given what is not committed yet',
     source: 'Raft 5.3: only what is committed is certain to stay',
-    file: 'src/node/feed.js',
+    file: 'src/server/node/feed.js',
     edits: [['const committed = applier.applied.index;', 'const committed = core.last.index;']],
   },
   {
     id: 'forward-twice',
     bug: 'a forward that arrives twice is appended twice',
     source: 'consensus rule: forwarding; etcd#14890; row 48',
-    file: 'src/node/writes.js',
+    file: 'src/server/node/writes.js',
     edits: [
       [
         "if (seen === 'new')\n                this.#append(",
@@ -23,7 +23,7 @@ export const node = [
     id: 'forward-any-term',
     bug: 'a later leader appends what was handed to an earlier one',
     source: 'consensus rule: forwarding',
-    file: 'src/node/writes.js',
+    file: 'src/server/node/writes.js',
     edits: [
       [
         'return meantFor < core.term || meantFor <= this.#bootTerm || !isMember(core.membership, from);',
@@ -36,7 +36,7 @@ export const node = [
     id: 'retry-unknown',
     bug: 'a write of unknown outcome is handed on again',
     source: 'etcd#18424; row 48',
-    file: 'src/node/proposals.js',
+    file: 'src/server/node/proposals.js',
     edits: [
       [
         'filter(({ sentIn }) => sentIn !== null);\n        this.#fail(failed, () => error);',
@@ -48,7 +48,7 @@ export const node = [
     id: 'late-is-not-done',
     bug: 'a write that waited too long is told as not done',
     source: 'consensus rule: outcomes',
-    file: 'src/node/proposals.js',
+    file: 'src/server/node/proposals.js',
     edits: [
       [
         'pending.waiter.failed(errorFor(pending.sentIn !== null));',
@@ -60,7 +60,7 @@ export const node = [
     id: 'read-unapplied',
     bug: 'a read is answered from a tree that has not applied its index yet',
     source: 'dissertation 6.4, step 4',
-    file: 'src/node/reads.js',
+    file: 'src/server/node/reads.js',
     edits: [
       [
         'while ((this.#granted[done]?.index ?? Infinity) <= index)',
@@ -72,14 +72,14 @@ export const node = [
     id: 'read-local',
     bug: 'a read without a revision is answered by the node alone',
     source: 'Jepsen etcd 2014: stale reads',
-    file: 'src/server/pending.js',
+    file: 'src/server/api/rpc/common/pending.js',
     edits: [['client.node.read(pending);', 'pending.ready(client.node.view());']],
   },
   {
     id: 'apply-by-chance',
     bug: 'apply does not do the same everywhere',
     source: 'etcd#18667; etcd#13766; rows 20 and 33',
-    file: 'src/node/applier.js',
+    file: 'src/server/node/applier.js',
     edits: [
       [
         'const { state, reply, events } = apply(this.#state, change);',
@@ -91,14 +91,14 @@ export const node = [
     id: 'jump-is-forgotten',
     bug: 'a write whose entry a snapshot jumped over is taken for lost, and handed on again',
     source: 'consensus rule: outcomes; etcd#14890; row 48',
-    file: 'src/node/loop.js',
+    file: 'src/server/node/loop.js',
     edits: [['writes.jumped();', '']],
   },
   {
     id: 'snapshot-of-older-state',
     bug: 'a snapshot is written of a state that is older than its index',
     source: 'etcd 3.5 postmortem; ZOOKEEPER-3127; rows 20 and 37',
-    file: 'src/node/loop.js',
+    file: 'src/server/node/loop.js',
     edits: [
       [
         'if (snapshotWriter.due)\n            snapshotWriter.write();',
@@ -107,7 +107,7 @@ export const node = [
     ],
     also: [
       {
-        file: 'src/node/snapshot-writer.js',
+        file: 'src/server/node/snapshot-writer.js',
         edits: [['this.#write(applier.state, ', 'this.#write(this.before ?? applier.state, ']],
       },
     ],
@@ -116,7 +116,7 @@ export const node = [
     id: 'snapshots-overlap',
     bug: 'a second snapshot is begun while the first is being written',
     source: 'etcd#18055; row 35',
-    file: 'src/node/snapshot-writer.js',
+    file: 'src/server/node/snapshot-writer.js',
     edits: [
       ['return !this.busy && !this.#isStopped', 'return !this.#isStopped'],
       ['if (this.busy || (meta.index', 'if ((meta.index'],
@@ -126,18 +126,18 @@ export const node = [
     id: 'batch-of-any-boot',
     bug: 'a refusal of an earlier boot is taken for one of this boot, and what was appended is handed on again',
     source: 'consensus rule: a forward carries its boot',
-    file: 'src/node/proposals.js',
+    file: 'src/server/node/proposals.js',
     edits: [['const before = boot * batchesPerBoot;', 'const before = 0 * boot;']],
   },
   {
     id: 'read-numbers-of-any-boot',
     bug: 'an answer to a read of an earlier boot is taken for one of this boot',
     source: 'etcd#20418; row 17',
-    file: 'src/raft/state.js',
+    file: 'src/core/raft/state.js',
     edits: [['const n = options.boot * readsPerBoot;', 'const n = 0;']],
     also: [
       {
-        file: 'src/raft/reads.js',
+        file: 'src/core/raft/reads.js',
         edits: [['if (m.index !== null && m.term !== raft.term)\n        return;', '']],
       },
     ],
@@ -146,7 +146,7 @@ export const node = [
     id: 'read-joins-asked-round',
     bug: 'a read is answered with a round that was asked for before it came',
     source: 'etcd#20418; row 17',
-    file: 'src/node/reads.js',
+    file: 'src/server/node/reads.js',
     edits: [
       [
         'this.#waiting.push({ waiter, deadlineMs });',

@@ -4,12 +4,12 @@ export const raft = [
     id: 'count-old-term',
     bug: 'a leader commits entries of earlier terms by counting',
     source: 'logcabin#44; Raft 5.4.2, figure 8; row 1',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [['raft.log.termAt(index) !== raft.term', 'false']],
     // An entry of an earlier term comes with the no-op, unless an append may carry little.
     also: [
       {
-        file: 'src/node/raft-options.js',
+        file: 'src/server/node/raft-options.js',
         edits: [['appendEntriesMax: limits.appendEntriesMax', 'appendEntriesMax: 1']],
       },
     ],
@@ -18,7 +18,7 @@ export const raft = [
     id: 'change-before-own-commit',
     bug: 'a leader changes members before anything of its own term is committed',
     source: 'raft-dev 2015, dissertation erratum; row 2',
-    file: 'src/raft/membership.js',
+    file: 'src/core/raft/membership.js',
     edits: [
       [
         "if (!isEstablished(raft))\n        return refused('notReady'",
@@ -31,7 +31,7 @@ export const raft = [
     id: 'membership-at-apply',
     bug: 'a membership is in force only once it is committed',
     source: 'etcd#11284, etcd#7625; row 3',
-    file: 'src/raft/state.js',
+    file: 'src/core/raft/state.js',
     edits: [
       [
         "export const effective = (raft) => must(raft.memberships.at(-1), 'a membership is always in force');",
@@ -43,7 +43,7 @@ export const raft = [
     id: 'install-keeps-membership',
     bug: 'an installed snapshot leaves the membership of the old log in force',
     source: 'openraft#1808; row 4',
-    file: 'src/raft/snapshots.js',
+    file: 'src/core/raft/snapshots.js',
     edits: [
       [
         'raft.memberships.length = 0;',
@@ -55,7 +55,7 @@ export const raft = [
     id: 'leave-uncommitted-joint',
     bug: 'the final membership is appended before the joint one is committed',
     source: 'camunda#60086; row 5',
-    file: 'src/raft/membership.js',
+    file: 'src/core/raft/membership.js',
     edits: [
       [
         'if (at.index > raft.commitIndex)\n        return;',
@@ -71,7 +71,7 @@ export const raft = [
     id: 'restart-forgets-membership',
     bug: 'a restart forgets memberships that were appended and not compacted',
     source: 'camunda#58304; row 6',
-    file: 'src/raft/state.js',
+    file: 'src/core/raft/state.js',
     edits: [
       ["if (entry.kind === 'membership')", "if (entry.kind === 'membership' && entry.index === 1)"],
     ],
@@ -80,7 +80,7 @@ export const raft = [
     id: 'truncate-keeps-membership',
     bug: 'a truncated membership stays in force',
     source: 'openraft#1809; Raft 6',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [
       ['while (effective(raft).at.index >= index && raft.memberships.length > 1)', 'while (false)'],
     ],
@@ -89,7 +89,7 @@ export const raft = [
     id: 'removed-leader-stays',
     bug: 'a leader that was removed goes on leading',
     source: 'etcd#11038, raft-rs#584; row 8',
-    file: 'src/raft/membership.js',
+    file: 'src/core/raft/membership.js',
     edits: [
       [
         'else if (isEstablished(raft) && !isVoter(committedMembership(raft).membership, raft.id)) {',
@@ -101,7 +101,7 @@ export const raft = [
     id: 'joint-new-only',
     bug: 'while joint, the new majority decides alone',
     source: 'dissertation 4.3',
-    file: 'src/raft/quorum.js',
+    file: 'src/core/raft/quorum.js',
     edits: [
       [
         'return hasMajority(m.voters, agrees) && (m.outgoing === null || hasMajority(m.outgoing, agrees));',
@@ -117,7 +117,7 @@ export const raft = [
     id: 'joint-old-only',
     bug: 'while joint, the old majority decides alone',
     source: 'dissertation 4.3',
-    file: 'src/raft/quorum.js',
+    file: 'src/core/raft/quorum.js',
     edits: [
       [
         'return hasMajority(m.voters, agrees) && (m.outgoing === null || hasMajority(m.outgoing, agrees));',
@@ -145,7 +145,7 @@ export const raft = [
     id: 'prevote-sets-vote',
     bug: 'answering a pre-vote gives the vote away',
     source: 'canonical/raft#196; row 10',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       [
         "reply(raft, from, { kind: 'preVoteReply', term, ...answer });",
@@ -157,7 +157,7 @@ export const raft = [
     id: 'prevote-refusal-hides-term',
     bug: 'a refused pre-vote does not carry the term of who refuses',
     source: 'canonical/raft#279; row 13',
-    file: 'src/raft/step.js',
+    file: 'src/core/raft/step.js',
     edits: [
       [
         'if (!m.granted)\n                followIfMember(raft, from, m.term);',
@@ -169,28 +169,28 @@ export const raft = [
     id: 'any-vote-counts',
     bug: 'a refused vote counts as a granted one',
     source: 'databend#16175 (openraft#1220); row 14',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [['noteVote(raft, from, m);', 'noteVote(raft, from, { granted: true, doubt: null });']],
   },
   {
     id: 'vote-for-any-log',
     bug: 'a vote is given without looking at the candidate’s log',
     source: 'Raft 5.4.1',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [['if (comparePositions(last, log.last) < 0)\n        return refusal;', '']],
   },
   {
     id: 'vote-by-index-only',
     bug: 'logs are compared by length alone',
     source: 'Raft 5.4.1',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [['if (comparePositions(last, log.last) < 0)', 'if (last.index < log.last.index)']],
   },
   {
     id: 'vote-twice',
     bug: 'a node votes again in a term',
     source: 'Raft 5.2',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       [
         'const isFree = raft.votedFor === null && leaderOf(raft) === null;',
@@ -202,7 +202,7 @@ export const raft = [
     id: 'vote-not-saved',
     bug: 'a vote is not written down',
     source: 'nats-server#5939; Raft figure 2; row 44',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       [
         'raft.votedFor = from;\n        raft.outbox.hardStateChanged = true;',
@@ -214,7 +214,7 @@ export const raft = [
     id: 'term-not-saved',
     bug: 'a new term is not written down',
     source: 'Raft figure 2',
-    file: 'src/raft/roles.js',
+    file: 'src/core/raft/roles.js',
     edits: [
       [
         'raft.votedFor = votedFor;\n    raft.outbox.hardStateChanged = true;',
@@ -226,7 +226,7 @@ export const raft = [
     id: 'vote-before-save',
     bug: 'a vote leaves before it is durable',
     source: 'Raft figure 2; etcd#14370 for votes',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       [
         "promise(raft, from, { kind: 'voteReply', term, ...answer });",
@@ -238,7 +238,7 @@ export const raft = [
     id: 'ack-before-save',
     bug: 'an acknowledgement leaves before the entries are durable',
     source: 'ZOOKEEPER-4785; row 39',
-    file: 'src/raft/output.js',
+    file: 'src/core/raft/output.js',
     edits: [
       [
         "promise(raft, to, { kind: 'appendReply', term, matched });",
@@ -250,14 +250,14 @@ export const raft = [
     id: 'leader-counts-unsaved',
     bug: 'a leader counts itself before its own disk has the entry',
     source: 'etcd#14370; row 19',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [['return raft.durableIndex;', 'return raft.log.lastIndex;']],
   },
   {
     id: 'persisted-aba',
     bug: 'a report of a save vouches for entries that replaced those saved',
     source: 'etcd async_storage_writes_append_aba_race',
-    file: 'src/raft/output.js',
+    file: 'src/core/raft/output.js',
     edits: [
       [
         'const durable = lesser(through.index, previousIndex(outbox.unsavedFrom));',
@@ -266,7 +266,7 @@ export const raft = [
     ],
     also: [
       {
-        file: 'src/node/loop.js',
+        file: 'src/server/node/loop.js',
         edits: [
           [
             'await saving;',
@@ -280,14 +280,14 @@ export const raft = [
     id: 'stale-matched',
     bug: 'what a follower acknowledged in an earlier boot still counts',
     source: 'consensus rule: boot numbers',
-    file: 'src/raft/progress.js',
+    file: 'src/core/raft/progress.js',
     edits: [['if (p.boot !== noBoot)\n            forget(p);', '']],
   },
   {
     id: 'append-without-check',
     bug: 'entries are appended after a place that does not agree',
     source: 'Raft 5.3',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [
       [
         'if (index >= log.base.index && log.termAt(index) !== term) {',
@@ -299,7 +299,7 @@ export const raft = [
     id: 'append-cuts-always',
     bug: 'a late, short append cuts what came after it',
     source: 'Raft 5.3: only a conflict deletes',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [
       ['if (held === entry.term)\n        return;', ''],
       ["assert(index > raft.commitIndex, 'R7: what is committed is never truncated');", ''],
@@ -309,14 +309,14 @@ export const raft = [
     id: 'ack-whole-log',
     bug: 'a follower acknowledges all it holds, also what was not compared',
     source: 'Raft 5.3',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [
       ['const matched = greater(through, raft.commitIndex);', 'const matched = log.lastIndex;'],
     ],
     // One append carries all there is, unless it may carry little.
     also: [
       {
-        file: 'src/node/raft-options.js',
+        file: 'src/server/node/raft-options.js',
         edits: [['appendEntriesMax: limits.appendEntriesMax', 'appendEntriesMax: 2']],
       },
     ],
@@ -325,7 +325,7 @@ export const raft = [
     id: 'commit-beyond-match',
     bug: 'a heartbeat commits what was never compared',
     source: 'Raft 5.3; etcd MsgHeartbeat',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [
       ['const commit = lesser(matched, raft.commitIndex);', 'const commit = raft.commitIndex;'],
     ],
@@ -334,7 +334,7 @@ export const raft = [
     id: 'append-commit-beyond',
     bug: 'an append commits entries beyond its own',
     source: 'Raft figure 2: min(leaderCommit, index of last new entry)',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [
       [
         'commitThrough(raft, lesser(m.commit, through));',
@@ -344,7 +344,7 @@ export const raft = [
     // One append carries all there is, unless it may carry little.
     also: [
       {
-        file: 'src/node/raft-options.js',
+        file: 'src/server/node/raft-options.js',
         edits: [['appendEntriesMax: limits.appendEntriesMax', 'appendEntriesMax: 2']],
       },
     ],
@@ -353,7 +353,7 @@ export const raft = [
     id: 'gap-from-packing',
     bug: 'an append leaves out an entry when it is packed by size',
     source: 'logcabin#160; row 49',
-    file: 'src/raft/log.js',
+    file: 'src/core/raft/log.js',
     edits: [
       [
         'return this.slice(from, upto);',
@@ -365,14 +365,14 @@ export const raft = [
     id: 'read-before-own-commit',
     bug: 'reads are served before anything of the own term is committed',
     source: 'etcd#7331; row 16',
-    file: 'src/raft/reads.js',
+    file: 'src/core/raft/reads.js',
     edits: [['if (!isEstablished(raft))\n        return false;', '']],
   },
   {
     id: 'read-joins-sent-round',
     bug: 'a read joins a round that was already sent',
     source: 'etcd#20418, etcd#21399; row 17',
-    file: 'src/raft/reads.js',
+    file: 'src/core/raft/reads.js',
     edits: [
       [
         "raft.reads.joining.push({ kind: 'local', ref });",
@@ -384,7 +384,7 @@ export const raft = [
     id: 'read-without-quorum',
     bug: 'a leader answers reads without asking who still follows it',
     source: 'Raft 8; lease reads without a lease',
-    file: 'src/raft/reads.js',
+    file: 'src/core/raft/reads.js',
     edits: [
       ['if (!isSoleVoter(raft))\n        return true;', ''],
       ['if (!hasQuorum(membership, isHeard))\n            break;', ''],
@@ -394,7 +394,7 @@ export const raft = [
     id: 'read-acks-any-round',
     bug: 'an acknowledgement of an earlier round counts for a later one',
     source: 'etcd#20418; row 17',
-    file: 'src/raft/reads.js',
+    file: 'src/core/raft/reads.js',
     edits: [
       [
         '(leader.progress.get(id)?.roundAcked ?? 0) >= round',
@@ -406,13 +406,13 @@ export const raft = [
     id: 'removed-on-unknown',
     bug: 'a node that does not know the asker tells it that it was removed, and is believed',
     source: 'consensus rule: REMOVED',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       ['if (at.index < m.memberIndex && at.term <= lastTermOf(m))\n        return false;', ''],
     ],
     also: [
       {
-        file: 'src/life/life.js',
+        file: 'src/server/lifecycle/life.js',
         edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
       },
     ],
@@ -421,14 +421,14 @@ export const raft = [
     id: 'promote-silent',
     bug: 'a learner is promoted although it is silent or behind',
     source: 'consensus rule: promotion; etcd learner design',
-    file: 'src/raft/membership.js',
+    file: 'src/core/raft/membership.js',
     edits: [['if (id !== raft.id && !isReady(raft, leader, id)) {', 'if (false) {']],
   },
   {
     id: 'vote-by-verified',
     bug: 'a suspect node votes by what it can still read',
     source: 'Alagappan et al., FAST 2018; consensus rule: suspects',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       [
         'const isInDoubt = suspect !== null && comparePositions(last, suspect) < 0;',
@@ -440,7 +440,7 @@ export const raft = [
     id: 'doubt-counts-as-vote',
     bug: 'a vote given in doubt elects like any other',
     source: 'Alagappan et al., FAST 2018; consensus rule: suspects',
-    file: 'src/raft/quorum.js',
+    file: 'src/core/raft/quorum.js',
     edits: [
       [
         'return answer?.granted === true && answer.doubt === null;',
@@ -452,14 +452,14 @@ export const raft = [
     id: 'suspect-heartbeat-commits',
     bug: 'a suspect node believes a heartbeat about entries that it may have lost',
     source: 'consensus rule: only the verified prefix is acknowledged',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [['if (raft.suspect === null)\n        commitThrough', 'commitThrough']],
   },
   {
     id: 'install-forgets-applied',
     bug: 'a snapshot is installed again, and what came after it is forgotten',
     source: 'etcd#15271; Raft 7, figure 13',
-    file: 'src/raft/snapshots.js',
+    file: 'src/core/raft/snapshots.js',
     edits: [
       ['if (meta.index > raft.commitIndex) {', 'if (meta.index >= raft.snapshot.index) {'],
       [
@@ -472,7 +472,7 @@ export const raft = [
     id: 'restart-skips-replay',
     bug: 'a restart takes its whole log for committed and applied',
     source: 'openraft#1246; row 54',
-    file: 'src/raft/state.js',
+    file: 'src/core/raft/state.js',
     edits: [
       ['options.isLogCommitted === true ? log.lastIndex : snapshot.index', 'log.lastIndex'],
       ['handedIndex: snapshot.index,', 'handedIndex: log.lastIndex,'],
@@ -482,11 +482,11 @@ export const raft = [
     id: 'figure-8',
     bug: 'a leader commits entries of earlier terms by counting, and asserts nothing',
     source: 'Raft 5.4.2, figure 8; row 1',
-    file: 'src/raft/replication.js',
+    file: 'src/core/raft/replication.js',
     edits: [['raft.log.termAt(index) !== raft.term', 'false']],
     also: [
       {
-        file: 'src/raft/invariants.js',
+        file: 'src/core/raft/invariants.js',
         edits: [
           [
             "assert(term === after.term, 'R6: only entries of the own term are committed by counting');",
@@ -495,7 +495,7 @@ export const raft = [
         ],
       },
       {
-        file: 'src/node/raft-options.js',
+        file: 'src/server/node/raft-options.js',
         edits: [['appendEntriesMax: limits.appendEntriesMax', 'appendEntriesMax: 1']],
       },
     ],
@@ -504,7 +504,7 @@ export const raft = [
     id: 'prevote-counts-as-vote',
     bug: 'a late answer to a pre-vote counts as a vote',
     source: 'canonical/raft#196; row 10',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       [
         "if (raft.role.kind !== 'preCandidate')\n        return;\n    if (m.granted && m.term",
@@ -516,7 +516,7 @@ export const raft = [
     id: 'prevote-resets-vote',
     bug: 'answering a pre-vote forgets the vote of this term',
     source: 'canonical/raft#196; row 10',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       [
         "reply(raft, from, { kind: 'preVoteReply', term, ...answer });",
@@ -525,7 +525,7 @@ export const raft = [
     ],
     also: [
       {
-        file: 'src/raft/invariants.js',
+        file: 'src/core/raft/invariants.js',
         edits: [
           [
             "assert(after.votedFor === before.votedFor, 'R3: a vote is set at most once in a term');",
@@ -539,14 +539,14 @@ export const raft = [
     id: 'newest-may-not-campaign',
     bug: 'the node with the newest log may not campaign, since an entry that is not committed removes it',
     source: 'openraft#2091, scylladb#10618; row 7',
-    file: 'src/raft/state.js',
+    file: 'src/core/raft/state.js',
     edits: [[' ||\n        isVoter(committedMembership(raft).membership, raft.id));', ');']],
   },
   {
     id: 'no-prevote',
     bug: 'a node that hears nobody raises its term again and again, and everybody follows it',
     source: 'hashicorp/raft#524, etcd#9333, Cloudflare 2020-11-02; rows 9 and 15',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       [
         'skipTerms(raft);\n        askForPreVotes(raft);',
@@ -559,14 +559,14 @@ export const raft = [
     id: 'leader-without-quorum-stays',
     bug: 'a leader that a quorum does not answer goes on sending heartbeats',
     source: 'thesis 6.2; Cloudflare 2020-11-02; row 15',
-    file: 'src/raft/step.js',
+    file: 'src/core/raft/step.js',
     edits: [['if (!hasQuorum(effective(raft).membership, isHeard)) {', 'if (false) {']],
   },
   {
     id: 'sole-voter-reads-early',
     bug: 'a sole voter serves reads before it has committed again what it had answered for',
     source: 'etcd-io/raft#105; row 18',
-    file: 'src/raft/reads.js',
+    file: 'src/core/raft/reads.js',
     edits: [
       [
         'if (!isEstablished(raft))\n        return false;',
@@ -578,7 +578,7 @@ export const raft = [
     id: 'snapshot-success-discarded',
     bug: 'a follower that installed a snapshot is taken to be installing it for ever',
     source: 'openraft#1706, dgraph#9793; row 36',
-    file: 'src/raft/progress.js',
+    file: 'src/core/raft/progress.js',
     edits: [
       [
         'if (p.matched >= p.flow.pending || p.matched + 1 >= firstIndex)\n                toReplicate(p);',
@@ -587,7 +587,7 @@ export const raft = [
     ],
     also: [
       {
-        file: 'src/raft/snapshots.js',
+        file: 'src/core/raft/snapshots.js',
         edits: [
           [
             'if (flow.ticksDelivered >= raft.options.electionTimeoutTicks)\n            probeAgain(progress);',
@@ -601,7 +601,7 @@ export const raft = [
     id: 'learner-does-not-vote',
     bug: 'a node that does not know of its own promotion refuses its vote',
     source: 'etcd campaign_learner_must_vote',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [
       [
         'const answer = isFree || raft.votedFor === from ? answerTo(raft, m.last) : refusal;',
@@ -613,18 +613,18 @@ export const raft = [
     id: 'candidate-asks-before-save',
     bug: 'votes are asked for before the term is durable',
     source: 'Raft figure 2',
-    file: 'src/raft/election.js',
+    file: 'src/core/raft/election.js',
     edits: [['promise(raft, id, message);', 'request(raft, id, message);']],
   },
   {
     id: 'transfer-without-log',
     bug: 'a successor that lacks entries is told to campaign, and its vote requests are believed',
     source: 'consensus rule: transfer carries term and last index',
-    file: 'src/raft/transfer.js',
+    file: 'src/core/raft/transfer.js',
     edits: [['if (role.progress.get(transfer.to)?.matched !== last.index)\n        return;', '']],
     also: [
       {
-        file: 'src/raft/election.js',
+        file: 'src/core/raft/election.js',
         edits: [
           ['if (m.last.index !== last.index || m.last.term !== last.term)\n        return;', ''],
           [

@@ -4,7 +4,7 @@ export const recipes = [
     id: 'progress-of-the-tree',
     bug: 'a node tells a watch how far the tree is, with events that are not the last of it',
     source: 'etcd#15220; etcd’s robustness tests: bookmarkable; row 29',
-    file: 'src/server/watch-stream.js',
+    file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
         'this.#parts.to.events(events, last.revision);',
@@ -16,7 +16,7 @@ export const recipes = [
     id: 'stream-repeats-last',
     bug: 'a watch that stood still is told the last event again, which the library hides',
     source: 'etcd’s robustness tests: unique',
-    file: 'src/server/watch-stream.js',
+    file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
         'this.#give([event]);\n        this.#next = after(event);',
@@ -53,7 +53,7 @@ export const recipes = [
     source: 'consensus rule: a dead holder’s lease lasts at most one length more per leader change',
     // An end whose outcome is unknown is no such bug: in one term a leader loses nothing that it appended, so
     // that the end that was proposed comes, however late. Only 64 MiB on their way would have it refused.
-    file: 'src/node/leases.js',
+    file: 'src/server/node/leases.js',
     edits: [
       [
         'leadership.queue.add(id, endMs);\n            if (this.#lacksDeadline(lease))',
@@ -65,21 +65,21 @@ export const recipes = [
     id: 'age-of-what-waited',
     bug: 'a node that stood still takes for new what came before and waited',
     source: 'found here; consensus rule: local reads say their age',
-    file: 'src/node/loop.js',
+    file: 'src/server/node/loop.js',
     edits: [['nowMs, liveness.readThroughMs', 'nowMs, nowMs']],
   },
   {
     id: 'age-of-a-leader-is-none',
     bug: 'a leader that is cut off says that its state is new, until it gives up',
     source: 'found here; consensus rule: local reads say their age',
-    file: 'src/node/node.js',
+    file: 'src/server/node/node.js',
     edits: [['age.ofLeader(this.id, core, applied, nowMs)', '0']],
   },
   {
     id: 'age-before-caught-up',
     bug: 'a node that was just started tells the age of its leader’s last sign of life as that of its state',
     source: 'found here; consensus rule: local reads say their age',
-    file: 'src/node/node.js',
+    file: 'src/server/node/node.js',
     edits: [
       ['age.ofFollower(term, applied, nowMs)', 'this.#parts.liveness.silentMs(leader, nowMs)'],
     ],
@@ -88,14 +88,14 @@ export const recipes = [
     id: 'rounds-wait-for-answers',
     bug: 'rounds of reads are looked at only when somebody acknowledges a later one, also after voters changed',
     source: 'found here, by run 52024670',
-    file: 'src/raft/reads.js',
+    file: 'src/core/raft/reads.js',
     edits: [['if (reads.rounds.length > 0)\n        finishRounds(raft, leader);', '']],
   },
   {
     id: 'age-of-silence-alone',
     bug: 'a node tells how long its leader was silent as the age of its state, though it lacks what the leader has',
     source: 'found here, by run 50001015; consensus rule: local reads say their age',
-    file: 'src/node/age.js',
+    file: 'src/server/node/age.js',
     edits: [['this.#reports.findIndex(({ index }) => index > applied.index)', '-1']],
   },
   {

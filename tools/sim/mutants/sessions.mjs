@@ -4,7 +4,7 @@ export const sessions = [
     id: 'keepalive-without-round',
     bug: 'a sign of life is answered without asking who still follows',
     source: 'consensus rule: keep-alives; etcd#15247',
-    file: 'src/node/leases.js',
+    file: 'src/server/node/leases.js',
     edits: [
       [
         'this.#parts.owner.read({\n            ready: () => {',
@@ -16,11 +16,11 @@ export const sessions = [
     id: 'expire-by-deposed',
     bug: 'the end of a lease is not void in a later term',
     source: 'consensus rule: expiry is void if that moved; etcd#15247',
-    file: 'src/tree/apply.js',
+    file: 'src/core/tree/apply.js',
     edits: [['if (change.term !== term) {', 'if (change.term < term) {']],
     also: [
       {
-        file: 'src/node/leases.js',
+        file: 'src/server/node/leases.js',
         edits: [
           [
             '        const leadership = this.#current();\n        if (leadership === null)\n            return;\n        const nowMs',
@@ -34,21 +34,21 @@ export const sessions = [
     id: 'expiry-keeps-answering',
     bug: 'a sign of life is answered after the end of its lease was proposed',
     source: 'consensus rule: keep-alives; etcd#9395',
-    file: 'src/node/leases.js',
+    file: 'src/server/node/leases.js',
     edits: [[' || leadership.ending.has(id))', ')']],
   },
   {
     id: 'new-leader-keeps-old-ends',
     bug: 'a new leader does not grant leases their whole length',
     source: 'etcd#9395; consensus rule: a new leader grants every lease one full length',
-    file: 'src/node/leases.js',
+    file: 'src/server/node/leases.js',
     edits: [['ends.get(id) ?? sinceMs + inheritedMs', 'ends.get(id) ?? sinceMs']],
   },
   {
     id: 'renewal-beyond-deadline',
     bug: 'a keep-alive of a long lease is acknowledged without raising its deadline',
     source: 'invariant L5',
-    file: 'src/node/leases.js',
+    file: 'src/server/node/leases.js',
     edits: [
       ['deadline === null || deadline - time < lengthMs + marginMs', 'deadline === null'],
       ['Math.min(leftMs, recordedMs)', 'leftMs'],
@@ -58,21 +58,21 @@ export const sessions = [
     id: 'new-leader-ignores-deadlines',
     bug: 'a new leader grants long leases their full length again',
     source: 'invariant L1',
-    file: 'src/node/leases.js',
+    file: 'src/server/node/leases.js',
     edits: [['Math.min(lengthMs, deadline - sinceTime)', 'lengthMs']],
   },
   {
     id: 'renewal-is-not-kept',
     bug: 'a sign of life is answered, and the lease ends as if there had been none',
     source: 'etcd#9395',
-    file: 'src/node/leases.js',
+    file: 'src/server/node/leases.js',
     edits: [['leadership.ends.set(id, renewedMs);', '']],
   },
   {
     id: 'session-forgets-on-snapshot',
     bug: 'a snapshot holds sessions without their answers',
     source: 'etcd#14890; consensus rule: sessions and state change together',
-    file: 'src/tree/leases-reader.js',
+    file: 'src/core/tree/leases-reader.js',
     edits: [
       [
         'for (const { lease, files } of this.#read.values()) {',
@@ -84,7 +84,7 @@ export const sessions = [
     id: 'reply-not-remembered',
     bug: 'a session does not keep the answer of a refused request',
     source: 'etcd#18424; Raft 8',
-    file: 'src/tree/apply.js',
+    file: 'src/core/tree/apply.js',
     edits: [
       [
         "const reply = { kind: 'refused', code, detail, revision: draft.revision };\n    remember(draft, state, envelope, reply);",
@@ -96,7 +96,7 @@ export const sessions = [
     id: 'acked-request-runs',
     bug: 'a request runs whose answer was acknowledged',
     source: 'etcd#14890; consensus rule: refused below what is acknowledged',
-    file: 'src/tree/sessions.js',
+    file: 'src/core/tree/sessions.js',
     edits: [
       [
         'if (ackedBelow <= seq && seq >= session.ackedBelow && seq < from + window)',
@@ -112,7 +112,7 @@ export const sessions = [
     id: 'window-unchecked',
     bug: 'a request runs whose number is beyond the window of its session',
     source: 'consensus rule: refused at or above the window',
-    file: 'src/tree/sessions.js',
+    file: 'src/core/tree/sessions.js',
     edits: [
       ['&& seq < from + window)', ')'],
       [
@@ -125,7 +125,7 @@ export const sessions = [
     id: 'session-lost-runs-new',
     bug: 'a request of a session that is gone runs as if it were new',
     source: 'consensus rule: an unknown session is an error, and never runs as new',
-    file: 'src/tree/sessions.js',
+    file: 'src/core/tree/sessions.js',
     edits: [
       ["return { kind: 'refused', code: 'ERR_SESSION_LOST', detail, revision };", 'return null;'],
     ],
@@ -153,7 +153,7 @@ export const sessions = [
     id: 'txn-half-applied',
     bug: 'what a transaction did before one of its writes was refused stays',
     source: 'etcd’s robustness tests: atomic; consensus rule: whole or not at all',
-    file: 'src/tree/transaction.js',
+    file: 'src/core/tree/transaction.js',
     edits: [
       [
         'return { ...outcome, detail: `Operation \x24{i + 1} of the transaction: \x24{outcome.detail}` };',
@@ -165,7 +165,7 @@ export const sessions = [
     id: 'txn-compares-after-ops',
     bug: 'which branch is done is decided after the first write',
     source: 'consensus rule: compares, then one branch',
-    file: 'src/tree/transaction.js',
+    file: 'src/core/tree/transaction.js',
     edits: [
       [
         'const succeeded = command.compares.every((compare) => holds(draft, compare));',
@@ -177,7 +177,7 @@ export const sessions = [
     id: 'txn-reads-state-before',
     bug: 'a read in a transaction does not see what the transaction wrote',
     source: 'consensus rule: each operation sees those before it',
-    file: 'src/tree/transaction.js',
+    file: 'src/core/tree/transaction.js',
     edits: [
       [
         'const file = draft.files.get(operation.path) ?? null;',
@@ -189,7 +189,7 @@ export const sessions = [
     id: 'txn-created-is-changed',
     bug: 'a compare of the created revision looks at the last write',
     source: 'etcd#11457; consensus rule: the created revision is the fencing token',
-    file: 'src/tree/transaction.js',
+    file: 'src/core/tree/transaction.js',
     edits: [
       [
         'return relates((file?.created ?? 0) - compare.revision, compare.relation);',
@@ -201,7 +201,7 @@ export const sessions = [
     id: 'sequence-by-count',
     bug: 'a sequence name counts the files of its directory',
     source: 'consensus rule: names are never the same twice',
-    file: 'src/tree/operations.js',
+    file: 'src/core/tree/operations.js',
     edits: [
       [
         'const path = parsePath(sequencePath(prefix, draft.revision + 1));',
@@ -256,7 +256,7 @@ export const sessions = [
     id: 'lease-files-stay',
     bug: 'the last file of a lease outlives it',
     source: 'etcd#11456; consensus rule: files of a lease go with it',
-    file: 'src/tree/draft.js',
+    file: 'src/core/tree/draft.js',
     edits: [
       [
         'for (const [path] of files.entries())\n            this.delete(path);',
@@ -268,14 +268,14 @@ export const sessions = [
     id: 'lease-of-others',
     bug: 'whoever knows the id of a lease may end it',
     source: "leases were anybody's before behaviour version 3",
-    file: 'src/tree/lease.js',
+    file: 'src/core/tree/lease.js',
     edits: [["by === null || by.name === ''", "true || by.name === ''"]],
   },
   {
     id: 'attach-without-lease',
     bug: 'a file may be given to a lease that is not there',
     source: 'etcd#11456: the lease is not checked where the lock is taken',
-    file: 'src/tree/operations.js',
+    file: 'src/core/tree/operations.js',
     edits: [
       [
         'if (lease === undefined)\n        return noSuchLease(id);',

@@ -6,14 +6,14 @@ export const slowLinks = [
     id: 'link-ignores-progress',
     bug: 'only whole messages keep a link open',
     source,
-    file: 'src/links/peer-link.js',
+    file: 'src/server/peer/peer-link.js',
     edits: [['progressed(direction) {\n        this.#heard = true;', 'progressed(direction) {']],
   },
   {
     id: 'raft-ignores-progress',
     bug: 'only whole messages restart the election and quorum timeouts',
     source,
-    file: 'src/raft/step.js',
+    file: 'src/core/raft/step.js',
     edits: [['return onLinkProgress(raft, input);', 'return;']],
   },
 ];

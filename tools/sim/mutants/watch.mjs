@@ -4,7 +4,7 @@ export const watch = [
     id: 'install-keeps-watches',
     bug: 'watches go on after a snapshot as if nothing was jumped over',
     source: 'etcd#15271, #19487; row 27',
-    file: 'src/watch/hub.js',
+    file: 'src/core/watch/hub.js',
     edits: [
       [
         'const lost = [...this.#all()].filter(({ from }) => Math.max(from, next) < oldest);',
@@ -16,7 +16,7 @@ export const watch = [
     id: 'watch-gap',
     bug: 'an event is lost between the past and the present of a watch',
     source: 'etcd#18089; row 30',
-    file: 'src/watch/hub.js',
+    file: 'src/core/watch/hub.js',
     edits: [
       [
         'const next = Math.max(from, this.#history.current.revision + 1);',
@@ -28,14 +28,14 @@ export const watch = [
     id: 'watch-future',
     bug: 'a watch from a future revision is told of earlier events',
     source: 'etcd#20221; row 31',
-    file: 'src/watch/watch-group.js',
+    file: 'src/core/watch/watch-group.js',
     edits: [['if (event.revision >= from)', 'if (true)']],
   },
   {
     id: 'compacted-is-silent',
     bug: 'forgotten history is skipped without a word',
     source: 'etcd#18089, #19179; row 30',
-    file: 'src/watch/hub.js',
+    file: 'src/core/watch/hub.js',
     edits: [
       [
         "const events = this.#history.eventsFrom(from);\n        if (events === 'compacted' || glob.exact === null)",
@@ -47,7 +47,7 @@ export const watch = [
     id: 'siblings-lost',
     bug: 'of several events of one change only the last is told',
     source: 'consensus rule: one operation, one revision; WAIT asks for the next',
-    file: 'src/watch/hub.js',
+    file: 'src/core/watch/hub.js',
     edits: [
       [
         'for (const event of events) {\n            budget.matching',
@@ -59,14 +59,14 @@ export const watch = [
     id: 'exists-watch-missed',
     bug: 'a file that was made and deleted while nobody was connected is not told of',
     source: 'ZooKeeper documentation, watches; row 42',
-    file: 'src/watch/hub.js',
+    file: 'src/core/watch/hub.js',
     edits: [['file?.changed ?? this.#history.goneAt(glob.exact);', 'file?.changed ?? 0;']],
   },
   {
     id: 'slow-watch-loses',
     bug: 'a watcher without credit loses the event that came then',
     source: 'etcd#17529; row 28',
-    file: 'src/server/watch-stream.js',
+    file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
         'this.#next = event.revision;\n        if (this.#credits',
@@ -78,7 +78,7 @@ export const watch = [
     id: 'wait-twice',
     bug: 'history that was read is told again when a watch becomes live',
     source: 'consensus rule: watches',
-    file: 'src/server/watch-stream.js',
+    file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
         'this.#live.start(this.#parts.node, this.#parts.glob, this.#next);',

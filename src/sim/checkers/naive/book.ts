@@ -6,7 +6,7 @@ import {
   type Revision,
   unreachable,
 } from '../../../base/index.ts';
-import type { Command, CommandEnvelope, Reply } from '../../../tree/index.ts';
+import type { Command, CommandEnvelope, Reply } from '../../../core/tree/index.ts';
 import { leaveNote, transact, write } from './commands.ts';
 import { takeKeys } from './keys.ts';
 import { NaiveTree } from './tree.ts';

@@ -1,7 +1,13 @@
 // The effect of each kind of write on the naive tree, or the reason why it is rejected.
 import { type ErrorCode, textOf, utf8 } from '../../../base/index.ts';
-import { errorFile, type Path, parsePath } from '../../../paths/index.ts';
-import type { Command, Compare, Operation, OperationResult, Write } from '../../../tree/index.ts';
+import { errorFile, type Path, parsePath } from '../../../core/paths/index.ts';
+import type {
+  Command,
+  Compare,
+  Operation,
+  OperationResult,
+  Write,
+} from '../../../core/tree/index.ts';
 import type { NaiveTree } from './tree.ts';
 
 /** The text that `/ctl/err` contains after each kind of rejection. */

@@ -1,7 +1,7 @@
 // The expected effect of a request for keys and its reply, in the first epoch of a cluster.
 import { textOf, utf8 } from '../../../base/index.ts';
-import { path } from '../../../paths/index.ts';
-import type { Command, Reply } from '../../../tree/index.ts';
+import { path } from '../../../core/paths/index.ts';
+import type { Command, Reply } from '../../../core/tree/index.ts';
 import type { NaiveTree } from './tree.ts';
 
 /** Takes keys from an existing key space, or from a new one with the default start value. */

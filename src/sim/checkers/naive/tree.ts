@@ -5,9 +5,9 @@ import {
   compileGlob,
   type Path,
   rootPath,
-} from '../../../paths/index.ts';
-import type { WrittenBy } from '../../../protocol/client/index.ts';
-import type { Authorship, Event as TreeEvent } from '../../../tree/index.ts';
+} from '../../../core/paths/index.ts';
+import type { Authorship, Event as TreeEvent } from '../../../core/tree/index.ts';
+import type { WrittenBy } from '../../../protocol/native/index.ts';
 import type { Shown } from '../../history.ts';
 
 export type Event = Authorship & Pick<TreeEvent, 'kind' | 'path' | 'body' | 'revision'>;

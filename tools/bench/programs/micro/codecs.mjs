@@ -3,8 +3,8 @@ import { room } from '../../dist.mjs';
 import { entryOf } from '../entries.mjs';
 
 const protocol = await room('protocol');
-const ofClients = await room('protocol/client');
-const ofDoozer = await room('protocol/doozer');
+const ofClients = await room('protocol/native');
+const ofDoozer = await room('protocol/legacy');
 
 const value = new Uint8Array(256).map((_, i) => (i * 31) & 255);
 const path = '/bench/k0001234';

@@ -3,7 +3,7 @@
 import { room } from '../../dist.mjs';
 
 const { limits, prng } = await room('base');
-const { Raft } = await room('raft');
+const { Raft } = await room('core/raft');
 
 const ids = ['1', '2', '3'];
 const membership = {

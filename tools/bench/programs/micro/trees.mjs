@@ -3,8 +3,8 @@ import { room } from '../../dist.mjs';
 import { pathOf } from '../../folder.mjs';
 import { envelopeOf } from '../entries.mjs';
 
-const { apply, emptyTree, fileAt, walk } = await room('tree');
-const { compileGlob } = await room('paths');
+const { apply, emptyTree, fileAt, walk } = await room('core/tree');
+const { compileGlob } = await room('core/paths');
 
 const files = 100_000;
 /** A prime step through all files: neighbours would be in the processor's cache. */

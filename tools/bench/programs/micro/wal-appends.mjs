@@ -4,8 +4,8 @@ import { room } from '../../dist.mjs';
 import { entryOf, node } from '../entries.mjs';
 
 // Older builds want a checksum.
-const { checksum, openDisk } = await room('platform');
-const { openWal } = await room('wal');
+const { checksum, openDisk } = await room('io/system');
+const { openWal } = await room('server/wal');
 
 const quiet = { error: console.error, info: () => {}, debug: () => {}, child: () => quiet };
 const lineage = { clusterId: 'C'.repeat(16), epoch: 1, epochId: '' };

@@ -1,0 +1,70 @@
+import { assert, utf8 } from '../../../base/index.ts';
+import { dnsClasses, dnsTypes } from './numbers.ts';
+import type { DnsQuery } from './query.ts';
+
+/** For how long others may keep an answer, in seconds; also one that says that there is nothing. */
+const ttl = 1;
+
+/**
+ * Records as they stand in the answer to `query`. Names that end as the question's point there, so that a record may stand at any place.
+ */
+export function addressRecord(query: DnsQuery, owner: string, ip: readonly number[]): Uint8Array {
+  return record(query, owner, ip.length === 4 ? dnsTypes.A : dnsTypes.AAAA, ip);
+}
+
+/** Its target is written out (RFC 2782). */
+export function serviceRecord(
+  query: DnsQuery,
+  owner: string,
+  {
+    port,
+    target,
+    weight,
+  }: { readonly port: number; readonly target: string; readonly weight: number },
+): Uint8Array {
+  const data = [0, 0, ...two(weight), ...two(port), ...nameBytes(null, target)];
+  return record(query, owner, dnsTypes.SRV, data);
+}
+
+export const nameServerRecord = (query: DnsQuery, owner: string, server: string): Uint8Array =>
+  record(query, owner, dnsTypes.NS, nameBytes(query, server));
+
+/** Of a zone that nobody copies: its numbers for that say nothing. */
+export function startRecord(query: DnsQuery, zone: string, server: string): Uint8Array {
+  const numbers = [1, 3600, 600, 86_400, ttl].flatMap((number) => [
+    ...two(number >> 16),
+    ...two(number & 0xffff),
+  ]);
+  const names = [...nameBytes(query, server), ...nameBytes(query, `hostmaster.${zone}`)];
+  return record(query, zone, dnsTypes.SOA, [...names, ...numbers]);
+}
+
+/** What is said to who asks for everything (RFC 8482, 4.2). */
+export function hostInfoRecord(query: DnsQuery, owner: string): Uint8Array {
+  const words = utf8('RFC8482');
+  return record(query, owner, dnsTypes.HINFO, [words.length, ...words, 0]);
+}
+
+function record(query: DnsQuery, owner: string, type: number, data: readonly number[]): Uint8Array {
+  const head = [...two(type), ...two(dnsClasses.IN), 0, 0, ...two(ttl), ...two(data.length)];
+  return Uint8Array.from([...nameBytes(query, owner), ...head, ...data]);
+}
+
+const two = (number: number): [number, number] => [number >> 8, number & 0xff];
+
+/** `name` in bytes; from where it is the end of the question's name, a pointer there. */
+function nameBytes(query: DnsQuery | null, name: string): number[] {
+  const bytes: number[] = [];
+  for (let rest = name; rest !== ''; ) {
+    if (query !== null && `.${query.name}`.endsWith(`.${rest}`)) {
+      // The name ends 4 bytes before the question, with a 0; a part takes a byte more than its text.
+      const at = query.end - 4 - (rest.length + 2);
+      return [...bytes, 0xc0 | (at >> 8), at & 0xff];
+    }
+    const [label = ''] = rest.split('.', 1);
+    assert(label.length > 0 && label.length <= 63, 'a part of a DNS name has 1 to 63 characters');
+    bytes.push(label.length, ...utf8(label));
+    rest = rest.slice(label.length + 1);
+  }
+  return [...bytes, 0];
+}

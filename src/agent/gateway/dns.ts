@@ -1,0 +1,202 @@
+import { createSocket, type Socket as Datagrams, type RemoteInfo } from 'node:dgram';
+import { createServer, isIP, type Server, type Socket } from 'node:net';
+import { ClusterError, InternalErrors, limits } from '../../base/index.ts';
+import type { Logger } from '../../io/interfaces/index.ts';
+import { addressOf, codeOf, listenOn, parseHostPort, systemClock } from '../../io/system/index.ts';
+import type { Directory } from './directory.ts';
+import { bareAnswer, dnsCodes, readQuery, writeAnswer } from './dns-wire/index.ts';
+import { Zone } from './zone.ts';
+
+type DnsParts = {
+  readonly directory: Directory;
+  readonly domain: string;
+  readonly logger: Logger;
+  /** Shared for the metric; absent: exceptions are only logged. */
+  readonly errors?: InternalErrors;
+};
+
+/** Answers questions about services over UDP and TCP. */
+export class DnsServer {
+  readonly #parts: DnsParts;
+  readonly #zone: Zone;
+  readonly #errors: InternalErrors;
+  readonly #datagrams: Datagrams[] = [];
+  readonly #servers: Server[] = [];
+  /** Open connections, the one that has been silent longest first. */
+  readonly #sockets = new Set<Socket>();
+  readonly #ips: string[] = [];
+  /** By code, over UDP and TCP. */
+  readonly #answers = { udp: new Map<number, number>(), tcp: new Map<number, number>() };
+
+  constructor(parts: DnsParts) {
+    this.#parts = parts;
+    const { directory, domain, logger } = parts;
+    this.#errors = parts.errors ?? new InternalErrors({ clock: systemClock(), logger });
+    this.#zone = new Zone({ directory, domain, servers: () => this.#ips, random: Math.random });
+  }
+
+  /**
+   * Answers at HOST:PORT. @returns the address.
+   *
+   * @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT, which say what to do.
+   */
+  async listen(text: string): Promise<string> {
+    const server = createServer((socket) => this.#serve(socket));
+    // Port 0 is one that is free for both.
+    for (let tries = 0; ; tries++) {
+      await listenOn(server, text).catch((error: unknown) => {
+        throw withAdvice(text, error);
+      });
+      try {
+        this.#datagrams.push(await this.#receive(addressOf(server)));
+        break;
+      } catch (error) {
+        await new Promise((closed) => server.close(closed));
+        if (tries < 10 && /:0$/.test(text)) continue;
+        throw withAdvice(text, error);
+      }
+    }
+    server.on('error', ({ message }) => {
+      this.#parts.logger.error(
+        { address: text, reason: message },
+        'a connection could not be taken',
+      );
+    });
+    this.#servers.push(server);
+    const address = addressOf(server);
+    const { host } = parseHostPort(address);
+    if (isIP(host) > 0 && !/^(?:0\.0\.0\.0|::)$/.test(host)) this.#ips.push(host);
+    return address;
+  }
+
+  /** How many questions ended how. */
+  *counts(): Generator<readonly [over: 'udp' | 'tcp', code: string, count: number], void> {
+    for (const over of ['udp', 'tcp'] as const) {
+      for (const [code, count] of this.#answers[over]) yield [over, nameOf(code), count];
+    }
+  }
+
+  close(): void {
+    for (const socket of this.#datagrams) socket.close();
+    for (const server of this.#servers) server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  async #receive(address: string): Promise<Datagrams> {
+    const { host, port } = parseHostPort(address);
+    const family = isIP(host);
+    const socket = createSocket({
+      type: family === 6 ? 'udp6' : 'udp4',
+      // Whoever asked is an address already.
+      lookup: (ip, _options, found) => found(null, ip, family),
+    });
+    await new Promise<void>((resolve, reject) => {
+      socket.once('error', reject);
+      socket.bind({ address: host, port }, () => {
+        socket.off('error', reject);
+        resolve();
+      });
+    });
+    socket.on('error', ({ message }) => {
+      this.#parts.logger.error({ address, reason: message }, 'questions over UDP cannot be read');
+    });
+    socket.on('message', (message, from) => {
+      this.#errors.guard(
+        'dns',
+        'response',
+        () => this.#reply(socket, message, from),
+        () => {},
+      );
+    });
+    return socket;
+  }
+
+  #reply(socket: Datagrams, message: Buffer, { address, port }: RemoteInfo): void {
+    // What is dropped is asked again.
+    if (port === 0 || socket.getSendQueueSize() > limits.dnsUnsentBytesMax) return;
+    const answer = this.#answer(message, 'udp');
+    if (answer !== null) socket.send(answer, port, address);
+  }
+
+  #answer(message: Uint8Array, over: 'udp' | 'tcp'): Uint8Array | null {
+    const answer = this.#resolve(message, over === 'udp');
+    if (answer === null) return null;
+    const code = (answer[3] ?? 0) & 0x0f;
+    const counts = this.#answers[over];
+    counts.set(code, (counts.get(code) ?? 0) + 1);
+    return answer;
+  }
+
+  /** Responds with SERVFAIL after an exception, or not at all if the query itself is the cause. */
+  #resolve(message: Uint8Array, isDatagram: boolean): Uint8Array | null {
+    try {
+      return this.#zone.answer(message, isDatagram);
+    } catch (error) {
+      this.#errors.report('dns', error, 'query');
+    }
+    try {
+      const query = readQuery(message);
+      const failure = bareAnswer(dnsCodes.SERVFAIL);
+      return query && writeAnswer(message, query, failure, 0, isDatagram, Buffer.allocUnsafe);
+    } catch {
+      return null;
+    }
+  }
+
+  /** Questions and answers with their length before them, as many as wanted (RFC 7766). */
+  #serve(socket: Socket): void {
+    const [longest] = this.#sockets;
+    if (longest !== undefined && this.#sockets.size >= limits.dnsConnectionsMax) {
+      this.#sockets.delete(longest);
+      longest.destroy();
+    }
+    this.#sockets.add(socket);
+    let rest: Buffer = Buffer.alloc(0);
+    const read = (): void => {
+      let at = 0;
+      while (rest.length >= at + 2 && socket.writableLength < limits.dnsUnsentBytesMax) {
+        const end = at + 2 + rest.readUInt16BE(at);
+        if (end > rest.length) break;
+        const answer = this.#answer(rest.subarray(at + 2, end), 'tcp');
+        if (answer === null) return void socket.destroy();
+        socket.write(
+          Buffer.concat([Buffer.from([answer.length >> 8, answer.length & 0xff]), answer]),
+        );
+        at = end;
+      }
+      rest = rest.subarray(at);
+      if (socket.writableLength >= limits.dnsUnsentBytesMax) socket.pause();
+      else socket.resume();
+    };
+    socket.setTimeout(limits.dnsSilentMs, () => socket.destroy());
+    socket.on('error', () => socket.destroy());
+    socket.once('close', () => this.#sockets.delete(socket));
+    socket.on('drain', read);
+    socket.on('data', (chunk: Buffer) => {
+      this.#sockets.delete(socket);
+      this.#sockets.add(socket);
+      rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+      socket.cork();
+      read();
+      socket.uncork();
+    });
+  }
+}
+
+const nameOf = (code: number): string =>
+  Object.entries(dnsCodes).find(([, its]) => its === code)?.[0] ?? String(code);
+
+/** Port 53 is often taken, or not for everybody. */
+function withAdvice(text: string, error: unknown): unknown {
+  const cause = error instanceof ClusterError ? error.cause : error;
+  const another = 'take another port, such as 127.0.0.1:8053, and have the resolver ask there';
+  if (codeOf(cause) === 'EADDRINUSE') {
+    const why = `another program has the address, perhaps systemd-resolved or dnsmasq; ${another}`;
+    return new ClusterError('ERR_ADDRESS_IN_USE', `Cannot answer DNS on "${text}": ${why}`, {
+      cause,
+    });
+  }
+  if (codeOf(cause) !== 'EACCES') return error;
+  const why = `this user may not use that port; give the program CAP_NET_BIND_SERVICE, or ${another}`;
+  return new ClusterError('ERR_BAD_ARGUMENT', `Cannot answer DNS on "${text}": ${why}`, { cause });
+}

@@ -1,0 +1,78 @@
+import { ClusterError, epochText } from '../../base/index.ts';
+import type { ConnectOptions } from '../../client/connect/index.ts';
+import { type Changes, type Client, changes } from '../../client/index.ts';
+import { pause } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+import { stayConnected } from '../registration/index.ts';
+import type { Table } from './table.ts';
+
+/** How often the cluster is asked whether the table is still right, and how long it may take. */
+const confirmMs = 2000;
+const answerMs = 5000;
+/** Nobody is called so; whoever may read below /service may ask for it. */
+const nothing = '/service/-';
+
+/**
+ * Keeps the table as the cluster has it, until `signal`. Two watches feed it, since no glob is both of /service and /route.
+ *
+ * @param trouble is told why the cluster cannot be followed; `null` when it can.
+ */
+export function follow(
+  table: Table,
+  clock: Clock,
+  cluster: ConnectOptions,
+  signal: AbortSignal,
+  trouble: (why: ClusterError | null) => void,
+): Promise<void> {
+  return stayConnected(
+    cluster,
+    signal,
+    (client, over) => read(table, clock, client, over),
+    trouble,
+  );
+}
+
+async function read(table: Table, clock: Clock, client: Client, over: AbortSignal): Promise<void> {
+  const failed = new AbortController();
+  const signal = AbortSignal.any([over, failed.signal]);
+  const { clusterName, lineage } = await client.members({ signal });
+  table.begin({
+    name: clusterName,
+    id: lineage?.clusterId ?? '',
+    epoch: lineage === null ? '' : epochText(lineage),
+  });
+  const feed = async (glob: string, take: (change: Changes) => void): Promise<void> => {
+    for await (const change of changes(client, glob, { signal })) take(change);
+  };
+  const all = [
+    feed('/service/**', (change) => table.takeServices(change)),
+    feed('/route/*', (change) => table.takeRoutes(change)),
+    confirm(table, clock, client, signal),
+  ];
+  try {
+    await Promise.all(all);
+  } finally {
+    failed.abort();
+    await Promise.allSettled(all);
+  }
+}
+
+/** A node that is cut off from the others says nothing new; this read fails there, and leads the client elsewhere. */
+async function confirm(
+  table: Table,
+  clock: Clock,
+  client: Client,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    const askedAtMs = clock.now();
+    try {
+      await client.stat(nothing, { signal, timeoutMs: answerMs });
+      table.confirm(askedAtMs);
+    } catch (error) {
+      // The table's age tells of it.
+      if (!(error instanceof ClusterError)) throw error;
+    }
+    await pause(clock, confirmMs, signal);
+  }
+}

@@ -1,0 +1,82 @@
+import type { IncomingMessage } from 'node:http';
+import { limits } from '../../../base/index.ts';
+import { routeHost, routePath } from '../../../core/services/index.ts';
+
+/** What a request's head says, once nothing in it can be read in two ways. */
+export type Head = {
+  /** By which routes decide: the host without its port, `''` where there is none, and the path. */
+  readonly host: string;
+  readonly path: string;
+  /** As it goes to the instance. */
+  readonly target: string;
+  readonly authority: string;
+  readonly body: 'none' | 'chunked' | number;
+};
+
+/** Why a request is not taken. `text` is for people, and holds nothing that the client sent. */
+export type Refusal = { readonly status: number; readonly text: string };
+
+export const isRefusal = (it: Head | Refusal): it is Refusal => 'status' in it;
+
+const bad = (text: string): Refusal => ({ status: 400, text });
+
+/** As RFC 3986 has it, without a user. */
+const authorityForm = /^(?:\[[0-9a-f:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]{0,5})?$/i;
+
+/** The groups cannot overlap, so a failed match takes linear time. */
+const wholeForm = /^https?:\/\/([^/?#]+)([/?#].*|)$/i;
+
+/** Node's parser refuses whatever is framed in two ways; what it leaves open is decided here. */
+export function readHead(request: IncomingMessage): Head | Refusal {
+  const { headers, httpVersion, method, rawHeaders, url = '' } = request;
+  if (httpVersion !== '1.1' && httpVersion !== '1.0') {
+    return { status: 505, text: 'This gateway speaks HTTP/1.1 and HTTP/1.0.' };
+  }
+  if (method === 'TRACE') return { status: 405, text: 'TRACE is not passed on.' };
+  let hosts = 0;
+  for (let i = 0; i < rawHeaders.length; i += 2) {
+    const name = rawHeaders[i] ?? '';
+    if (name.length === 4 && name.toLowerCase() === 'host') hosts++;
+  }
+  if (hosts > 1) return bad('The request has more than one Host.');
+  if (hosts === 0 && httpVersion === '1.1') return bad('The request has no Host.');
+  const coding = headers['transfer-encoding'];
+  if (coding !== undefined && (coding.toLowerCase() !== 'chunked' || httpVersion === '1.0')) {
+    return bad('Of all transfer codings only "chunked" is taken, and only with HTTP/1.1.');
+  }
+  const hops = headers['cdn-loop']?.toString();
+  if (hops !== undefined && hops.split(hopName).length > limits.proxyHopsMax) {
+    return {
+      status: 508,
+      text: 'The request goes in circles: is a gateway registered as a service?',
+    };
+  }
+  const length = Number(headers['content-length'] ?? 0);
+  const body = coding === undefined ? length || 'none' : 'chunked';
+  return readTarget(url, headers.host ?? '', method === 'OPTIONS', body);
+}
+
+/** Each gateway adds it to the header CDN-Loop (RFC 8586). */
+export const hopName = 'doozer-gateway';
+
+function readTarget(
+  url: string,
+  hostHeader: string,
+  isOptions: boolean,
+  body: Head['body'],
+): Head | Refusal {
+  // A request to a proxy has the whole URI, whose host wins over the header (RFC 9112, 3.2.2).
+  const [, named, rest] = (!url.startsWith('/') && wholeForm.exec(url)) || [];
+  const authority = named ?? hostHeader;
+  if (!authorityForm.test(authority)) return bad('The host is no name or address.');
+  const target = rest === undefined ? url : rest.startsWith('/') ? rest : `/${rest}`;
+  const isWhole = target === '*' && isOptions;
+  if ((!target.startsWith('/') && !isWhole) || target.includes('#')) {
+    return bad('The request target is no path.');
+  }
+  const path = routePath(isWhole ? '/' : target);
+  if (path === null) {
+    return bad('The path has parts "." or "..", which clients have to resolve themselves.');
+  }
+  return { host: routeHost(authority) ?? '', path, target, authority, body };
+}

@@ -1,0 +1,78 @@
+// Decides which clients may reach a service without a route, as NAME.localhost or NAME.service.DOMAIN.
+import type { IncomingHttpHeaders } from 'node:http';
+import { ClusterError } from '../../../base/index.ts';
+import { inNetworks } from './trust.ts';
+
+export type ImplicitPolicy = (address: string, headers: IncomingHttpHeaders) => boolean;
+
+const loopback = ['127.0.0.0/8', '::1'];
+const namedNetworks = new Map([
+  ['loopback', loopback],
+  [
+    'private',
+    [
+      ...loopback,
+      '10.0.0.0/8',
+      '172.16.0.0/12',
+      '192.168.0.0/16',
+      '169.254.0.0/16',
+      'fc00::/7',
+      'fe80::/10',
+    ],
+  ],
+]);
+
+/** Headers in which proxies list client addresses, besides `Forwarded`. */
+const addressHeaders = [
+  'x-forwarded-for',
+  'x-real-ip',
+  'x-client-ip',
+  'true-client-ip',
+  'cf-connecting-ip',
+];
+const proxyHeader = /^(?:x-forwarded-.*|forwarded|via|cdn-loop)$/;
+
+/**
+ * Creates the policy for the values of `-implicit`. A forwarded request is allowed only if its headers name the
+ * client and every address on its way is allowed. The headers can only deny, so they count from untrusted peers too.
+ *
+ * @throws ERR_BAD_ARGUMENT
+ */
+export function implicitPolicy(values: readonly string[] = []): ImplicitPolicy {
+  const exclusive = values.find((value) => value === 'all' || value === 'none');
+  if (exclusive !== undefined) {
+    if (values.every((value) => value === exclusive)) return () => exclusive === 'all';
+    throw new ClusterError(
+      'ERR_BAD_ARGUMENT',
+      `Cannot combine -implicit ${exclusive} with other values`,
+    );
+  }
+  const isAllowed = inNetworks(
+    (values.length > 0 ? values : ['private']).flatMap(
+      (value) => namedNetworks.get(value) ?? value,
+    ),
+    (text) =>
+      `Invalid -implicit "${text}": expected private, loopback, none, all, an IP address or a network such as 10.1.0.0/16`,
+  );
+  return (address, headers) => {
+    if (!isAllowed(address)) return false;
+    const isForwarded = Object.keys(headers).some(
+      (name) => proxyHeader.test(name) || addressHeaders.includes(name),
+    );
+    if (!isForwarded) return true;
+    const clients = forwardedFor(headers);
+    return clients.length > 0 && clients.every(isAllowed);
+  };
+}
+
+/** Every client that the headers name, without its port. Entries such as `unknown` are kept, and match no network. */
+function forwardedFor(headers: IncomingHttpHeaders): string[] {
+  // Quotes are not parsed: an unclosed one from the client must not hide the entry that the proxy appended.
+  const standard = [...(headers.forwarded ?? '').matchAll(/\bfor=([^;,]*)/gi)].map(
+    ([, node = '']) => node.replaceAll('"', ''),
+  );
+  const others = addressHeaders.flatMap((name) => headers[name]?.toString().split(',') ?? []);
+  return [...standard, ...others].map((entry) =>
+    entry.trim().replace(/^(?:\[(.*)\]|([0-9.]+))(?::[\w.-]+)?$/, '$1$2'),
+  );
+}

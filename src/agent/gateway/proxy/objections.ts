@@ -1,0 +1,39 @@
+import type { Duplex } from 'node:stream';
+import { limits } from '../../../base/index.ts';
+import type { Refusal } from './head.ts';
+import { endWith, hangUp } from './refuse.ts';
+
+/** What Node's parser objects to, with what it read last, or a connection that broke. */
+export type ParserError = NodeJS.ErrnoException & { readonly rawPacket?: Buffer };
+
+/** Tells the client, and closes. */
+export function object(error: ParserError, socket: Duplex): void {
+  if (!socket.writable || error.code === 'ECONNRESET') socket.destroy();
+  else if (error.rawPacket?.toString('latin1', 0, 14) !== 'PRI * HTTP/2.0') {
+    hangUp(socket, objectionTo(error));
+  } else endWith(socket, onlyHttp1);
+}
+
+function objectionTo({ code = '', rawPacket }: ParserError): Refusal {
+  if (code === 'HPE_HEADER_OVERFLOW') {
+    const text = `The head of the request has more than ${limits.proxyHeadBytesMax} bytes.`;
+    return { status: 431, text };
+  }
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT') {
+    return { status: 408, text: 'The head of the request took too long.' };
+  }
+  const isOtherMethod = /^[A-Z]+ \S+ HTTP\/1\.[01]\r\n/.test(rawPacket?.toString('latin1') ?? '');
+  if (code === 'HPE_INVALID_METHOD' && isOtherMethod) {
+    return { status: 501, text: 'The method is not known here.' };
+  }
+  return { status: 400, text: 'The request is no valid HTTP/1.1.' };
+}
+
+/** What speaks HTTP/2, as gRPC does, is told in its own frames: SETTINGS, then GOAWAY with HTTP_1_1_REQUIRED and a text. */
+const why = Buffer.from('doozer gateway: HTTP/2 and gRPC are not carried, only HTTP/1.1');
+const onlyHttp1 = Buffer.concat([
+  Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]),
+  Buffer.from([0, 0, 8 + why.length, 7, 0, 0, 0, 0, 0]),
+  Buffer.from([0, 0, 0, 0, 0, 0, 0, 0x0d]),
+  why,
+]);

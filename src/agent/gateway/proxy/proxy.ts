@@ -1,0 +1,302 @@
+import {
+  createServer,
+  type IncomingMessage,
+  type Server,
+  type ServerOptions,
+  ServerResponse,
+} from 'node:http';
+import { createServer as createSecureServer } from 'node:https';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { InternalErrors, limits, plainAddress } from '../../../base/index.ts';
+import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import { addressOf, listenOn } from '../../../io/system/index.ts';
+import type { CertificateSet } from '../certificates.ts';
+import type { Directory } from '../directory.ts';
+import { noName, RequestCounts } from './counts.ts';
+import { Exchange, type Join, type Upgrade } from './exchange.ts';
+import { isRefusal, type Refusal, readHead } from './head.ts';
+import type { Origin } from './headers.ts';
+import { type ImplicitPolicy, implicitPolicy } from './implicit.ts';
+import { object, type ParserError } from './objections.ts';
+import { endWith, hangUp, refuse } from './refuse.ts';
+import { type ProxiedService, ProxiedServices } from './services.ts';
+import { type ProxyTimes, proxyTimes } from './times.ts';
+import { Turns } from './turns.ts';
+import { joinEnds, offerOf, withoutOffer } from './upgrade.ts';
+import { Waits } from './waits.ts';
+
+export type ProxyParts = {
+  readonly directory: Directory;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Shared for the metric; absent: exceptions are only logged. */
+  readonly errors?: InternalErrors;
+  /** Whether the address is that of a proxy, which is believed who its client is. */
+  readonly isTrusted?: (address: string) => boolean;
+  /** Which requests may use implicit service names. Default: those from private addresses. */
+  readonly allowsImplicit?: ImplicitPolicy;
+  /** Others than the usual, for tests. */
+  readonly times?: Partial<ProxyTimes>;
+  readonly random?: () => number;
+};
+
+export type ProxyFigures = {
+  readonly requests: readonly (readonly [service: string, status: string, count: number])[];
+  readonly failures: readonly (readonly [service: string, instance: string, count: number])[];
+  /** For an instance, or for the first table. */
+  readonly waiting: number;
+  readonly open: number;
+};
+
+/** Passes HTTP requests on to the services that a directory knows. */
+export class HttpProxy {
+  readonly #parts: ProxyParts;
+  readonly #times: ProxyTimes;
+  readonly #errors: InternalErrors;
+  readonly #allowsImplicit: ImplicitPolicy;
+  readonly #services: ProxiedServices;
+  readonly #servers = new Set<Server>();
+  /** Of clients that left HTTP. */
+  readonly #joined = new Set<Duplex>();
+  /** Requests that came before there was a table. */
+  readonly #early = new Waits();
+  readonly #turns = new Turns();
+  readonly #counts = new RequestCounts();
+  readonly #unlisten: () => void;
+  readonly #underWay = new Set<ServerResponse>();
+  #isStopping = false;
+  #whenIdle: (() => void) | null = null;
+
+  constructor(parts: ProxyParts) {
+    this.#parts = parts;
+    this.#errors = parts.errors ?? new InternalErrors(parts);
+    this.#allowsImplicit = parts.allowsImplicit ?? implicitPolicy();
+    this.#times = proxyTimes(parts.times);
+    const { clock, directory, logger, random = Math.random } = parts;
+    this.#services = new ProxiedServices({ clock, directory, logger, random, times: this.#times });
+    this.#unlisten = directory.onChange(() => {
+      this.#services.refresh();
+      if (directory.isKnown) this.#early.wake();
+    });
+  }
+
+  /** Takes requests at HOST:PORT, with TLS if there are `certificates`. @returns the address. @throws as `listenOn`. */
+  async listen(address: string, certificates: CertificateSet | null = null): Promise<string> {
+    const server = this.#server(certificates);
+    await listenOn(server, address);
+    server.on('error', ({ message }) => {
+      this.#parts.logger.error({ address, reason: message }, 'a connection could not be taken');
+    });
+    this.#servers.add(server);
+    return addressOf(server);
+  }
+
+  /** What was done, and is being done, for metrics. */
+  figures(): ProxyFigures {
+    const services = [...this.#services.all];
+    const waiting = services.reduce((sum, { waits }) => sum + waits.size, this.#early.size);
+    // Routes with tags may lead to the same instance.
+    const failures = new Map<string, readonly [string, string, number]>();
+    for (const { instances, name } of services) {
+      for (const { endpoint, failures: count } of instances) {
+        const key = `${name} ${endpoint.address}`;
+        const [, , before = 0] = failures.get(key) ?? [];
+        if (count > 0) failures.set(key, [name, endpoint.address, before + count]);
+      }
+    }
+    return {
+      requests: [...this.#counts.all()],
+      failures: [...failures.values()].slice(0, limits.proxyNamesMax),
+      waiting,
+      open: this.#underWay.size + this.#joined.size,
+    };
+  }
+
+  /** Takes no new connections, and lets requests finish for a while. */
+  async stop(): Promise<void> {
+    this.#isStopping = true;
+    const closed = [...this.#servers].map(
+      (server) => new Promise<void>((resolve) => server.close(() => resolve())),
+    );
+    if (this.#underWay.size > 0) {
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, this.#times.stopMs);
+        this.#whenIdle = () => {
+          clearTimeout(timer);
+          resolve();
+        };
+      });
+    }
+    for (const socket of this.#joined) socket.destroy();
+    for (const server of this.#servers) server.closeAllConnections();
+    this.#unlisten();
+    await Promise.all(closed);
+    this.#services.stop();
+  }
+
+  #server(certificates: CertificateSet | null): Server {
+    const options: ServerOptions & { shouldUpgradeCallback: unknown } = {
+      maxHeaderSize: limits.proxyHeadBytesMax,
+      headersTimeout: this.#times.headMs,
+      // An upload may take as long as it takes.
+      requestTimeout: 0,
+      connectionsCheckingInterval: Math.min(this.#times.headMs, 5000),
+      keepAliveTimeout: limits.proxyKeptMs,
+      // Finds out that a client is gone that said nothing.
+      keepAlive: true,
+      keepAliveInitialDelay: limits.proxyKeptMs,
+      requireHostHeader: false,
+      // Later Nodes ask whether an offer is taken; others have each one left to `upgrade`.
+      shouldUpgradeCallback: (request: IncomingMessage) => offerOf(request) !== null,
+    };
+    const server =
+      certificates === null
+        ? createServer(options)
+        : createSecureServer({ ...options, ...certificates.serverOptions() });
+    certificates?.onChange(() => {
+      (server as ReturnType<typeof createSecureServer>).setSecureContext(
+        certificates.serverOptions(),
+      );
+    });
+    // Node would leave out what is beyond; the head's size is the bound.
+    server.maxHeadersCount = 0;
+    server.maxConnections = limits.proxyConnectionsMax;
+    server.setTimeout(this.#times.stalledMs, (socket) => {
+      const response = this.#turns.at(socket);
+      // The client has done its part, and the service takes its time.
+      const isPatient = response?.req.complete === true && socket.writableLength === 0;
+      if (isPatient) socket.setTimeout(this.#times.stalledMs);
+      else socket.destroy();
+    });
+    const take = (request: IncomingMessage, response: ServerResponse): void => {
+      this.#turns.take(request.socket, response, () => this.#answer(request, response, null));
+    };
+    server.on('request', take);
+    server.on('checkContinue', take);
+    server.on('connect', (_request, socket) => {
+      hangUp(socket, { status: 405, text: 'CONNECT is not passed on.' });
+    });
+    server.on('upgrade', (request, socket, head) => {
+      const upgrade = () => this.#upgrade(server, request, socket, head);
+      this.#errors.guard('proxy', 'upgrade', upgrade, () => void socket.destroy());
+    });
+    server.on('clientError', (error, socket) => {
+      const reject = () => this.#clientError(error, socket);
+      this.#errors.guard('proxy', 'malformed request', reject, () => void socket.destroy());
+    });
+    return server;
+  }
+
+  #answer(request: IncomingMessage, response: ServerResponse, upgrade: Upgrade | null): void {
+    this.#guard(response, () => this.#route(request, response, upgrade));
+  }
+
+  /** For work before an instance is chosen. From then on `Exchange` contains its own exceptions. */
+  #guard(response: ServerResponse, task: () => void): void {
+    this.#errors.guard('proxy', 'routing', task, () => {
+      response.shouldKeepAlive = false;
+      if (response.headersSent) response.destroy();
+      else refuse(response.req, response, internal, this.#times.restMs);
+    });
+  }
+
+  #route(request: IncomingMessage, response: ServerResponse, upgrade: Upgrade | null): void {
+    this.#underWay.add(response);
+    let service: ProxiedService | null = null;
+    response.once('close', () => {
+      this.#ends(response);
+      const { headersSent, statusCode } = response;
+      const status = headersSent || statusCode === 101 ? statusCode : null;
+      this.#counts.add(service?.name ?? noName, service?.isKnown ?? true, status);
+      if (service !== null) this.#services.release(service);
+    });
+    // After an offer that was not taken, Node 26 loses what follows the request.
+    const isOffer = upgrade === null && request.headers.upgrade !== undefined;
+    if (this.#isStopping || isOffer) response.shouldKeepAlive = false;
+    const no = (refusal: Refusal): void => {
+      refuse(request, response, refusal, this.#times.restMs);
+    };
+    const head = readHead(request);
+    if (isRefusal(head)) {
+      // Nobody knows where the next request begins.
+      response.shouldKeepAlive = false;
+      return no(head);
+    }
+    const { clock, directory } = this.#parts;
+    const go = (): void => {
+      if (!directory.isKnown) return no(notKnown);
+      const origin = this.#originOf(request.socket);
+      const route = directory.route(head.host, head.path, () =>
+        this.#allowsImplicit(origin.address, request.headers),
+      );
+      if (route === null) return no(noRoute);
+      service = this.#services.take(route);
+      const times = this.#times;
+      new Exchange({
+        clock,
+        errors: this.#errors,
+        head,
+        origin,
+        request,
+        response,
+        service,
+        times,
+        upgrade,
+      }).start();
+    };
+    if (directory.isKnown) return go();
+    const end = this.#early.wait(this.#times.waitMs, () => this.#guard(response, go));
+    if (end === null) no(notKnown);
+    else response.once('close', end);
+  }
+
+  #ends(response: ServerResponse): void {
+    this.#underWay.delete(response);
+    if (this.#underWay.size === 0) this.#whenIdle?.();
+  }
+
+  #originOf(socket: Duplex): Origin {
+    const { remoteAddress = '' } = socket as Socket;
+    const address = plainAddress(remoteAddress);
+    const isTrusted = this.#parts.isTrusted?.(address) ?? false;
+    return { address, isSecure: 'encrypted' in socket, isTrusted };
+  }
+
+  /** The connection is HTTP no more; it is answered as if it were, until an instance takes the offer. */
+  #upgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    const protocol = offerOf(request);
+    if (protocol === null) return withoutOffer(server, request, socket, head);
+    socket.on('error', () => socket.destroy());
+    // Its answer would come before an earlier one.
+    if (this.#turns.at(socket) !== undefined) return void socket.destroy();
+    const response = new ServerResponse(request);
+    response.shouldKeepAlive = false;
+    response.assignSocket(socket as Socket);
+    socket.on('drain', () => response.emit('drain'));
+    response.once('finish', () => endWith(socket, ''));
+    const join: Join = (answer, instance, first) => {
+      this.#joined.add(socket);
+      socket.once('close', () => this.#joined.delete(socket));
+      response.statusCode = 101;
+      joinEnds(socket, head, answer, instance, first);
+      this.#ends(response);
+    };
+    this.#answer(request, response, { protocol, join });
+  }
+
+  #clientError(error: ParserError, socket: Duplex): void {
+    const response = this.#turns.at(socket);
+    // The client would take it for the answer to an earlier request.
+    const isLater = response !== undefined && (response.headersSent || response.req.complete);
+    if (isLater) socket.destroy();
+    else object(error, socket);
+  }
+}
+
+const internal = {
+  status: 500,
+  text: 'Internal error in the gateway. The request was not passed on.',
+};
+const notKnown = { status: 503, text: 'This gateway knows of no services yet.' };
+const noRoute = { status: 404, text: 'No route leads from this host and path to a service.' };

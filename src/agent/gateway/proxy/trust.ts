@@ -1,0 +1,36 @@
+import { BlockList, isIP } from 'node:net';
+import { ClusterError, shown } from '../../../base/index.ts';
+
+/** Returns false for anything that is not an IP address. */
+export type AddressTest = (address: string) => boolean;
+
+/** Tests whether an address is one of `proxies`. @throws ERR_BAD_ARGUMENT. */
+export const trustIn = (proxies: readonly string[]): AddressTest =>
+  inNetworks(
+    proxies,
+    (text) => `Cannot trust "${text}": it is not an IP address, or a network as in 10.0.0.0/8`,
+  );
+
+/**
+ * Tests whether an address is in one of `networks`, which are IP addresses or CIDR ranges. An IPv4-mapped IPv6 address
+ * counts as its IPv4 address.
+ *
+ * @throws ERR_BAD_ARGUMENT with the message that `invalid` returns.
+ */
+export function inNetworks(
+  networks: readonly string[],
+  invalid: (text: string) => string,
+): AddressTest {
+  if (networks.length === 0) return () => false;
+  const list = new BlockList();
+  for (const text of networks) {
+    const [, address = '', bits] = /^([^/]*)(?:\/([0-9]{1,3}))?$/.exec(text) ?? [];
+    const family = isIP(address);
+    const width = family === 4 ? 32 : 128;
+    if (family === 0 || Number(bits ?? 0) > width) {
+      throw new ClusterError('ERR_BAD_ARGUMENT', invalid(shown(text)));
+    }
+    list.addSubnet(address, Number(bits ?? width), family === 4 ? 'ipv4' : 'ipv6');
+  }
+  return (address) => list.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
+}

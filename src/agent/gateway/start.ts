@@ -1,0 +1,150 @@
+import { ClusterError, InternalErrors } from '../../base/index.ts';
+import type { ConnectOptions } from '../../client/connect/index.ts';
+import type { Logger } from '../../io/interfaces/index.ts';
+import { pinoLogger, systemClock } from '../../io/system/index.ts';
+import { AdminPort } from './admin.ts';
+import { type CertificateFiles, CertificateSet } from './certificates.ts';
+import { DnsServer } from './dns.ts';
+import { follow } from './follow.ts';
+import { type Metric, registryOf } from './metrics.ts';
+import { bridgeOutages } from './outage.ts';
+import { implicitPolicy } from './proxy/implicit.ts';
+import { proxyMetrics } from './proxy/metrics.ts';
+import { HttpProxy } from './proxy/proxy.ts';
+import { trustIn } from './proxy/trust.ts';
+import { Table } from './table.ts';
+import { TableFile } from './table-file.ts';
+
+export type GatewayOptions = {
+  readonly cluster: ConnectOptions;
+  /** HOST:PORT where it takes requests over HTTP. */
+  readonly http: readonly string[];
+  /** The same with TLS. */
+  readonly tls: {
+    readonly places: readonly string[];
+    /** The first is the default. */
+    readonly certificates: readonly [CertificateFiles, ...CertificateFiles[]];
+  } | null;
+  /** Proxies, by address or network, that are believed who their client is. */
+  readonly trusted: readonly string[];
+  /** Clients that may use implicit service names: the values of `-implicit`. Default: private addresses. */
+  readonly implicit?: readonly string[];
+  /** HOST:PORT where it answers DNS. */
+  readonly dns: readonly string[];
+  /** Where the table is kept. */
+  readonly tableFile: string;
+  /** HOST:PORT of its own port. */
+  readonly admin: string;
+  /** Use a free port on the same host if `admin` is in use. */
+  readonly adminFallback?: boolean;
+  /** Services are called NAME.service.DOMAIN; lower case. */
+  readonly domain: string;
+  readonly logForm: 'json' | 'pretty';
+  /** Other than that of the process, for tests. */
+  readonly logger?: Logger;
+};
+
+export type Gateway = {
+  /** Where it listens, HOST:PORT: HTTP, TLS, DNS, its own port last. */
+  readonly places: readonly string[];
+  /** Looks at the files of the certificate at once. */
+  readonly reload: () => void;
+  /** Resolves when nothing is left open. */
+  readonly stop: () => Promise<void>;
+};
+
+/** @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT about an address. */
+export async function startGateway(options: GatewayOptions): Promise<Gateway> {
+  const { cluster, domain } = options;
+  const clock = systemClock();
+  const { logger = pinoLogger('info', {}, options.logForm) } = options;
+  const errors = new InternalErrors({ clock, logger });
+  const table = new Table({ clock, logger, errors, domain });
+  const isTrusted = trustIn(options.trusted);
+  const allowsImplicit = implicitPolicy(options.implicit);
+  const certificates = options.tls && new CertificateSet(options.tls.certificates, clock, logger);
+  const proxy = new HttpProxy({
+    directory: table,
+    clock,
+    logger,
+    errors,
+    isTrusted,
+    allowsImplicit,
+  });
+  const dns = new DnsServer({ directory: table, domain, logger, errors });
+  const metrics = [...gatewayMetrics(table, dns, errors), ...proxyMetrics(proxy)];
+  const admin = new AdminPort(table, registryOf(metrics), errors);
+  const stopped = new AbortController();
+  const file = new TableFile(options.tableFile, clock, logger);
+  const stop = async (): Promise<void> => {
+    stopped.abort();
+    certificates?.stop();
+    await proxy.stop();
+    dns.close();
+    admin.close();
+  };
+  const places: string[] = [];
+  try {
+    for (const place of options.http) places.push(await proxy.listen(place));
+    for (const place of options.tls?.places ?? []) {
+      places.push(await proxy.listen(place, certificates));
+    }
+    for (const place of options.dns) places.push(await dns.listen(place));
+    places.push(await listenAdmin(admin, options, logger));
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  const saved = await file.read();
+  if (saved !== null) table.load(saved, Date.now());
+  let reason: string | null = null;
+  const { signal } = stopped;
+  const following = Promise.all([
+    follow(table, clock, cluster, signal, (trouble) => {
+      reason = trouble?.message ?? null;
+    }),
+    file.keep(table, signal),
+    bridgeOutages({ table, clock, logger, reason: () => reason }, signal),
+  ]);
+  logger.info({ listening: places, domain }, 'gateway started');
+  return {
+    places,
+    reload: () => certificates?.reload(),
+    stop: async () => {
+      await stop();
+      await following;
+      logger.info({}, 'gateway stopped');
+    },
+  };
+}
+
+async function listenAdmin(
+  admin: AdminPort,
+  options: GatewayOptions,
+  logger: Logger,
+): Promise<string> {
+  try {
+    return await admin.listen(options.admin);
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    if (error.code !== 'ERR_ADDRESS_IN_USE' || options.adminFallback !== true) {
+      const message = `${error.message}; -admin takes another address for the admin port`;
+      throw new ClusterError(error.code, message, { cause: error });
+    }
+    const address = await admin.listen(options.admin.replace(/\d+$/, '0'));
+    logger.info(
+      { default: options.admin, admin: address },
+      'the default admin port is in use, so the gateway uses a free one; set a fixed port with -admin',
+    );
+    return address;
+  }
+}
+
+// biome-ignore format: a table is read in lines.
+export const gatewayMetrics = (table: Table, dns: DnsServer, errors: InternalErrors): readonly Metric[] => [
+  { name: 'doozer_gateway_ready', kind: 'gauge', help: '1: it has a table, as /readyz says', read: () => [[{}, table.isKnown ? 1 : 0]] },
+  { name: 'doozer_gateway_table_age_seconds', kind: 'gauge', help: 'Since a cluster last confirmed its table', read: () => (table.ageMs === null ? [] : [[{}, table.ageMs / 1000]]) },
+  { name: 'doozer_gateway_services', kind: 'gauge', help: 'Services in its table', read: () => [[{}, table.list().length]] },
+  { name: 'doozer_gateway_dns_answers_total', kind: 'counter', help: 'Answers to questions over DNS, by outcome', labels: ['over', 'code'], read: () => [...dns.counts()].map(([over, code, count]) => [{ over, code }, count]) },
+  { name: 'doozer_gateway_internal_errors_total', kind: 'counter', help: 'Unexpected exceptions that failed one request or stored file', labels: ['source'], read: () => errors.counts.map(([source, count]) => [{ source }, count]) },
+];

@@ -1,0 +1,106 @@
+import { mkdir, open, readdir, readFile, rename, stat, unlink } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { errorMessage, limits } from '../../base/index.ts';
+import { onAbort, pause } from '../../io/async/index.ts';
+import type { Clock, Logger } from '../../io/interfaces/index.ts';
+import { codeOf } from '../../io/system/index.ts';
+import type { Table } from './table.ts';
+import { readTable, type SavedTable, tableText } from './table-text.ts';
+
+/** What a write left behind that was killed is removed once nobody can be writing it any more. */
+const leftMs = 60_000;
+/** Writing takes at most this part of the time. */
+const writingShare = 0.05;
+
+/** Keeps a table on a disk, where a killed gateway leaves either the old one or the new one. */
+export class TableFile {
+  readonly #path: string;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  #trouble = '';
+
+  constructor(path: string, clock: Clock, logger: Logger) {
+    this.#path = path;
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** `null`: there is none that can be used; the log says why. */
+  async read(): Promise<SavedTable | null> {
+    await this.#tidy();
+    let why: string;
+    try {
+      const table = readTable(await readFile(this.#path, 'utf8'));
+      if (typeof table !== 'string') return table;
+      why = table;
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return null;
+      why = errorMessage(error);
+    }
+    this.#logger.error({ file: this.#path, reason: why }, 'the table on the disk is not used');
+    return null;
+  }
+
+  /** Writes it after each change, until `signal`, and then once more. */
+  async keep(table: Table, signal: AbortSignal): Promise<void> {
+    let changed = new AbortController();
+    const wake = (): void => changed.abort();
+    const unlisten = table.onChange(wake);
+    onAbort(signal, wake);
+    while (!signal.aborted) {
+      await pause(this.#clock, limits.tableSignMs, changed.signal);
+      changed = new AbortController();
+      // The first one is written as soon as there is one.
+      if (!table.isKnown) continue;
+      const startMs = this.#clock.now();
+      await this.#write(table);
+      const tookMs = this.#clock.now() - startMs;
+      await pause(this.#clock, Math.max(limits.tableWriteMs, tookMs / writingShare), signal);
+    }
+    unlisten();
+    await this.#write(table);
+  }
+
+  async #write(table: Table): Promise<void> {
+    const saved = table.saved(Date.now());
+    let trouble = '';
+    try {
+      if (saved !== null) await replaceFile(this.#path, tableText(saved));
+    } catch (error) {
+      trouble = errorMessage(error);
+    }
+    if (trouble === this.#trouble) return;
+    this.#trouble = trouble;
+    const file = this.#path;
+    if (trouble === '') this.#logger.info({ file }, 'the table is written to the disk again');
+    else this.#logger.error({ file, reason: trouble }, 'the table cannot be written to the disk');
+  }
+
+  async #tidy(): Promise<void> {
+    const folder = dirname(this.#path);
+    const names = await readdir(folder).catch(() => []);
+    for (const name of names) {
+      if (!name.startsWith(`${basename(this.#path)}.`) || !name.endsWith(ending)) continue;
+      const path = join(folder, name);
+      const { mtimeMs } = await stat(path).catch(() => ({ mtimeMs: Number.POSITIVE_INFINITY }));
+      if (Date.now() - mtimeMs > leftMs) await unlink(path).catch(() => undefined);
+    }
+  }
+}
+
+const ending = '.new';
+
+/** Several gateways may have the same file: each writes beside it under a name of its own. */
+async function replaceFile(path: string, text: string): Promise<void> {
+  const temporary = `${path}.${process.pid}${ending}`;
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  const file = await open(temporary, 'w', 0o600);
+  try {
+    await file.writeFile(text);
+    // Else a power cut could leave the new name with nothing in it.
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+  await rename(temporary, path);
+}

@@ -1,0 +1,105 @@
+import { crc32 } from 'node:zlib';
+import { decodeText, utf8 } from '../../base/index.ts';
+import type { ServiceFile } from '../../core/services/index.ts';
+
+/** Which cluster a table is of. */
+export type TableCluster = {
+  readonly name: string;
+  readonly id: string;
+  readonly epoch: string;
+};
+
+/** A table as it is kept on a disk. */
+export type SavedTable = {
+  readonly cluster: TableCluster;
+  /** When a cluster last confirmed it, in ms since 1970. */
+  readonly confirmedAtMs: number;
+  readonly services: readonly ServiceFile[];
+  /** Those that are gone, and still answer where nobody else does. */
+  readonly lapsing: readonly ServiceFile[];
+  readonly routes: readonly ServiceFile[];
+};
+
+const format = 'doozer gateway table';
+const version = 1;
+
+type FileLine = readonly [path: string, body: string, lease: number | null, atMs: number | null];
+
+/** A line that says what it is, with the checksum of all that follows. */
+export function tableText(table: SavedTable): string {
+  const { cluster, confirmedAtMs, lapsing, routes, services } = table;
+  const rest = JSON.stringify({
+    cluster,
+    confirmedAtMs,
+    services: linesOf(services),
+    lapsing: linesOf(lapsing),
+    routes: linesOf(routes),
+  });
+  return `${JSON.stringify({ format, version, crc32: crc32(rest) })}\n${rest}\n`;
+}
+
+/** The other way, or why it cannot be used, for people. */
+export function readTable(text: string): SavedTable | string {
+  if (text === '') return 'it is empty';
+  const [head = '', rest = ''] = text.split('\n');
+  const is = parsed(head) as { format?: unknown; version?: unknown; crc32?: unknown } | null;
+  if (is?.format !== format) return 'it is no table of a gateway';
+  if (is.version !== version)
+    return `it is of version ${JSON.stringify(is.version)}, this program writes ${version}`;
+  if (is.crc32 !== crc32(rest)) return 'it is damaged';
+  const table = parsed(rest);
+  if (!isStoredTable(table)) return 'its checksum is correct, but its contents are malformed';
+  const { cluster, confirmedAtMs, ...files } = table;
+  return {
+    cluster,
+    confirmedAtMs,
+    services: files.services.map(fileOf),
+    lapsing: files.lapsing.map(fileOf),
+    routes: files.routes.map(fileOf),
+  };
+}
+
+type StoredTable = Pick<SavedTable, 'cluster' | 'confirmedAtMs'> &
+  Readonly<Record<'services' | 'lapsing' | 'routes', readonly FileLine[]>>;
+
+function isStoredTable(value: unknown): value is StoredTable {
+  const { cluster, confirmedAtMs, lapsing, routes, services } = fieldsOf(value);
+  const { epoch, id, name } = fieldsOf(cluster);
+  return (
+    [name, id, epoch].every((field) => typeof field === 'string') &&
+    typeof confirmedAtMs === 'number' &&
+    Number.isFinite(confirmedAtMs) &&
+    [services, lapsing, routes].every((lines) => Array.isArray(lines) && lines.every(isFileLine))
+  );
+}
+
+const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
+  (value ?? {}) as Record<string, unknown>;
+
+const isFileLine = (line: unknown): boolean =>
+  Array.isArray(line) &&
+  typeof line[0] === 'string' &&
+  typeof line[1] === 'string' &&
+  [line[2], line[3]].every((field) => field === null || typeof field === 'number');
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text) as unknown;
+  } catch {
+    return null;
+  }
+}
+
+/** What is no text is nothing that counts. */
+const linesOf = (files: readonly ServiceFile[]): FileLine[] =>
+  files.flatMap(({ atMs, body, lease, path }) => {
+    const text = decodeText(body);
+    return text === null ? [] : [[path, text, lease, atMs]];
+  });
+
+const fileOf = ([path, text, lease, atMs]: FileLine): ServiceFile => ({
+  path,
+  body: utf8(text),
+  lease,
+  atMs,
+});

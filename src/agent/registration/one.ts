@@ -1,0 +1,330 @@
+import { uptime } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterError, parseRecord } from '../../base/index.ts';
+import type { ConnectOptions } from '../../client/connect/index.ts';
+import {
+  type Client,
+  checkedInstance,
+  type InstanceOptions,
+  type Lock,
+  put,
+} from '../../client/index.ts';
+import { instanceFile, instanceText } from '../../core/services/index.ts';
+import { located } from './place.ts';
+import { stayConnected } from './stay-connected.ts';
+
+/** What runs on one of several machines. */
+export type OnePlan = {
+  readonly cluster: ConnectOptions;
+  /** The lock's folder. */
+  readonly lock: string;
+  /** Of its lease: so long after its last sign of life another machine takes over. */
+  readonly lengthMs: number;
+  /** What stands in the lock's file, for people. */
+  readonly body: string;
+  /** Where others reach it; `null`: it is no service. */
+  readonly service: {
+    readonly name: string;
+    readonly advertised: string;
+    readonly instance: Omit<InstanceOptions, 'address' | 'state' | 'reason'>;
+  } | null;
+  /** Keeps a line on this machine, for a process that goes on after this one. */
+  readonly notes: { readonly read: () => string | null; readonly write: (line: string) => unknown };
+  /** Is given the client and the instance's id for as long as the lock is held. */
+  readonly beside?: (client: Client, id: string, over: AbortSignal) => void;
+  /** Is told each change in one line. */
+  readonly note: (line: string) => void;
+};
+
+/** A lock as it is noted. `endMs`: it is there for certain until then, in ms since the machine started. */
+type Noted = {
+  /** Its id: another one may have a lock of the same path, token and lease. Notes of earlier releases lack it. */
+  readonly cluster?: string;
+  readonly path: string;
+  readonly token: number;
+  readonly lease: number;
+  readonly lengthMs: number;
+  readonly endMs: number;
+};
+
+type OneTurn = {
+  readonly token: number;
+  readonly env: Readonly<Record<string, string>>;
+  readonly ending: AbortSignal;
+  readonly over: AbortSignal;
+};
+
+const onlyId = 'one';
+/** Of the lease: what is left when the program is asked to end, and when it is ended. */
+const askedAt = 1 / 3;
+const endedAt = 1 / 10;
+const lookMs = 100;
+/** After what the cluster did not do. */
+const againMs = 1000;
+/** How often somebody looks whether the instance's file is still there. */
+const fileLookMs = 5000;
+
+/** Whoever has typed the line is there for so long to read why it cannot be. */
+const typedMs = 10_000;
+
+/** Asking again would not help, unless somebody changes the cluster. */
+const refusals: ReadonlySet<string> = new Set([
+  'ERR_ACCESS_DENIED',
+  'ERR_BAD_PATH',
+  'ERR_UNKNOWN_VERB',
+  'ERR_WRONG_CLUSTER',
+]);
+
+/** Also runs while the machine sleeps, and is the same for all processes. */
+const nowMs = (): number => uptime() * 1000;
+
+/**
+ * Holds the lock under which one of several machines runs a program, and registers it as the only instance of a service,
+ * on the lock's lease and under its guard. The lock outlives this process: the next one on this machine goes on with it.
+ */
+export class One {
+  readonly #plan: OnePlan;
+  readonly #closed = new AbortController();
+  readonly #work: Promise<void>;
+  readonly #timer: NodeJS.Timeout;
+  readonly #beganAtMs = nowMs();
+  #noted: Noted | null;
+  /** The lock, while this process is connected and has it for certain. */
+  #lock: Lock | null = null;
+  #turn: { ending: AbortController; over: AbortController; turn: OneTurn } | null = null;
+  #cluster = '';
+  #health: Pick<InstanceOptions, 'state' | 'reason'> | null = null;
+  #isOffered = false;
+  /** The lock is to go to whoever waits next, once the program has ended. */
+  #isPassing = false;
+  #isAway = false;
+  #refusal: unknown = null;
+
+  constructor(plan: OnePlan) {
+    this.#plan = plan;
+    this.#noted = notedIn(plan.notes.read());
+    this.#timer = setInterval(() => this.#look(), lookMs);
+    const { signal } = this.#closed;
+    this.#work = stayConnected(
+      plan.cluster,
+      signal,
+      (client, over) => this.#hold(client, over),
+      (why) => this.#trouble(why),
+    ).catch((error: unknown) => {
+      this.#refusal = error;
+    });
+  }
+
+  readonly tell = (state: 'passing' | 'failing' | 'draining', reason = ''): void => {
+    this.#health = { state, reason };
+  };
+
+  readonly resumed = async (): Promise<OneTurn | null> => {
+    const patienceMs = (this.#noted?.lengthMs ?? 0) * 2 * endedAt;
+    while (this.#noted !== null && this.#lock === null && this.#leftMs() > patienceMs) {
+      await sleep(lookMs / 5);
+    }
+    return this.#leftMs() > 0 ? this.#begin() : null;
+  };
+
+  readonly next = async (signal: AbortSignal): Promise<OneTurn | null> => {
+    // The program has ended by now.
+    this.#turn = null;
+    if (this.#isPassing) this.#letGo();
+    while (!signal.aborted) {
+      if (this.#refusal !== null) throw this.#refusal;
+      const isHeld = this.#lock !== null && !this.#lock.isLost;
+      if (isHeld && this.#leftMs() > this.#plan.lengthMs * askedAt) return this.#begin();
+      await sleep(lookMs, null, { signal }).catch(() => null);
+    }
+    return null;
+  };
+
+  readonly offer = (): void => {
+    this.#isOffered = true;
+  };
+
+  /** Lets the lock go, and the instance with it. */
+  readonly close = async (): Promise<void> => {
+    this.#turn = null;
+    clearInterval(this.#timer);
+    // With the client its leases end.
+    this.#closed.abort();
+    await this.#work;
+    this.#forget();
+  };
+
+  #begin(): OneTurn {
+    const { path = '', token = 0 } = this.#noted ?? {};
+    const ending = new AbortController();
+    const over = new AbortController();
+    const env = { DOOZER_LOCK_PATH: path, DOOZER_LOCK_TOKEN: String(token) };
+    const turn = { token, env, ending: ending.signal, over: over.signal };
+    this.#turn = { ending, over, turn };
+    return turn;
+  }
+
+  #leftMs(): number {
+    return this.#noted === null ? 0 : Math.max(0, this.#noted.endMs - nowMs());
+  }
+
+  /** Timers may be late: all that is done in time is done from here. */
+  #look(): void {
+    if (this.#lock !== null && !this.#lock.isLost) this.#write(this.#lock);
+    if (this.#turn === null) return;
+    const { ending, over } = this.#turn;
+    const leftMs = this.#leftMs();
+    const { lengthMs } = this.#noted ?? this.#plan;
+    if (leftMs <= lengthMs * askedAt) {
+      ending.abort(
+        this.#noted === null ? 'its lock is lost' : 'its lock may end: the cluster does not answer',
+      );
+    }
+    if (leftMs <= lengthMs * endedAt) over.abort();
+  }
+
+  #write({ lease, path, token }: Lock): void {
+    const endMs = Math.floor(nowMs() + lease.leftMs());
+    // Each sign of life moves it by much more.
+    if (this.#noted?.token === token && Math.abs(endMs - this.#noted.endMs) < lookMs) return;
+    const { id, lengthMs } = lease;
+    this.#noted = { cluster: this.#cluster, path, token, lease: id, lengthMs, endMs };
+    this.#plan.notes.write(JSON.stringify(this.#noted));
+  }
+
+  /** Lost, or given away. */
+  #forget(): void {
+    this.#lock = null;
+    this.#noted = null;
+    this.#plan.notes.write('');
+    this.#look();
+  }
+
+  #letGo(): void {
+    const lock = this.#lock;
+    this.#isPassing = false;
+    this.#isOffered = false;
+    this.#forget();
+    void lock?.release().catch(() => undefined);
+  }
+
+  #trouble(why: ClusterError | null): void {
+    const { note } = this.#plan;
+    const isNew = this.#noted === null && nowMs() - this.#beganAtMs < typedMs;
+    if (why !== null && refusals.has(why.code) && isNew) this.#refusal = why;
+    else if (why?.code === 'ERR_QUOTA_EXCEEDED') note(`${why.message}; retrying`);
+    else if (why !== null) note(`no cluster: ${why.message}; waiting for it`);
+    else if (this.#isAway) note('the cluster answers again');
+    this.#isAway = why !== null;
+  }
+
+  async #hold(client: Client, over: AbortSignal): Promise<void> {
+    this.#cluster = (await client.members({ signal: over })).lineage?.clusterId ?? '';
+    if ((this.#noted?.cluster ?? this.#cluster) !== this.#cluster) this.#forget();
+    while (!over.aborted) {
+      const noted = this.#noted;
+      let lock = noted && (await client.resumeLock(noted, { signal: over }));
+      if (noted !== null && lock === null) this.#forget();
+      lock ??= await this.#wait(client, over);
+      if (lock === null) continue;
+      this.#lock = lock;
+      this.#write(lock);
+      this.#plan.beside?.(client, onlyId, AbortSignal.any([over, lock.lost]));
+      await this.#serve(client, lock, over);
+      // It may be there still: with another client, or when the cluster was away for longer than it lasts.
+      if (over.aborted || this.#leftMs() <= 2 * lookMs) this.#lock = null;
+      else if (this.#lock === lock) this.#forget();
+    }
+  }
+
+  /** `null`: the place in the queue was lost. */
+  async #wait(client: Client, signal: AbortSignal): Promise<Lock | null> {
+    const { body, lengthMs, lock } = this.#plan;
+    try {
+      return await client.lock(lock, { lengthMs, body, signal });
+    } catch (error) {
+      if (error instanceof ClusterError && error.code === 'ERR_LOCK_LOST') return null;
+      throw error;
+    }
+  }
+
+  /** As long as the lock is held: shows how the program is, and passes the lock on if that is wanted. */
+  async #serve(client: Client, lock: Lock, over: AbortSignal): Promise<void> {
+    const { note, service } = this.#plan;
+    let address: string | null = null;
+    let shown = '';
+    let told = '';
+    let lookedAtMs = Number.NEGATIVE_INFINITY;
+    while (!over.aborted && this.#lock === lock && !lock.isLost) {
+      let pauseMs = lookMs;
+      try {
+        if (nowMs() - lookedAtMs > fileLookMs) {
+          lookedAtMs = nowMs();
+          if (this.#isOffered) await this.#pass(client);
+          if (service !== null) address = await located(service.advertised, address);
+          if (!(await this.#isShown(client, lock))) shown = '';
+        }
+        const text = this.#text(address);
+        if (text !== shown) {
+          await this.#show(client, lock, text);
+          told = '';
+        }
+        shown = text;
+      } catch (error) {
+        const { message } = error as Error;
+        const isPassing = error instanceof ClusterError && !refusals.has(error.code);
+        if (!isPassing && message !== told) {
+          note(`${service?.name} is not registered: ${message}`);
+          told = message;
+        }
+        lookedAtMs = Number.NEGATIVE_INFINITY;
+        pauseMs = againMs;
+      }
+      await sleep(pauseMs, null, { signal: over }).catch(() => null);
+    }
+  }
+
+  /** The instance's file; empty while it is not known how it is. */
+  #text(address: string | null): string {
+    const { lengthMs, service } = this.#plan;
+    if (service === null || address === null || this.#health === null) return '';
+    const options = { ...service.instance, ...this.#health, address, lengthMs };
+    return instanceText({ ...checkedInstance(service.name, options).instance, isSingle: true });
+  }
+
+  /** Always in the same file, so that there are never two. */
+  get #path(): string | null {
+    const { service } = this.#plan;
+    return service && instanceFile(service.name, onlyId);
+  }
+
+  async #show(client: Client, { guard, lease }: Lock, text: string): Promise<void> {
+    if (this.#path === null || text === '') return;
+    await client.transact({ compares: [guard], ifTrue: [put(this.#path, text, { lease })] });
+  }
+
+  /** Somebody may have deleted it, or written over it. */
+  async #isShown(client: Client, { lease }: Lock): Promise<boolean> {
+    return this.#path !== null && (await client.get(this.#path))?.lease === lease.id;
+  }
+
+  async #pass(client: Client): Promise<void> {
+    const found = await client.stat(this.#plan.lock);
+    this.#isOffered = false;
+    if (found?.kind !== 'directory' || found.count < 2) return;
+    this.#isPassing = true;
+    this.#turn?.ending.abort('it does not get well here, and others wait');
+  }
+}
+
+/** `null`: nothing that can be read. */
+function notedIn(line: string | null): Noted | null {
+  const noted = parseRecord(line ?? '');
+  if (noted === null) return null;
+  const { cluster = '', endMs, lease, lengthMs, path, token } = noted;
+  const isValid =
+    [cluster, path].every((text) => typeof text === 'string') &&
+    [lease, token].every((id) => Number.isSafeInteger(id)) &&
+    [endMs, lengthMs].every((ms) => Number.isFinite(ms));
+  return isValid ? (noted as Noted) : null;
+}

@@ -1,0 +1,90 @@
+import { statSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '../../base/index.ts';
+import type { Pace } from './pace.ts';
+
+/** How it is seen that a program hangs. */
+export type HangSigns = {
+  /** Resolves with why it gave no sign of life, or `null`. */
+  readonly ask: (() => Promise<string | null>) | null;
+  /** So often at least it touches a file. */
+  readonly watchdogMs: number | null;
+  /** A program that gave no sign of life yet has so long for the first. */
+  readonly startMs: number;
+};
+
+/** The program that is judged: `ageMs` when the judging began. */
+type Judged = { readonly ageMs: number; readonly pace: Pace; readonly signal: AbortSignal };
+
+/** Of each sign that is looked at, why the program hangs; `null`: `signal` came first. */
+export const hanging = (
+  { ask, startMs, watchdogMs }: HangSigns,
+  aliveFile: string,
+  judged: Judged,
+): readonly Promise<string | null>[] => [
+  ...(ask === null ? [] : [untilSilent(ask, startMs, judged)]),
+  ...(watchdogMs === null ? [] : [untilUntouched(aliveFile, watchdogMs, startMs, judged)]),
+];
+
+/**
+ * Asks again and again; resolves with why the program hangs after enough failures in a row, or with `null` after `signal`.
+ * What failed while this process itself was late proves nothing.
+ */
+export async function untilSilent(
+  ask: NonNullable<HangSigns['ask']>,
+  startMs: number,
+  { ageMs, pace, signal }: Judged,
+): Promise<string | null> {
+  const countsFromMs = performance.now() + startMs - ageMs;
+  let hasAnswered = false;
+  let failures = 0;
+  while (!signal.aborted) {
+    const askedAtMs = performance.now();
+    const why = await ask();
+    if (why === null) {
+      hasAnswered = true;
+      failures = 0;
+    } else if (pace.isOnTimeSince(askedAtMs) && (hasAnswered || askedAtMs >= countsFromMs)) {
+      failures += 1;
+      if (failures >= limits.checksFailedMax) return why;
+    }
+    await pause(why === null ? limits.checkEveryMs : limits.checkAgainMs, signal);
+  }
+  return null;
+}
+
+/** The same for a program that touches `file`. */
+export async function untilUntouched(
+  file: string,
+  watchdogMs: number,
+  startMs: number,
+  { ageMs, pace, signal }: Judged,
+): Promise<string | null> {
+  const everyMs = Math.min(1000, watchdogMs / 4);
+  const countsFromMs = performance.now() + startMs - ageMs;
+  let touched = touchedAt(file);
+  let wasTouched = false;
+  let silentMs = 0;
+  while (!signal.aborted) {
+    const lookedAtMs = performance.now();
+    await pause(everyMs, signal);
+    const now = touchedAt(file);
+    if (now !== touched) {
+      touched = now;
+      wasTouched = true;
+      silentMs = 0;
+    } else if (pace.isOnTimeSince(lookedAtMs) && (wasTouched || lookedAtMs >= countsFromMs)) {
+      silentMs += performance.now() - lookedAtMs;
+      if (silentMs >= watchdogMs) {
+        return `it did not touch $DOOZER_ALIVE for ${(silentMs / 1000).toFixed(1)} s`;
+      }
+    }
+  }
+  return null;
+}
+
+const touchedAt = (file: string): number | null =>
+  statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? null;
+
+const pause = (ms: number, signal: AbortSignal): Promise<unknown> =>
+  sleep(ms, null, { signal }).catch(() => null);

@@ -1,0 +1,49 @@
+// Some situations have no safe default, because each way forward discards data. The supervisor then
+// publishes a question, and the operator answers it with `doozer run -choose CHOICE NAME`.
+import { limits, parseRecord } from '../../../base/index.ts';
+import type { RunFolder } from '../folder.ts';
+
+export const choiceNames = ['consistent', 'newest', 'local', 'store'] as const;
+export type Choice = (typeof choiceNames)[number];
+
+export type Question = {
+  /** Identifies the situation, so that an answer never applies to a different one. */
+  readonly id: string;
+  readonly options: readonly { readonly choice: Choice; readonly effect: string }[];
+};
+
+/** The operator's choices, by question id. */
+export type Answers = Readonly<Record<string, unknown>>;
+
+export class ChoiceNeeded extends Error {
+  readonly question: Question;
+
+  constructor(message: string, question: Question) {
+    super(message);
+    this.question = question;
+  }
+
+  /** Returns the operator's choice, or throws this error if there is none yet. */
+  resolve(answers: Answers): Choice {
+    const { id, options } = this.question;
+    const option = options.find(({ choice }) => choice === answers[id]);
+    if (option === undefined) throw this;
+    return option.choice;
+  }
+}
+
+const file = 'choices';
+
+/** Answers expire, because a standby machine might otherwise act on one weeks later. */
+export function readAnswers(run: RunFolder): Answers {
+  if (Date.now() - run.writtenAtMs(file) > limits.keptChoiceMs) return {};
+  return parseRecord(run.read(file) ?? '') ?? {};
+}
+
+/** Returns false if the answer could not be written. */
+export const writeAnswer = (run: RunFolder, question: Question, choice: Choice): boolean =>
+  run.write(file, JSON.stringify({ ...readAnswers(run), [question.id]: choice }));
+
+export function clearAnswers(run: RunFolder): void {
+  if (run.read(file)) run.write(file, '');
+}

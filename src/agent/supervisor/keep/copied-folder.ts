@@ -1,0 +1,71 @@
+import { mkdirSync } from 'node:fs';
+import { ClusterError } from '../../../base/index.ts';
+import type { Answers } from './choices.ts';
+import { newestState } from './holders.ts';
+import { readIdentity } from './identity.ts';
+import type { Kept } from './kept.ts';
+import { load } from './load.ts';
+import {
+  contentsOf,
+  emptied,
+  makeOwnFolder,
+  moveAll,
+  newFolder,
+  readMark,
+  removeContents,
+  writeMark,
+} from './own-files.ts';
+import { applyPermissions, finalPermissions, permissionsWarning } from './permissions.ts';
+import type { Place } from './saver.ts';
+import { selectSave } from './select-save.ts';
+
+const wrong = (message: string): ClusterError => new ClusterError('ERR_BAD_ARGUMENT', message);
+
+const isCopy = (root: string): boolean => ['copy', 'copying'].includes(readMark(root)?.state ?? '');
+
+/** A folder for one more program beside the one that has the data: it gets the newest state, and is never saved. */
+export class CopiedFolder implements Kept {
+  readonly #place: Place;
+
+  constructor(place: Place) {
+    this.#place = place;
+  }
+
+  /** May be repeated. Resolves with a word for people. @throws ERR_BAD_ARGUMENT when somebody has to change something. */
+  async prepare(signal: AbortSignal, _isElsewhere: boolean, answers: Answers): Promise<string> {
+    const { root, store } = this.#place;
+    mkdirSync(root, { recursive: true });
+    if (contentsOf(root).length > 0 && !isCopy(root)) {
+      throw wrong(`"${root}" is not empty: -from needs a folder of its own`);
+    }
+    const identity = await readIdentity(this.#place, null);
+    if (identity === null) throw wrong(`${store.name} holds no folder of a run`);
+    const { save, started } = await newestState(store);
+    if (save === null) throw wrong(`${store.name} holds nothing yet`);
+    const { list, warning } = await selectSave(this.#place, save, answers);
+    makeOwnFolder(root);
+    await load(this.#place, list, emptied(newFolder(root)), signal);
+    const mark = { store: identity.id, holder: started };
+    writeMark(root, { ...mark, state: 'copying' });
+    const permissions = finalPermissions(root, list);
+    removeContents(root);
+    applyPermissions(root, permissions);
+    moveAll(newFolder(root), root);
+    applyPermissions(root, permissions);
+    writeMark(root, { ...mark, state: 'copy' });
+    return `"${root}" is a copy of what ${store.name} had at ${list.savedAt}${warning}${permissionsWarning(root, list)}`;
+  }
+
+  bears(): boolean {
+    return false;
+  }
+
+  async start(): Promise<void> {
+    // Nobody else has to know of it.
+  }
+
+  /** Goes on with the copy that is here. `false`: there is none. */
+  resume(): boolean {
+    return readMark(this.#place.root)?.state === 'copy';
+  }
+}

@@ -1,0 +1,248 @@
+import { assert, ClusterError, limits } from '../../../base/index.ts';
+import type { Process } from '../processes.ts';
+import type { Answers } from './choices.ts';
+import { claimHolder, countOf, isClaimed, noteStarted } from './holders.ts';
+import type { Kept } from './kept.ts';
+import { load } from './load.ts';
+import { holderName, saveName } from './names.ts';
+import {
+  changePlaces,
+  contentsOf,
+  emptied,
+  type Mark,
+  makeOwnFolder,
+  mountIn,
+  newFolder,
+  readMark,
+  removeContents,
+  removeTree,
+  replacedFolder,
+  syncDisk,
+  writeMark,
+} from './own-files.ts';
+import { finalPermissions, permissionsWarning } from './permissions.ts';
+import { readSaved, type Saved, writeSaved } from './saved.ts';
+import { type Place, type SaveRequest, save } from './saver.ts';
+import { type Selected, selectSave } from './select-save.ts';
+import { assertIdentity, confirmStore, inspectStore } from './store-check.ts';
+import { tidy } from './tidy.ts';
+import { Verifier } from './verify.ts';
+
+type Holder = Omit<Mark, 'state'>;
+type SaveOptions = { readonly answers?: Answers; readonly log?: (line: string) => void };
+
+/** A folder that goes where its program goes, by way of a store. */
+export class KeptFolder implements Kept {
+  readonly #place: Place;
+  readonly #run: string;
+  readonly #verifier: Verifier;
+  /** `null` until the folder is ready. */
+  #holder: Holder | null = null;
+  #saved: Saved | null = null;
+  /** Saves of this holder; `null`: the store has to be asked. */
+  #count: number | null = null;
+  /** A number that was claimed and did not start yet. */
+  #claim: { readonly holder: number; readonly from: string | null } | null = null;
+  /** One that never will. */
+  #unused: number | null;
+  /** As whose `start` will hold the folder. */
+  #next: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
+  #isConfirmed = false;
+  #needless: ReadonlySet<string> = new Set();
+  #tidiedMs = performance.now();
+
+  /** `before`: what the folder was to this process until now. */
+  constructor(place: Place, run: string, before: KeptFolder | null = null) {
+    this.#place = place;
+    this.#run = run;
+    this.#verifier = new Verifier(place, place.root);
+    this.#unused = before && (before.#claim?.holder ?? before.#unused);
+  }
+
+  bears(note: string): boolean {
+    const mark = readMark(this.#place.root);
+    return mark?.state === 'held' && mark.note === note;
+  }
+
+  /**
+   * Gives the folder the newest state, unless it has it. May be repeated after a failure, and after the end of this process at
+   * any moment.
+   */
+  async prepare(
+    signal: AbortSignal,
+    isElsewhere: boolean,
+    answers: Answers = {},
+    beforeSave?: () => Promise<void>,
+  ): Promise<string | null> {
+    const { root, store } = this.#place;
+    makeOwnFolder(root);
+    const mark = this.#mark();
+    const state = await inspectStore(this.#place, this.#run, { mark, isElsewhere, answers });
+    const { from, id, isOwn, started } = state;
+    const isNewest = mark !== null && isOwn && started > 0 && mark.holder === started;
+    this.#isConfirmed = true;
+    if (isNewest && !(await isClaimed(store, started))) {
+      this.#next = { mark, isStarted: true };
+      return null;
+    }
+    if (isNewest || from === null) {
+      if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
+      // Whoever has claimed a number in between may come late, and would make the saves of the old one void.
+      const next = { store: id, holder: await this.#claimHolder(from, started) };
+      if (isNewest) this.#saved ??= readSaved(root);
+      await beforeSave?.();
+      // Else the next machine would begin with nothing, or with less.
+      await this.#save(next, { processes: null, isForced: true });
+      if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
+      this.#next = { mark: next, isStarted: false };
+      if (isNewest) return null;
+      return started === 0
+        ? `${store.name} was empty: "${root}" begins as it is`
+        : `"${root}" is now the newest save in ${store.name}`;
+    }
+    const selected = await selectSave(this.#place, from, answers);
+    if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
+    const holder = await this.#claimHolder(selected.name, started);
+    const next = { store: id, holder, address: store.name };
+    const line = await this.#load(selected, next, isOwn && mark?.state === 'loaded', signal);
+    this.#next = { mark: next, isStarted: false };
+    return line;
+  }
+
+  async start(note: string | null): Promise<void> {
+    assert(this.#next !== null, 'a folder is made ready before its program starts');
+    const { isStarted, mark } = this.#next;
+    // Also when no answer comes it may have started.
+    this.#claim = null;
+    if (!isStarted) await noteStarted(this.#place.store, mark.holder);
+    this.#hold({ ...mark, address: this.#place.store.name, note });
+  }
+
+  resume(): boolean {
+    const mark = this.#mark();
+    if (mark?.state !== 'held') return false;
+    this.#hold(mark);
+    return true;
+  }
+
+  /** @param processes  finds those of the program; `null`: it does not run, or a command has made the folder ready. */
+  async save(
+    processes: (() => readonly Process[]) | null,
+    { answers = {}, log }: SaveOptions = {},
+  ): Promise<Saved> {
+    const { root, store } = this.#place;
+    const held = this.#holder;
+    if (held === null) throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
+    const fresh = await confirmStore(this.#place, this.#run, {
+      mark: { ...held, state: 'held' },
+      saved: this.#saved,
+      wasConfirmed: this.#isConfirmed,
+      answers,
+    });
+    if (fresh !== null) {
+      const next = { store: fresh.id, holder: await this.#claimHolder(null, 0) };
+      const saved = await this.#save(next, { processes, isForced: true });
+      this.#next = { mark: next, isStarted: false };
+      await this.start(held.note ?? null);
+      log?.(`"${root}" is now the newest save in ${store.name}`);
+      return saved;
+    }
+    this.#isConfirmed = true;
+    if (held.address !== store.name) this.#hold({ ...held, address: store.name });
+    const saved = await this.#save(held, { processes, log });
+    if (performance.now() - this.#tidiedMs > limits.keptTidyMs) {
+      this.#tidiedMs = performance.now();
+      this.#needless = await tidy(this.#place, held.holder, saved, this.#needless);
+    }
+    return saved;
+  }
+
+  /** Reads back a part of the latest save, if that is due. Returns the damaged objects it found. */
+  async verify(signal: AbortSignal): Promise<readonly string[]> {
+    return this.#saved === null ? [] : this.#verifier.step(this.#saved, signal);
+  }
+
+  async #claimHolder(from: string | null, started: number): Promise<number> {
+    const { store } = this.#place;
+    this.#count = null;
+    if (this.#claim === null || this.#claim.from !== from || this.#claim.holder <= started) {
+      const unused = this.#claim?.holder ?? this.#unused;
+      this.#claim = { holder: await claimHolder(store, from), from };
+      // The save that it names would be kept for it.
+      if (unused !== null && unused !== this.#claim.holder) {
+        await store.remove([holderName(unused)]).catch(() => undefined);
+      }
+    }
+    return this.#claim.holder;
+  }
+
+  async #save(
+    { holder, store: id }: Holder,
+    request: Pick<SaveRequest, 'processes' | 'isForced' | 'log'>,
+  ): Promise<Saved> {
+    const last = this.#saved;
+    const saved = await save(this.#place, {
+      ...request,
+      last,
+      damaged: this.#verifier.damaged,
+      checkStore: () => assertIdentity(this.#place, this.#run, id),
+      nextName: async () => {
+        // A process that was killed may have saved more than it could note.
+        this.#count ??= await countOf(this.#place.store, holder);
+        this.#count += 1;
+        return saveName(holder, this.#count);
+      },
+    });
+    this.#saved = saved;
+    if (saved.known !== last?.known) await writeSaved(this.#place.root, saved);
+    return saved;
+  }
+
+  #mark(): Mark | null {
+    const mark = readMark(this.#place.root);
+    return mark && changePlaces(this.#place.root, mark);
+  }
+
+  #hold(mark: Holder): void {
+    const { root } = this.#place;
+    writeMark(root, { ...mark, state: 'held' });
+    this.#next = { mark, isStarted: true };
+    this.#holder = mark;
+    this.#saved ??= readSaved(root);
+  }
+
+  /** Replaces the folder's contents, and returns a line for the log. `isUnused`: no program has changed them. */
+  async #load(
+    { fallback, list, name, warning }: Selected,
+    mark: Holder,
+    isUnused: boolean,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { root, store } = this.#place;
+    const mount = mountIn(root);
+    if (mount !== null) {
+      const way = 'mount it elsewhere, and put a link there';
+      const message = `"${root}" is to be replaced, but "${mount}" is a disk of its own: ${way}`;
+      throw new ClusterError('ERR_BAD_ARGUMENT', message);
+    }
+    const folder = emptied(newFolder(root));
+    const known = await load(this.#place, list, folder, signal).catch((error: unknown) => {
+      // A disk that is too small has room for others again.
+      removeTree(folder);
+      throw error;
+    });
+    await syncDisk(root);
+    const asOf = new Date().toISOString();
+    this.#saved = { name, isConsistent: list.isConsistent, asOf, root: list.root, known, fallback };
+    await writeSaved(root, this.#saved);
+    this.#verifier.markVerified();
+    signal.throwIfAborted();
+    const permissions = finalPermissions(root, list);
+    if (isUnused) removeContents(root);
+    const isReplacing = contentsOf(root).length > 0;
+    if (isReplacing) emptied(replacedFolder(root));
+    changePlaces(root, { ...mark, state: 'leaving', permissions });
+    const aside = isReplacing ? `; what was there is in "${replacedFolder(root)}"` : '';
+    return `"${root}" was loaded from ${store.name}${aside}${warning}${permissionsWarning(root, list)}`;
+  }
+}

@@ -1,0 +1,124 @@
+import { constants } from 'node:buffer';
+import { ClusterError, decodeText, limits } from '../../../base/index.ts';
+import type { Part } from './packs.ts';
+import type { Found, Permissions } from './scan.ts';
+import { encodeInSlices } from './slices.ts';
+
+/** A file, folder or link as it was saved. */
+export type Entry = Omit<Found, 'bytes' | 'stamp'> & { readonly parts: readonly Part[] };
+
+/** One that this machine has, too: what tells its next change, and the checksums of its parts. */
+export type Known = Entry & { readonly stamp: string; readonly sums: readonly string[] };
+
+export type ConsistentSave = {
+  readonly name: string;
+  /** The last time at which the folder was known to match that save. */
+  readonly asOf: string;
+};
+
+/** What a save consists of. 0.2.0 neither writes nor reads the optional fields. */
+export type SaveList = {
+  readonly format: 1;
+  readonly savedAt: string;
+  /** All of it is of one moment, or was made ready by a command. */
+  readonly isConsistent: boolean;
+  /** In an inconsistent save: the latest consistent one. */
+  readonly lastConsistent?: ConsistentSave | undefined;
+  /** The mode and owner of the folder itself. */
+  readonly root?: Permissions | undefined;
+  readonly entries: readonly Entry[];
+};
+
+export const entryOf = ({ stamp: _, sums: __, ...entry }: Known): Entry => entry;
+
+export const encodeList = ({ entries, ...head }: SaveList): Promise<Uint8Array> =>
+  encodeInSlices(head, 'entries', entries);
+
+/** The largest object that is read. 0.2.0 wrote lists of any size that fits into a string. */
+export const keptObjectBytesMax = constants.MAX_STRING_LENGTH;
+
+/** Upper bounds for the JSON of an entry without its names, and of one part. */
+const entryBytesMax = 130;
+const partBytesMax = 40;
+
+/** Rejects a folder before anything is uploaded if its list would be too large. @throws ERR_TOO_LARGE */
+export function checkListSize(root: string, found: readonly Found[]): void {
+  let total = 0;
+  for (const { bytes, path, target = '' } of found) {
+    total += entryBytesMax + Buffer.byteLength(JSON.stringify(path + target));
+    total += partBytesMax * Math.ceil(bytes / limits.keptPartBytes);
+  }
+  if (total <= limits.keptListBytesMax) return;
+  const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
+  throw new ClusterError(
+    'ERR_TOO_LARGE',
+    `the list of the ${found.length} files in "${root}" would take ${mib(total)}, and the limit is ${mib(limits.keptListBytesMax)}: use -exclude, or split the folder into several -keep options`,
+  );
+}
+
+/** @throws ERR_STORE_REFUSED, ERR_BACKUP_CORRUPT */
+export function decodeList(name: string, bytes: Uint8Array): SaveList {
+  const corrupt = (reason: string): ClusterError =>
+    new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" ${reason}`);
+  let list: Partial<Record<keyof SaveList, unknown>> | null;
+  try {
+    list = JSON.parse(decodeText(bytes) ?? '') as typeof list;
+  } catch {
+    throw corrupt('is not valid JSON');
+  }
+  if (list?.format !== 1) {
+    throw new ClusterError('ERR_STORE_REFUSED', `Cannot read "${name}": a later release wrote it`);
+  }
+  const { entries, isConsistent, lastConsistent, root, savedAt } = list;
+  if (typeof savedAt !== 'string' || !Array.isArray(entries) || !entries.every(isEntry)) {
+    throw corrupt('is not a valid list of files');
+  }
+  if (root !== undefined && !isPermissions(root)) throw corrupt('has an invalid mode or owner');
+  if (lastConsistent !== undefined && !isConsistentSave(lastConsistent)) {
+    throw corrupt('has an invalid reference to the last consistent save');
+  }
+  const folders = new Set(entries.filter(({ kind }) => kind === 'folder').map(({ path }) => path));
+  if (entries.some((entry) => escapes(entry, folders))) {
+    throw corrupt('names files outside its folder');
+  }
+  return { format: 1, savedAt, isConsistent: isConsistent === true, lastConsistent, root, entries };
+}
+
+function isPermissions(value: unknown): value is Permissions {
+  const { gid, mode, uid } = (value ?? {}) as Partial<Record<keyof Permissions, unknown>>;
+  return [mode, uid, gid].every(isCount);
+}
+
+function isConsistentSave(value: unknown): value is ConsistentSave {
+  const { asOf, name } = (value ?? {}) as Partial<Record<keyof ConsistentSave, unknown>>;
+  return typeof asOf === 'string' && typeof name === 'string' && /^saves\/\d+-\d+$/.test(name);
+}
+
+function isEntry(value: unknown): value is Entry {
+  const { changedMs, kind, parts, path, target } = (value ?? {}) as Partial<
+    Record<keyof Entry, unknown>
+  >;
+  return (
+    typeof path === 'string' &&
+    (kind === 'link' ? typeof target === 'string' : kind === 'file' || kind === 'folder') &&
+    typeof changedMs === 'number' &&
+    isPermissions(value) &&
+    Array.isArray(parts) &&
+    parts.every(isPart)
+  );
+}
+
+const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
+
+const isPart = (part: unknown): boolean =>
+  Array.isArray(part) && typeof part[0] === 'string' && isCount(part[1]) && isCount(part[2]);
+
+/** Returns true if loading the entry could write outside the directory. */
+function escapes({ kind, path }: Entry, folders: ReadonlySet<string>): boolean {
+  // Paths are written as Latin-1, which would turn U+012E into "." and U+012F into "/".
+  if (/[\u0100-\uffff]/.test(path)) return true;
+  if (path.split('/').some((name) => ['', '.', '..'].includes(name))) return true;
+  // Links are created last, so only a link can be created through another link.
+  const slash = path.lastIndexOf('/');
+  return kind === 'link' && slash >= 0 && !folders.has(path.slice(0, slash));
+}

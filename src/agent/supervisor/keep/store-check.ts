@@ -1,0 +1,146 @@
+// Checks that a store is the one that a folder was saved to. An unmounted mount point and an emptied
+// bucket both accept writes, so a successful upload alone does not mean that the data is saved.
+import { ClusterError } from '../../../base/index.ts';
+import { type Answers, ChoiceNeeded } from './choices.ts';
+import { isClaimed, isReplaced, newestState, restoreHolder } from './holders.ts';
+import { createIdentity, type Identity, readIdentity } from './identity.ts';
+import { readList } from './load.ts';
+import { contentsOf, type Mark, writeMark } from './own-files.ts';
+import { packsOf, readSaved, type Saved } from './saved.ts';
+import type { Place } from './saver.ts';
+import { listPacks } from './verify.ts';
+
+/** The store is empty although the folder was saved to it. It may only be unmounted. */
+export class StoreEmpty extends ChoiceNeeded {}
+
+export type StoreState = {
+  readonly id: string;
+  /** The number of the holder that started last; 0 if none has. */
+  readonly started: number;
+  /** The save to continue from; `null`: the folder's own contents become the first save. */
+  readonly from: string | null;
+  /** The folder's mark refers to this store, and the operator has not overridden the store. */
+  readonly isOwn: boolean;
+};
+
+type Start = {
+  readonly mark: Mark | null;
+  /** The cluster says that another machine ran the program last. */
+  readonly isElsewhere: boolean;
+  readonly answers: Answers;
+};
+
+/**
+ * Inspects the store before the program starts, and initializes it if it is new.
+ *
+ * @throws ChoiceNeeded if the store has lost data.
+ */
+export async function inspectStore(place: Place, run: string, start: Start): Promise<StoreState> {
+  const { root, store } = place;
+  const { answers, isElsewhere } = start;
+  const mark = start.mark?.state === 'copy' || start.mark?.state === 'copying' ? null : start.mark;
+  // A different address means that the operator switched stores on purpose.
+  const expected = mark !== null && (mark.address ?? store.name) === store.name ? mark : null;
+  let identity = await readIdentity(place, run);
+  const { save: from, started } = await newestState(store);
+  if (from === null && isElsewhere && !(await isClaimed(store, started))) {
+    const way = `if it is to begin with what is here, type: doozer del /run/${run}/data -1`;
+    throw new Error(`${store.name} is empty, though another machine ran ${run} last; ${way}`);
+  }
+  if (identity === null && from === null && expected !== null) {
+    emptyStore(place, expected).resolve(answers);
+    const { id } = await createIdentity(place, run, { replaces: expected.store });
+    return { id, started, from, isOwn: false };
+  }
+  if (identity === null) {
+    // An expiry rule deletes the identity first. Reading a save verifies the key in its place.
+    if (from !== null) await readList(place, from);
+    const isSame = mark !== null && (await hasPackOf(place, readSaved(root)));
+    identity = await createIdentity(place, run, isSame ? { id: mark.store } : {});
+  }
+  const { id, replaces } = identity;
+  const isOwn = mark?.store === id;
+  let problem: string | null = null;
+  if (isOwn && mark.state === 'held' && mark.holder > started) {
+    problem = `${store.name} has lost the latest saves of "${root}"`;
+  } else if (from === null && started > 0 && !(isOwn && mark.holder === started)) {
+    problem = `${store.name} was in use, but all its saves are gone`;
+  } else if (expected && !isOwn && replaces !== expected.store && contentsOf(root).length > 0) {
+    problem = replacedText(place);
+  }
+  if (problem === null) return { id, started, from, isOwn };
+  const effect = `load the store's data and move the contents of "${root}" aside`;
+  const options = [useLocal(place), ...(from ? [{ choice: 'store', effect } as const] : [])];
+  const choice = new ChoiceNeeded(problem, { id: `differs ${root} ${id}`, options }).resolve(
+    answers,
+  );
+  return { id, started, from: choice === 'local' ? null : from, isOwn: false };
+}
+
+type Holding = {
+  readonly mark: Mark;
+  readonly saved: Saved | null;
+  /** This process has already seen that the store names this machine as the current holder. */
+  readonly wasConfirmed: boolean;
+  readonly answers: Answers;
+};
+
+/**
+ * Verifies the store before a save, and restores its identity and holder objects if they are missing.
+ * Returns the store's identity if the operator chose to start the store over from this folder.
+ *
+ * @throws ChoiceNeeded if it is a different store, ERR_SUPERSEDED if another machine took over.
+ */
+export async function confirmStore(
+  place: Place,
+  run: string,
+  { answers, mark, saved, wasConfirmed }: Holding,
+): Promise<Identity | null> {
+  const { root, store } = place;
+  const identity = await readIdentity(place, run);
+  if (identity === null) {
+    const canRefill = place.isBucket === true && wasConfirmed;
+    if (!canRefill && !(await hasPackOf(place, saved))) {
+      emptyStore(place, mark).resolve(answers);
+      return createIdentity(place, run, { replaces: mark.store });
+    }
+  } else if (identity.id !== mark.store) {
+    const question = { id: `differs ${root} ${identity.id}`, options: [useLocal(place)] };
+    new ChoiceNeeded(replacedText(place), question).resolve(answers);
+    return identity;
+  }
+  if (await isReplaced(store, mark.holder)) {
+    writeMark(root, { ...mark, state: 'left' });
+    const why = `another machine has gone on with the data of "${root}": what is done here is not saved any more`;
+    throw new ClusterError('ERR_SUPERSEDED', why);
+  }
+  // The holder comes first: a store with an identity and no holder looks new to other machines.
+  await restoreHolder(store, mark.holder, saved?.name ?? null);
+  if (identity === null) await createIdentity(place, run, { id: mark.store });
+  return null;
+}
+
+/** @throws if the store no longer has the identity `id`. */
+export async function assertIdentity(place: Place, run: string, id: string): Promise<void> {
+  if ((await readIdentity(place, run))?.id === id) return;
+  throw new Error(`${place.store.name} was emptied or unmounted during the save`);
+}
+
+/** Pack names are random, so one known pack proves that this is the same store. */
+async function hasPackOf({ store }: Place, saved: Saved | null): Promise<boolean> {
+  const stored = await listPacks(store);
+  return [...packsOf(saved?.known ?? [])].some((pack) => stored.has(pack));
+}
+
+const useLocal = ({ root }: Place) =>
+  ({ choice: 'local', effect: `make the contents of "${root}" the store's newest save` }) as const;
+
+const replacedText = ({ root, store }: Place): string =>
+  `${store.name} is not the store that "${root}" was saved to: it was emptied or replaced, and then used again`;
+
+function emptyStore(place: Place, mark: Mark): StoreEmpty {
+  const { root, store } = place;
+  const hint = place.isBucket ? '' : '; if it is a mount point, mount it';
+  const message = `${store.name} no longer contains the saves of "${root}"${hint}`;
+  return new StoreEmpty(message, { id: `empty ${root} ${mark.store}`, options: [useLocal(place)] });
+}

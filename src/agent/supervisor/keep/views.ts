@@ -1,0 +1,67 @@
+// The state of a run's kept folders, as the supervisor publishes it for `doozer run NAME`.
+import { basename, dirname } from 'node:path';
+import { lineForShell } from '../../../base/index.ts';
+import { type RunFolder, stateFolder } from '../folder.ts';
+import type { Question } from './choices.ts';
+
+export type KeptView = {
+  readonly folder: string;
+  readonly store: string;
+  /** It is a copy, which is never saved. */
+  readonly isCopy: boolean;
+  /** A command saves it: `store` is its line, and `folder` where it runs. */
+  readonly isCommand?: boolean;
+  /** When the store had all that was there; `null`: not yet. */
+  readonly savedAt: string | null;
+  /** `false`: files of that save may not fit together. */
+  readonly isConsistent: boolean;
+  /** The time of the latest consistent save; `null` if the store has none. */
+  readonly consistentAt?: string | null;
+  /** Why it is not loaded or saved now. */
+  readonly problem: string | null;
+  /** Set if the operator has to decide how to resolve `problem`. */
+  readonly question?: Question | null;
+};
+
+const file = 'kept';
+
+export function keptViews(run: RunFolder): readonly KeptView[] {
+  try {
+    return JSON.parse(run.read(file) || '[]') as readonly KeptView[];
+  } catch {
+    // It is being written.
+    return [];
+  }
+}
+
+export function writeViews(run: RunFolder, views: readonly KeptView[]): void {
+  run.write(file, JSON.stringify(views));
+}
+
+/** Returns the commands that answer the view's question. `runPath` is the run's state directory. */
+export function choicesOf(
+  runPath: string,
+  { question }: KeptView,
+): readonly { readonly command: string; readonly effect: string }[] {
+  const state = dirname(dirname(runPath));
+  const flags = state === stateFolder(process.env) ? [] : ['-state', state];
+  return (question?.options ?? []).map(({ choice, effect }) => ({
+    effect,
+    command: lineForShell(['doozer', 'run', ...flags, '-choose', choice, basename(runPath)]),
+  }));
+}
+
+/** Returns a log line if a save has made the state better or worse. */
+export function changeText(before: KeptView, now: KeptView): string | null {
+  const { consistentAt, folder, isConsistent, problem } = now;
+  if (problem !== null) return problem === before.problem ? null : `NOT SAVED: ${problem}`;
+  if (isConsistent) {
+    if (!before.isConsistent) return `the save of "${folder}" is consistent again`;
+    return before.problem === null ? null : `"${folder}" is saved again`;
+  }
+  if (!before.isConsistent && before.problem === null) return null;
+  const fallback = consistentAt
+    ? `the consistent save of ${consistentAt} is retained`
+    : 'there is no consistent save';
+  return `the save of "${folder}" is NOT CONSISTENT, because too much changes at once (see -before-save); ${fallback}`;
+}

@@ -1,0 +1,104 @@
+import { limits } from '../../../base/index.ts';
+import { type Spool, type Stream, streams } from './spool.ts';
+
+export type Spools = Readonly<Record<Stream, Spool>>;
+export type Offsets = Record<Stream, number>;
+export type Chunk = { readonly stream: Stream; readonly bytes: Buffer };
+
+export const notePrefix = 'doozer: ';
+
+const newline = 0x0a;
+const chunkBytes = 64 * 1024;
+/** The most notes that wait for a stalled reader. Beyond: the oldest are dropped. */
+const notesMax = 1000;
+
+/** Merges both streams and the supervisor's notes into one sequence of whole lines. */
+export class LineReader {
+  /** The next unread byte of each stream. */
+  readonly offsets: Offsets;
+  readonly #spools: Spools;
+  readonly #backlogBytesMax: number;
+  /** Each note follows the output that existed when it was added. */
+  readonly #notes: { readonly text: string; readonly after: Offsets }[] = [];
+  /** When an unfinished line was first seen at the current offset. */
+  readonly #unfinishedSinceMs = new Map<Stream, number>();
+  #order: readonly Stream[] = streams;
+  #isStdoutMidLine = false;
+
+  constructor(spools: Spools, offsets: Offsets, backlogBytesMax: number) {
+    this.#spools = spools;
+    this.#backlogBytesMax = backlogBytesMax;
+    this.offsets = {
+      stdout: Math.min(offsets.stdout, spools.stdout.end),
+      stderr: Math.min(offsets.stderr, spools.stderr.end),
+    };
+  }
+
+  addNote(text: string): void {
+    const { stderr, stdout } = this.#spools;
+    this.#notes.push({ text, after: { stdout: stdout.end, stderr: stderr.end } });
+    if (this.#notes.length > notesMax) this.#notes.shift();
+  }
+
+  /** The offset before which this reader needs nothing. */
+  neededFrom(stream: Stream): number {
+    return Math.max(this.offsets[stream], this.#spools[stream].end - this.#backlogBytesMax);
+  }
+
+  /** Returns the next lines of one stream, or a note, or null if there is nothing yet. */
+  next(): Chunk | null {
+    const [note] = this.#notes;
+    for (const stream of this.#order) {
+      const skipped = this.#skipBacklog(stream);
+      if (skipped > 0) {
+        return this.#noteChunk(`${skipped} bytes of ${stream} are missing here: not read in time`);
+      }
+      const end = note?.after[stream] ?? this.#spools[stream].end;
+      const bytes = this.#lines(stream, end, note === undefined);
+      if (bytes.length === 0) continue;
+      this.offsets[stream] += bytes.length;
+      this.#unfinishedSinceMs.delete(stream);
+      if (stream === 'stdout') this.#isStdoutMidLine = bytes.at(-1) !== newline;
+      // Alternates, so that a flood on one stream does not starve the other.
+      this.#order = stream === 'stdout' ? streams.toReversed() : streams;
+      return { stream, bytes };
+    }
+    this.#order = streams;
+    this.#notes.shift();
+    return note === undefined ? null : this.#noteChunk(note.text);
+  }
+
+  /** An unfinished line is held back, unless it is too long or too old, like a progress bar. */
+  #lines(stream: Stream, end: number, mayExpire: boolean): Buffer {
+    const from = this.offsets[stream];
+    let bytes: Buffer = Buffer.alloc(0);
+    for (const length of [chunkBytes, limits.runLineBytesMax]) {
+      bytes = this.#spools[stream].read(from, Math.min(end, from + length));
+      const last = bytes.lastIndexOf(newline);
+      if (last >= 0) return bytes.subarray(0, last + 1);
+      if (bytes.length < length) break;
+    }
+    if (bytes.length === 0 || bytes.length === limits.runLineBytesMax) return bytes;
+    const sinceMs = this.#unfinishedSinceMs.get(stream) ?? performance.now();
+    this.#unfinishedSinceMs.set(stream, sinceMs);
+    const isOld = mayExpire && performance.now() - sinceMs >= limits.runLineWaitMs;
+    return isOld ? bytes : Buffer.alloc(0);
+  }
+
+  /** Skips to the first line within the backlog limit. Returns the number of bytes skipped. */
+  #skipBacklog(stream: Stream): number {
+    const spool = this.#spools[stream];
+    const from = spool.firstStored(this.neededFrom(stream));
+    const skipped = from - this.offsets[stream];
+    if (skipped <= 0) return 0;
+    const rest = spool.read(from, from + chunkBytes).indexOf(newline) + 1;
+    this.offsets[stream] = from + rest;
+    return skipped + rest;
+  }
+
+  #noteChunk(text: string): Chunk {
+    const bytes = Buffer.from(`${this.#isStdoutMidLine ? '\n' : ''}${notePrefix}${text}\n`);
+    this.#isStdoutMidLine = false;
+    return { stream: 'stdout', bytes };
+  }
+}

@@ -1,0 +1,212 @@
+// A program's output. Each stream goes through a pipe and a relay into a spool on disk, none of which
+// depends on the supervisor. The supervisor reads the spools twice: to print them, and into the log.
+import {
+  appendFileSync,
+  closeSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statfsSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '../../../base/index.ts';
+import type { RunFolder } from '../folder.ts';
+import { isAlive, processWith } from '../processes.ts';
+import { spawned } from '../spawned.ts';
+import { type Checkpoint, formatCheckpoint, readCheckpoint } from './checkpoint.ts';
+import { LineReader, type Spools } from './line-reader.ts';
+import { Log } from './log.ts';
+import { type Print, Printer } from './printer.ts';
+import { startRelay } from './relay.ts';
+import { Spool, type Stream, streams } from './spool.ts';
+
+/** The descriptors for a program's standard output and standard error. */
+export type OutputFds = Readonly<Record<Stream, number | 'ignore'>>;
+
+/** The minimum interval between two space reservations for one file. */
+const reserveMs = 1000;
+/** How often the relays of a previous supervisor are polled while waiting for their exit. */
+const pollMs = 10;
+/** How long the pipes may take to drain after the program has exited. */
+const settleMs = 300;
+/** The minimum interval between two notes about a full disk. */
+const diskNoteMs = 60_000;
+
+export class Output {
+  readonly #folder: RunFolder;
+  readonly #titlePrefix: string;
+  readonly #spools: Spools;
+  readonly #log: Log;
+  readonly #logReader: LineReader;
+  readonly #printReader: LineReader;
+  readonly #printer: Printer;
+  readonly #saveCheckpoint: () => void;
+  readonly #reservedAtMs = new Map<string, number>();
+  /** The exit of the relays that this process started; null before the first start. */
+  #relaysExited: Promise<unknown> | null = null;
+  #diskNotedAtMs = Number.NEGATIVE_INFINITY;
+
+  /** Resumes where the previous supervisor stopped. `saveCheckpoint` must store `checkpoint`. */
+  constructor(folder: RunFolder, print: Print, saveCheckpoint: () => void) {
+    this.#folder = folder;
+    this.#titlePrefix = `relay-${folder.mark().slice(-32)}`;
+    this.#saveCheckpoint = saveCheckpoint;
+    this.#log = new Log(folder.path);
+    const stored = readCheckpoint(folder);
+    const checkpoint = typeof stored === 'number' ? this.#adoptLog(stored) : stored;
+    const [stdout, stderr] = [new Spool(folder.path, 'stdout'), new Spool(folder.path, 'stderr')];
+    this.#spools = { stdout, stderr };
+    const ends = { stdout: stdout.end, stderr: stderr.end };
+    const { logged, printed } = checkpoint ?? { logged: ends, printed: ends };
+    this.#logReader = new LineReader(this.#spools, logged, 4 * limits.runOutputBytesMax);
+    this.#printReader = new LineReader(this.#spools, printed, limits.runBacklogBytesMax);
+    this.#printer = new Printer(this.#printReader, print, saveCheckpoint);
+    this.#reserve(this.#log.path);
+  }
+
+  get checkpoint(): string {
+    return formatCheckpoint({ printed: this.#printer.printed, logged: this.#logReader.offsets });
+  }
+
+  /** Starts the relays for one start of the program, which `start` performs. */
+  async connect<T>(start: (fds: OutputFds) => Promise<T>): Promise<T> {
+    const exits: Promise<void>[] = [];
+    const open = (stream: Stream): number | 'ignore' => {
+      const { path } = this.#spools[stream];
+      const file = openForAppend(path);
+      const relay = startRelay(path, `${this.#titlePrefix}-${stream}`);
+      if (relay === null) {
+        this.note(`cannot create a pipe for ${stream} with mkfifo; lines may be lost`);
+        return file;
+      }
+      if (file !== 'ignore') closeSync(file);
+      exits.push(relay.exited);
+      return relay.fd;
+    };
+    const fds = { stdout: open('stdout'), stderr: open('stderr') };
+    this.#relaysExited = Promise.all(exits);
+    this.#refresh();
+    try {
+      return await start(fds);
+    } finally {
+      for (const fd of Object.values(fds)) if (fd !== 'ignore') closeSync(fd);
+    }
+  }
+
+  /** Adds a line of the supervisor's own after the output so far. */
+  note(line: string): void {
+    this.#refresh();
+    this.#logReader.addNote(line);
+    this.#printReader.addNote(line);
+    this.#deliver();
+  }
+
+  /** Call several times a second. */
+  poll(): void {
+    this.#refresh();
+    this.#checkDisk();
+    this.#deliver();
+    for (const stream of streams) {
+      const needed = [this.#logReader, this.#printReader].map((one) => one.neededFrom(stream));
+      this.#spools[stream].trim(Math.min(...needed));
+    }
+  }
+
+  /**
+   * Call after the program has exited. Waits until its last output has left the pipes, which stay
+   * open for as long as any of its descendants runs.
+   */
+  async settle(): Promise<void> {
+    const done = new AbortController();
+    const timeout = sleep(settleMs, false, { signal: done.signal }).catch(() => false);
+    const exited = this.#relaysExited ?? this.#inheritedRelaysExited(done.signal);
+    const hasExited = await Promise.race([exited.then(() => true), timeout]);
+    done.abort();
+    this.#refresh();
+    if (hasExited) this.#finishLines();
+    this.poll();
+  }
+
+  /** Prints the rest, unless the reader has stalled. */
+  async close(): Promise<void> {
+    this.poll();
+    await this.#printer.close();
+    this.poll();
+    for (const stream of streams) this.#spools[stream].close();
+  }
+
+  async #inheritedRelaysExited(signal: AbortSignal): Promise<void> {
+    const relays = streams.flatMap((one) => processWith(`${this.#titlePrefix}-${one}`) ?? []);
+    while (!signal.aborted && relays.some(isAlive)) await sleep(pollMs);
+  }
+
+  /** Terminates an unfinished last line, so that the next start does not continue it. */
+  #finishLines(): void {
+    for (const spool of Object.values(this.#spools)) {
+      const [last = 0x0a] = spool.read(spool.end - 1, spool.end);
+      try {
+        // Even an empty append creates the next file, which allows deleting a rotated one.
+        appendFileSync(spool.path, last === 0x0a ? '' : '\n', { mode: 0o600 });
+      } catch {
+        // The disk is full.
+      }
+    }
+  }
+
+  #refresh(): void {
+    for (const spool of Object.values(this.#spools)) if (spool.refresh()) this.#reserve(spool.path);
+  }
+
+  #deliver(): void {
+    let chunk = this.#logReader.next();
+    const isNew = chunk !== null;
+    for (; chunk !== null; chunk = this.#logReader.next()) {
+      if (this.#log.append(chunk)) this.#reserve(this.#log.path);
+    }
+    if (isNew) this.#saveCheckpoint();
+    void this.#printer.flush();
+  }
+
+  #checkDisk(): void {
+    if (performance.now() - this.#diskNotedAtMs < diskNoteMs) return;
+    try {
+      if (statfsSync(this.#folder.path).bavail > 0) return;
+    } catch {
+      return;
+    }
+    this.#diskNotedAtMs = performance.now();
+    this.note(`the disk of ${this.#folder.path} is full; output may be lost until it has space`);
+  }
+
+  /** Preallocates a file, so that output continues for a while on a full disk. Best effort. */
+  #reserve(path: string): void {
+    const now = performance.now();
+    if (now - (this.#reservedAtMs.get(path) ?? -reserveMs) < reserveMs) return;
+    this.#reservedAtMs.set(path, now);
+    const bytes = limits.runOutputBytesMax + limits.runOutputKeptBytes;
+    spawned(['fallocate', '--keep-size', '--length', String(bytes), path], { stdio: 'ignore' });
+  }
+
+  /** A program started by 0.2.0 holds the log itself open, so that file becomes the stdout spool. */
+  #adoptLog(printed: number): Checkpoint | null {
+    const { path } = this.#folder;
+    try {
+      const stale = readdirSync(path).filter((name) => /^std(out|err)(\.\d+)?$/.test(name));
+      for (const name of stale) rmSync(join(path, name));
+      renameSync(this.#log.path, join(path, 'stdout'));
+    } catch {
+      return null;
+    }
+    return { printed: { stdout: printed, stderr: 0 }, logged: { stdout: 0, stderr: 0 } };
+  }
+}
+
+function openForAppend(path: string): number | 'ignore' {
+  try {
+    return openSync(path, 'a', 0o600);
+  } catch {
+    return 'ignore';
+  }
+}

@@ -1,0 +1,83 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs, errorCodeOf } from '../../../base/index.ts';
+import type { Chunk, LineReader, Offsets } from './line-reader.ts';
+import type { Stream } from './spool.ts';
+
+/** Writes a prefix of `bytes` to the supervisor's own stream. Resolves with its length. */
+export type Print = (bytes: Uint8Array, stream: Stream) => Promise<number>;
+
+/** The longest delay before retrying a write to a full pipe. */
+const retryMsMax = 50;
+/** At exit, the printer gives up on a reader that accepts nothing for this long, and after the total. */
+const stallMs = 1000;
+const drainMsMax = 10_000;
+
+/** Prints one chunk at a time, so lines stay whole when both streams go to the same place. */
+export class Printer {
+  readonly #reader: LineReader;
+  readonly #print: Print;
+  readonly #onProgress: () => void;
+  readonly #broken = new Set<Stream>();
+  #isClosed = false;
+  #printed: Offsets;
+  #running: Promise<void> | null = null;
+  #writes = 0;
+
+  constructor(reader: LineReader, print: Print, onProgress: () => void) {
+    this.#reader = reader;
+    this.#print = print;
+    this.#onProgress = onProgress;
+    this.#printed = { ...reader.offsets };
+  }
+
+  /** Everything before these offsets has been written. */
+  get printed(): Offsets {
+    return this.#printed;
+  }
+
+  /** Resolves when the reader has nothing more. */
+  flush(): Promise<void> {
+    this.#running ??= this.#printAll().finally(() => {
+      this.#running = null;
+    });
+    return this.#running;
+  }
+
+  /** Flushes for as long as the output is being read, then stops printing. */
+  async close(): Promise<void> {
+    const done = this.flush()
+      .then(() => this.flush())
+      .then(() => true);
+    for (let ms = 0, writes = -1; ms < drainMsMax && writes !== this.#writes; ms += stallMs) {
+      writes = this.#writes;
+      if (await Promise.race([done, sleep(stallMs, false, { ref: false })])) break;
+    }
+    this.#isClosed = true;
+  }
+
+  async #printAll(): Promise<void> {
+    for (let chunk = this.#reader.next(); chunk !== null; chunk = this.#reader.next()) {
+      await this.#write(chunk);
+      if (this.#isClosed) return;
+      this.#printed = { ...this.#reader.offsets };
+      this.#onProgress();
+    }
+  }
+
+  async #write({ bytes, stream }: Chunk): Promise<void> {
+    let retries = 0;
+    for (let at = 0; at < bytes.length && !this.#isClosed && !this.#broken.has(stream); ) {
+      try {
+        at += await this.#print(bytes.subarray(at), stream);
+        this.#writes += 1;
+        retries = 0;
+      } catch (error) {
+        const code = errorCodeOf(error);
+        // A full disk may have space for the next chunk. After other errors the reader is gone.
+        if (code === 'ENOSPC') return;
+        if (code !== 'EAGAIN') this.#broken.add(stream);
+        await sleep(backoffMs(retries++, 1, retryMsMax));
+      }
+    }
+  }
+}

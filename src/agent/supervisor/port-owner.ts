@@ -1,0 +1,165 @@
+import { execFile } from 'node:child_process';
+import { createReadStream } from 'node:fs';
+import { readdir, readFile, readlink } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { createInterface } from 'node:readline';
+import { limits, shown } from '../../base/index.ts';
+import { allProcesses, hasProc, isAlive, type Process } from './processes.ts';
+
+type Listener = { readonly pid: number; readonly name: string; readonly isInContainer?: boolean };
+
+/** Processes that listen on behalf of a container or virtual machine that the program has started. */
+const forwarder =
+  /^(?:docker|com\.docker|rootless|conmon|podman|containerd|slirp4netns|pasta|gvproxy|vpnkit|lima|ssh$|OrbStack)/;
+
+const containerClient = /^(?:docker|podman|nerdctl)/;
+
+/** A container is no descendant of the `docker run` that started it. */
+const mayServeProgram = ({ isInContainer, name }: Listener): boolean =>
+  isInContainer === true || forwarder.test(name);
+
+/** Verifies that a successful health check was answered by the program, not by another process. */
+export class PortOwner {
+  readonly #port: number;
+  /** The port accepted connections before the program started, and has done so since. */
+  #wasTaken = false;
+  /** Skips the search while checks keep passing; null: search at the next check. */
+  #isStillOurs: (() => boolean) | null = null;
+
+  constructor(port: number) {
+    this.#port = port;
+  }
+
+  /** Call when no process of the run exists, just before the program starts. */
+  async beforeStart(): Promise<void> {
+    this.#isStillOurs = null;
+    this.#wasTaken = await acceptsConnections(this.#port);
+  }
+
+  /** Takes the result of a check, and returns why the program is unhealthy, or null. */
+  async verify(failure: string | null, findOwn: () => readonly Process[]): Promise<string | null> {
+    if (failure !== null) {
+      this.#isStillOurs = null;
+      this.#wasTaken &&= await acceptsConnections(this.#port);
+      return failure;
+    }
+    if (this.#isStillOurs?.() === true) return null;
+    const listeners = await findListeners(this.#port);
+    const processes = findOwn();
+    const own =
+      processes.find(({ pid }) => listeners.some((one) => one.pid === pid)) ??
+      (await findServer(processes));
+    if (own !== undefined) {
+      this.#wasTaken = false;
+      this.#isStillOurs = () => isAlive(own);
+      return null;
+    }
+    const other = listeners.find((one) => this.#wasTaken || !mayServeProgram(one));
+    if (other !== undefined) {
+      return `port ${this.#port} is held by process ${other.pid} (${shown(other.name)}), not by the program`;
+    }
+    // The listener belongs to another user and is invisible, or the port is forwarded.
+    if (this.#wasTaken) return `port ${this.#port} was in use before the program started`;
+    this.#isStillOurs = () => true;
+    return null;
+  }
+}
+
+/**
+ * Returns one of `processes` that listens elsewhere or runs a container. The holder of the port is then
+ * taken for a proxy in front of it.
+ */
+async function findServer(processes: readonly Process[]): Promise<Process | undefined> {
+  if (!hasProc) {
+    const listeners = await listenersFromLsof('-iTCP');
+    return processes.find(({ pid }) => listeners.some((one) => one.pid === pid));
+  }
+  const sockets = [...(await tcpListeners(null)), ...(await unixListeners())];
+  for (const one of processes) {
+    if (containerClient.test(await nameOf(one.pid)) || (await holdsAny(one.pid, sockets)))
+      return one;
+  }
+  return undefined;
+}
+
+function acceptsConnections(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host: 'localhost', port, timeout: limits.checkTimeoutMs });
+    const finish = (isAccepted: boolean) => () => {
+      socket.destroy();
+      resolve(isAccepted);
+    };
+    socket.once('connect', finish(true)).once('timeout', finish(false)).on('error', finish(false));
+  });
+}
+
+/** Returns the processes that listen on a TCP port, as far as this user may see them. */
+async function findListeners(port: number): Promise<readonly Listener[]> {
+  if (!hasProc) return listenersFromLsof(`-iTCP:${port}`);
+  const sockets = await tcpListeners(port);
+  const listeners: Listener[] = [];
+  for (const { pid } of sockets.length === 0 ? [] : allProcesses()) {
+    if (!(await holdsAny(pid, sockets))) continue;
+    const isInContainer = (await pidNamespace(pid)) !== (await pidNamespace('self'));
+    listeners.push({ pid, name: await nameOf(pid), isInContainer });
+  }
+  return listeners;
+}
+
+async function holdsAny(pid: number, sockets: readonly string[]): Promise<boolean> {
+  const fds = await readdir(`/proc/${pid}/fd`).catch(() => []);
+  const links = await Promise.all(
+    fds.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')),
+  );
+  return links.some((link) => sockets.includes(link));
+}
+
+const nameOf = async (pid: number): Promise<string> =>
+  (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => '')).trim();
+
+const pidNamespace = (pid: number | 'self'): Promise<string> =>
+  readlink(`/proc/${pid}/ns/pid`).catch(() => '');
+
+/** `null`: on any port. */
+async function tcpListeners(port: number | null): Promise<readonly string[]> {
+  const select = ([, local = '', , state, , , , , , inode]: readonly string[]) => {
+    const isOnPort = port === null || Number.parseInt(local.split(':')[1] ?? '', 16) === port;
+    return state === '0A' && isOnPort ? inode : undefined;
+  };
+  return [...(await socketsIn('tcp', select)), ...(await socketsIn('tcp6', select))];
+}
+
+/** Omits abstract sockets, because every program inherits one as its claim. */
+const unixListeners = (): Promise<readonly string[]> =>
+  socketsIn('unix', ([, , , flags, , , inode, path = '@']) =>
+    flags === '00010000' && !path.startsWith('@') ? inode : undefined,
+  );
+
+/** Returns the sockets whose inode `select` returns, as /proc/PID/fd names them. */
+async function socketsIn(
+  table: string,
+  select: (fields: readonly string[]) => string | undefined,
+): Promise<readonly string[]> {
+  const sockets: string[] = [];
+  const input = createReadStream(`/proc/net/${table}`);
+  try {
+    for await (const line of createInterface({ input })) {
+      const inode = select(line.trim().split(/\s+/));
+      if (inode !== undefined) sockets.push(`socket:[${inode}]`);
+    }
+  } catch {
+    // A kernel without IPv6 has no such table.
+  }
+  return sockets;
+}
+
+function listenersFromLsof(filter: string): Promise<readonly Listener[]> {
+  const args = ['-nP', filter, '-sTCP:LISTEN', '-Fpc'];
+  const env = { ...process.env, PATH: `${process.env['PATH'] ?? '/usr/bin'}:/usr/sbin` };
+  return new Promise((resolve) => {
+    execFile('lsof', args, { env, timeout: limits.checkTimeoutMs }, (_error, output) => {
+      const found = [...output.matchAll(/^p(\d+)\nc(.*)$/gm)];
+      resolve(found.map(([, pid, name = '']) => ({ pid: Number(pid), name })));
+    });
+  });
+}

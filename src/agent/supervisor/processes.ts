@@ -1,0 +1,236 @@
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '../../base/index.ts';
+import { pidsWithArgument, pidsWithEnvironment, processesOfPs } from './ps.ts';
+
+/** A process that lives. Its number is given to others after its end: only `start` tells which one is meant. */
+export type Process = {
+  readonly pid: number;
+  readonly parent: number;
+  readonly group: number;
+  /** The process that began its session; without /proc its group. */
+  readonly session: number;
+  /** When it started, as the system says it. */
+  readonly start: string;
+  /** Somebody has stopped it, as Ctrl-Z does. */
+  readonly isStopped: boolean;
+};
+
+/** Where it is not, there is `ps`. */
+export const hasProc = existsSync('/proc/self/stat');
+
+/** How long what got SIGKILL may take to be gone. Beyond: it hangs in the kernel, or is another user's. */
+const killedMs = 5000;
+
+export function processAt(pid: number): Process | null {
+  if (!hasProc) return pid > 0 ? (processesOfPs(pid)[0] ?? null) : null;
+  const stat = textAt(`/proc/${pid}/stat`);
+  // The second field is the name in parentheses, and may hold anything.
+  const [state = 'X', parent, group, session, ...rest] = stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ');
+  // What ended and was not collected by its parent yet.
+  if (state === 'Z' || state === 'X' || stat === '') return null;
+  const isStopped = state.toUpperCase() === 'T';
+  const start = rest[15] ?? '';
+  const ids = { pid, parent: Number(parent), group: Number(group), session: Number(session) };
+  return { ...ids, start, isStopped };
+}
+
+export const isAlive = ({ pid, start }: Pick<Process, 'pid' | 'start'>): boolean =>
+  processAt(pid)?.start === start;
+
+export function allProcesses(): readonly Process[] {
+  if (!hasProc) return processesOfPs();
+  return readdirSync('/proc').flatMap((name) => {
+    const found = /^[0-9]+$/.test(name) ? processAt(Number(name)) : null;
+    return found === null ? [] : [found];
+  });
+}
+
+/** For how long it has run, whatever was done to the clock since. */
+export function ageMs({ start }: Pick<Process, 'start'>): number {
+  // `ps` rounds the start down to a second. Never report more than the real age.
+  if (!hasProc) return Math.max(0, Date.now() - (Number(start) + 1) * 1000);
+  // In hundredths of a second since the machine started, on every system that Node knows.
+  return Number.parseFloat(textAt('/proc/uptime')) * 1000 - Number(start) * 10;
+}
+
+/** The one with `word` among its arguments. */
+export function processWith(word: string): Process | null {
+  if (!hasProc) {
+    const [pid] = pidsWithArgument(word);
+    return pid === undefined ? null : processAt(pid);
+  }
+  const isIt = ({ pid }: Process) => textAt(`/proc/${pid}/cmdline`).split('\0').includes(word);
+  return allProcesses().find(isIt) ?? null;
+}
+
+/**
+ * Returns the processes of a program: those with `mark` in their environment, those in the session of `leader` (which runs, or
+ * did a moment ago), those of `known` that still run, and the descendants of all these. Never includes this process.
+ */
+export function processesOf(
+  mark: string,
+  leader: Pick<Process, 'pid'> | null,
+  known: readonly Process[] = [],
+): readonly Process[] {
+  const all = allProcesses();
+  const own = new Set(hasProc ? [] : pidsWithEnvironment(mark));
+  const starts = new Map(known.map(({ pid, start }) => [pid, start]));
+  for (const { pid, session, start } of all) {
+    const isMember = session === leader?.pid || starts.get(pid) === start;
+    if (isMember || (hasProc && textAt(`/proc/${pid}/environ`).includes(mark))) own.add(pid);
+  }
+  own.delete(process.pid);
+  for (let count = -1; count !== own.size; ) {
+    count = own.size;
+    for (const { parent, pid } of all) if (own.has(parent) && pid !== process.pid) own.add(pid);
+  }
+  return all.filter(({ pid }) => own.has(pid));
+}
+
+/** Returns those of `processes` that have `text` in their environment. */
+export function withEnvironment(processes: readonly Process[], text: string): readonly Process[] {
+  if (hasProc) return processes.filter(({ pid }) => textAt(`/proc/${pid}/environ`).includes(text));
+  const pids = new Set(pidsWithEnvironment(text));
+  return processes.filter(({ pid }) => pids.has(pid));
+}
+
+/** Those that hold the abstract socket `name`, whatever they did to their environment. */
+export function holdersOf(name: string): readonly Process[] {
+  const line = textAt('/proc/net/unix')
+    .split('\n')
+    .find((one) => one.endsWith(` @${name}`));
+  if (line === undefined) return [];
+  const socket = `socket:[${line.split(/\s+/)[6]}]`;
+  const holds = ({ pid }: Process): boolean => {
+    try {
+      const folder = `/proc/${pid}/fd`;
+      return readdirSync(folder).some((fd) => linkAt(`${folder}/${fd}`) === socket);
+    } catch {
+      return false;
+    }
+  };
+  return allProcesses().filter((one) => one.pid !== process.pid && holds(one));
+}
+
+/** The shell around a program, and the signal that asks the program to exit. */
+export type MainStop = { readonly shell: Process; readonly signal: NodeJS.Signals };
+
+/** Returns the program's main process, the only child of the shell around it. */
+export const mainProcessIn = (shell: Process): Process | null =>
+  allProcesses().find(({ parent }) => parent === shell.pid) ?? null;
+
+/** Signals only the main process and waits up to `timeoutMs` for its exit. Returns its id, if it was signalled. */
+async function stopMain(
+  { shell, signal }: MainStop,
+  timeoutMs: number,
+  hurry?: AbortSignal,
+): Promise<number | undefined> {
+  const endMs = performance.now() + timeoutMs;
+  let main: Process | null = null;
+  for (let pauseMs = 2; isAlive(shell); pauseMs = Math.min(100, pauseMs * 1.5)) {
+    if (main === null) {
+      // A shell that was just started has no child yet.
+      main = mainProcessIn(shell);
+      if (main !== null) sendSignal(main.pid, signal);
+    }
+    if (performance.now() >= endMs || hurry?.aborted === true) break;
+    await sleep(pauseMs);
+  }
+  return main?.pid;
+}
+
+/**
+ * Ends the processes that `find` returns, until it returns none: `first` is asked to exit, then the others get SIGTERM, and all
+ * get SIGKILL after `graceMs` or when `hurry` aborts. Resolves with those that survive.
+ */
+async function endProcesses(
+  find: (known: readonly Process[]) => readonly Process[],
+  graceMs: number,
+  hurry?: AbortSignal,
+  first?: MainStop | null,
+): Promise<readonly Process[]> {
+  const began = performance.now();
+  let left = find([]);
+  if (graceMs > 0) {
+    // A stopped process handles no signal.
+    for (const { pid } of left) sendSignal(pid, 'SIGCONT');
+    let main: number | undefined;
+    if (first) {
+      // The main process may be a script that waits for a child without forwarding the signal.
+      const reservedMs = Math.min(limits.runRestMs, graceMs / 5);
+      main = await stopMain(first, graceMs - reservedMs, hurry);
+      left = find(left);
+    }
+    for (const { pid } of left) if (pid !== main) sendSignal(pid, 'SIGTERM');
+  }
+  let killedAt: number | null = null;
+  for (let pauseMs = 2; left.length > 0; pauseMs = Math.min(100, pauseMs * 1.5)) {
+    const now = performance.now();
+    if (killedAt === null && (now - began >= graceMs || hurry?.aborted === true)) {
+      killedAt = now;
+      pauseMs = 2;
+    }
+    if (killedAt !== null && now - killedAt > killedMs) return left;
+    if (killedAt !== null) for (const one of left) sendSignal(one.pid, 'SIGKILL');
+    await sleep(pauseMs);
+    left = find(left);
+  }
+  return [];
+}
+
+/**
+ * Ends a run's processes, and then whoever still holds `name`, which the program inherited: one that hides from everything
+ * else. Resolves with those that do not end.
+ */
+export async function endRun(
+  run: {
+    readonly leader: Process | null;
+    readonly mark: string;
+    readonly name: string;
+    readonly first?: MainStop | null;
+  },
+  graceMs: number,
+  hurry?: AbortSignal,
+): Promise<readonly Process[]> {
+  const { first, leader, mark, name } = run;
+  const find = (known: readonly Process[]) => processesOf(mark, leader, known);
+  const left = await endProcesses(find, graceMs, hurry, first);
+  const restMs = Math.min(graceMs, limits.runRestMs);
+  return left.length > 0 ? left : endProcesses(() => holdersOf(name), restMs, hurry);
+}
+
+/** To this very process, or to none. */
+export function signalTo(one: Pick<Process, 'pid' | 'start'>, signal: NodeJS.Signals): void {
+  if (isAlive(one)) sendSignal(one.pid, signal);
+}
+
+/** Signals a process that was just listed, or a group (negative id). Returns whether the signal was sent. */
+export function sendSignal(pid: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(pid, signal);
+  } catch {
+    // It has exited, or belongs to another user.
+    return false;
+  }
+}
+
+const linkAt = (path: string): string => {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return '';
+  }
+};
+
+/** Empty where it cannot be read: the process is gone, or another user's. */
+function textAt(path: string): string {
+  try {
+    // Node reads this encoding fastest.
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
+}

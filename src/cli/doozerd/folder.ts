@@ -1,0 +1,191 @@
+// `doozerd check` and `doozerd new-epoch`: a data folder without a node on it.
+import { bytesText, ClusterError, epochText, lineForShell } from '../../base/index.ts';
+import type { Answering, EpochPlan, FolderReport } from '../../server/daemon/index.ts';
+import { Complaint } from '../complaint.ts';
+import { heldLines } from '../held-keys.ts';
+import { showing } from '../progress.ts';
+import type { Terminal } from '../terminal.ts';
+import { tlsVariables, variable } from '../variables.ts';
+
+/** How `doozerd check` ends: the folder is sound; damaged, but a node can start on it; of no use. */
+export const checkStatus = { sound: 0, damaged: 1, unusable: 2 } as const;
+
+const usage =
+  'doozerd check [--json] DIR, doozerd new-epoch [--yes] [-backup STORE [-backup-key FILE]] DIR';
+
+const helpWords: ReadonlySet<string> = new Set(['-h', '-help', '--help']);
+
+export const folderCommands: ReadonlySet<string> = new Set(['check', 'new-epoch']);
+
+/** What may stand before or after the folder. */
+export const folderOptions: Readonly<Record<string, { name: string; text: string }>> = {
+  check: { name: '--json', text: 'print JSON' },
+  'new-epoch': { name: '--yes', text: 'do it' },
+};
+
+/** Resolves with the exit status. */
+export async function runFolderCommand(
+  [command = '', ...all]: readonly string[],
+  terminal: Terminal,
+): Promise<number> {
+  const { words, values } =
+    command === 'new-epoch' ? withoutValues(all) : { words: all, values: {} };
+  if (words.some((word) => helpWords.has(word))) {
+    await terminal.write(`usage: ${usage}\n"doozerd -h" says what they do.\n`);
+    return 0;
+  }
+  const option = folderOptions[command]?.name;
+  // One dash does as well, as everywhere.
+  const isOption = (word: string) => word === option || `-${word}` === option;
+  const isGiven = words.some(isOption);
+  const [folder, ...more] = words.filter((word) => !isOption(word));
+  if (folder === undefined || folder === '' || folder.startsWith('-') || more.length > 0) {
+    terminal.complain(`doozerd: usage: ${usage}`);
+    return checkStatus.unusable;
+  }
+  try {
+    if (command === 'check') return await check(folder, isGiven, terminal);
+    await begin(folder, isGiven, terminal, values);
+    return 0;
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    const what = error.code === 'ERR_LOCKED' ? `a node runs on "${folder}": ` : '';
+    terminal.complain(`doozerd: ${what}${error.message}`);
+    return checkStatus.unusable;
+  }
+}
+
+async function check(folder: string, isJson: boolean, terminal: Terminal): Promise<number> {
+  const { checkDataFolder } = await import('../../server/daemon/index.ts');
+  let bytes = 0;
+  const report = await showing(terminal, (show) =>
+    checkDataFolder(folder, (more) => {
+      bytes += more;
+      show(() => `${bytesText(bytes)} read`);
+    }),
+  );
+  await terminal.write(isJson ? `${JSON.stringify(report, null, 2)}\n` : textOf(report));
+  return checkStatus[report.verdict];
+}
+
+type Values = Readonly<Record<string, string>>;
+
+/** Takes out the options of `new-epoch` that have a value. */
+function withoutValues(all: readonly string[]): { words: string[]; values: Values } {
+  const words: string[] = [];
+  const values: Record<string, string> = {};
+  for (let at = 0; at < all.length; at++) {
+    const word = all[at] ?? '';
+    const [, name, value] = /^--?(backup|backup-key)(?:=(.*))?$/.exec(word) ?? [];
+    if (name === undefined) words.push(word);
+    else values[name] = value ?? all[++at] ?? '';
+  }
+  return { words, values };
+}
+
+async function begin(
+  folder: string,
+  isSure: boolean,
+  terminal: Terminal,
+  { backup: url, 'backup-key': keyFile }: Values,
+): Promise<void> {
+  if (url === undefined && keyFile !== undefined)
+    throw new Complaint('doozerd: -backup-key needs -backup', checkStatus.unusable);
+  const { newEpoch } = await import('../../server/daemon/index.ts');
+  const { env } = terminal;
+  const tls = tlsVariables(env);
+  const { plan, others } = await newEpoch(folder, {
+    isSure,
+    secret: variable(env, 'DOOZER_RWSECRET') ?? '',
+    tls: tls.caFile === undefined ? null : tls,
+    backup: url === undefined ? null : { url, keyFile: keyFile ?? null },
+  });
+  const store = url === undefined ? [] : ['-backup', url];
+  const key = keyFile === undefined ? [] : ['-backup-key', keyFile];
+  const command = lineForShell(['doozerd', 'new-epoch', '--yes', ...store, ...key, folder]);
+  const isRefused = others.some(({ answers }) => answers !== null);
+  const last = isSure
+    ? `this node is the cluster now: start it as before, and the others with empty folders and -a`
+    : `no epoch was begun; ${isRefused ? 'once those that answer are stopped, ' : ''}"${command}" does it, for good`;
+  await terminal.write(`${linesOf([...planLines(plan, others), ['', last]])}`);
+}
+
+type Line = readonly [kind: string, text: string];
+
+function planLines(plan: EpochPlan, others: readonly Answering[]): Line[] {
+  const { nodeId, clusterName, from, to } = plan;
+  const voters = `${plan.voters.length} at the end of the log: ${plan.voters.join(', ')}`;
+  return [
+    ['node', `${nodeId} of cluster "${clusterName}" (${from.clusterId}, epoch ${epochText(from)})`],
+    ['log', `through ${positionOf(logEndOf(plan))}, revision ${plan.revision}`],
+    ['voters', voters],
+    ['holds', holdsOf(plan)],
+    ...others.map(
+      ({ nodeId: id, address, answers }): Line => [
+        'other',
+        `${id} at ${address}: ${answers === null ? 'does not answer' : `ANSWERS: ${answers}`}`,
+      ],
+    ),
+    ['becomes', `epoch ${epochText(to)}, revision ${plan.revisionAfter}, one voter`],
+    ...heldLines(plan.heldSpaces).map((text): Line => ['keys', text]),
+  ];
+}
+
+function holdsOf({ holdsAll, suspect }: EpochPlan): string {
+  if (holdsAll) return 'all that was ever acknowledged: no majority was without this node';
+  return suspect === null
+    ? 'what stands above; what others acknowledged without this node is gone, and nobody knows how much'
+    : `what stands above; this node once held more, up to ${positionOf(suspect)}, and that is gone`;
+}
+
+const logEndOf = ({ lastIndex: index, lastTerm: term }: EpochPlan) => ({ index, term });
+
+const linesOf = (lines: readonly Line[]): string =>
+  lines.map(([kind, text]) => `${kind.padEnd(9)} ${text}\n`).join('');
+
+const verdicts = {
+  sound: 'sound',
+  damaged: 'damaged, and a node can start on it',
+  unusable: 'of no use to a node under this id',
+} as const;
+
+/** For people: a line for each thing, its kind first. */
+function textOf(report: FolderReport): string {
+  const { nodeId, clusterName, lineage, vows, last, rejoin } = report;
+  const lines: Line[] = [['folder', `${report.folder}: ${verdicts[report.verdict]}`]];
+  if (nodeId !== null) {
+    const cluster =
+      lineage === null ? 'not known yet' : `${lineage.clusterId}, epoch ${epochText(lineage)}`;
+    lines.push(['node', `${nodeId} of cluster "${clusterName}" (${cluster})`]);
+  }
+  if (vows !== null) {
+    const { term, votedFor, boot, suspect } = vows;
+    const doubt = suspect === null ? '' : `, suspect up to ${positionOf(suspect)}`;
+    lines.push(['vows', `term ${term}, vote ${votedFor ?? 'none'}, boot ${boot}${doubt}`]);
+  }
+  if (last !== null) lines.push(['log', `through ${positionOf(last)}`]);
+  for (const { path, bytes, from, to } of report.segments) {
+    const range =
+      from === null ? 'cannot be read' : `entries ${from.index + 1} to ${to?.index ?? '?'}`;
+    lines.push(['segment', `${path}, ${bytes} bytes, ${range}`]);
+  }
+  for (const snapshot of report.snapshots) {
+    const { path, bytes, vouched } = snapshot;
+    const whose = vouched ? 'confirmed by the log' : 'counts once the log was restarted from it';
+    lines.push(['snapshot', `${path}, ${bytes} bytes, ${positionOf(snapshot)}, ${whose}`]);
+  }
+  if (rejoin !== null) {
+    const { clusterName: name, addresses } = rejoin;
+    const to = `comes back to cluster "${name}" as ${rejoin.nodeId} through ${addresses.join(', ')}`;
+    lines.push(['rejoin', to]);
+  }
+  for (const path of [...report.aside, ...report.damagedCopies]) lines.push(['kept', path]);
+  for (const { file, offset, expected, found, means } of report.problems) {
+    lines.push(['problem', `${file} at byte ${offset}: expected ${expected}, found ${found}`]);
+    lines.push(['', means]);
+  }
+  return linesOf(lines);
+}
+
+const positionOf = ({ index, term }: { readonly index: number; readonly term: number }): string =>
+  `index ${index} of term ${term}`;

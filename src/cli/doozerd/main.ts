@@ -1,0 +1,164 @@
+import { closeSync } from 'node:fs';
+import { isatty } from 'node:tty';
+import { AssertionError, ClusterError, limits } from '../../base/index.ts';
+import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
+import { Complaint } from '../complaint.ts';
+import { ignoreDebugSignal } from '../debug-signal.ts';
+import { oneLine } from '../errors.ts';
+import { escaping } from '../escaping.ts';
+import { isOn, parseGoFlags } from '../go-flags.ts';
+import { nearest } from '../nearest.ts';
+import { hideSecrets, nameProcess } from '../process-name.ts';
+import { noSignals } from '../signals.ts';
+import { processTerminal, type Terminal } from '../terminal.ts';
+import { releaseVersion } from '../version.ts';
+import { folderCommands, runFolderCommand } from './folder.ts';
+import { doozerdFlags, doozerdUsage } from './help.ts';
+import { badFlag, daemonOptions } from './options.ts';
+import { runRestore } from './restore.ts';
+
+/** Runs `doozerd` with the words after its name until it is told to stop. */
+export async function runDoozerd(argv: readonly string[]): Promise<void> {
+  ignoreDebugSignal();
+  // First: a title renames the process, too.
+  hideSecrets();
+  nameProcess('doozerd');
+  const terminal = processTerminal(noSignals);
+  process.on('uncaughtException', (error) => {
+    terminal.complain(lastWords(error));
+    process.exit(1);
+  });
+  // The clock's timers keep no process alive, and a restore has moments with nothing else.
+  const alive = setInterval(() => {}, 60_000);
+  const status = await doozerd(argv, terminal, runDaemon);
+  clearInterval(alive);
+  process.exitCode = status;
+  // What failed may have left sockets and timers behind, and must not keep the process.
+  if (status !== 0) process.exit();
+}
+
+/** Reads the command line and, if it is in order, calls `run`; resolves with the exit status. */
+export async function doozerd(
+  argv: readonly string[],
+  raw: Terminal,
+  run: (options: DaemonOptions) => Promise<void>,
+): Promise<number> {
+  const terminal = escaping(raw);
+  try {
+    // Only ever started by a node.
+    if (argv[0] === 'copier') {
+      const { runCopier } = await import('../../server/daemon/index.ts');
+      runCopier();
+      return 0;
+    }
+    if (argv[0] === 'restore') return await runRestore(argv.slice(1), terminal);
+    if (folderCommands.has(argv[0] ?? '')) return await runFolderCommand(argv, terminal);
+    const flags = parseGoFlags(argv, doozerdFlags);
+    if (flags.kind === 'bad') throw badFlag(flags.reason);
+    if (isOn(flags, 'h')) {
+      terminal.complain(doozerdUsage().trimEnd());
+      return 0;
+    }
+    if (isOn(flags, 'v')) {
+      await terminal.write(`doozerd ${releaseVersion()}\n`);
+      return 0;
+    }
+    const [stray] = flags.rest;
+    if (stray !== undefined) {
+      const near = nearest(stray, [...folderCommands, 'restore']);
+      const hint = near === null ? '' : `: did you mean "doozerd ${near}"?`;
+      throw badFlag(`unexpected argument "${stray}"${hint}`);
+    }
+    await run(daemonOptions(flags, terminal.env, releaseVersion()));
+    return 0;
+  } catch (error) {
+    if (error instanceof Complaint) {
+      terminal.complain(error.message);
+      return error.status;
+    }
+    terminal.complain(lastWords(error));
+    return 1;
+  }
+}
+
+/** Starts the node and waits for its end: a signal, or a failure. */
+async function runDaemon(options: DaemonOptions): Promise<void> {
+  // Loaded here, so that help and mistakes are answered at once.
+  const { startDaemon } = await import('../../server/daemon/index.ts');
+  const signals = new Signals(options.tls !== null);
+  const logForm = process.stderr.isTTY ? 'pretty' : 'json';
+  const daemon = await startDaemon({ ...options, logForm });
+  signals.stopWith(daemon);
+  await daemon.done;
+}
+
+/**
+ * SIGTERM or SIGINT stops in order; the second one, and one before there is anything to stop, at once. SIGHUP has
+ * certificates read again; without any it stops a node whose terminal was closed, and no other.
+ */
+class Signals {
+  #daemon: Daemon | null = null;
+  #stopping = false;
+  /** Calls for more log, or for less again, that came before there was a node. */
+  #isMoreWanted = false;
+
+  constructor(hasCertificates: boolean) {
+    // Asked now: of a terminal that is gone nobody can say that it was one.
+    const terminals = [0, 1, 2].filter((fd) => isatty(fd));
+    // Node 20 aborts at its end when it cannot reset a terminal that is gone, and leaves out what was closed.
+    process.on('exit', () => {
+      for (const fd of terminals) if (!isatty(fd)) closeSync(fd);
+    });
+    process.on('SIGHUP', () => {
+      if (hasCertificates) this.#daemon?.reload();
+      // A terminal that closes may send it twice.
+      else if (terminals.length > 0 && !this.#stopping) this.#received(129);
+    });
+    process.on('SIGUSR2', () => {
+      this.#isMoreWanted = !this.#isMoreWanted;
+    });
+    for (const [name, number] of [
+      ['SIGTERM', 15],
+      ['SIGINT', 2],
+    ] as const) {
+      process.on(name, () => this.#received(128 + number));
+    }
+  }
+
+  stopWith(daemon: Daemon): void {
+    this.#daemon = daemon;
+    const usual = daemon.logLevel() === 'debug' ? 'info' : daemon.logLevel();
+    const change = (): void => {
+      daemon.setLogLevel(daemon.logLevel() === 'debug' ? usual : 'debug');
+    };
+    if (this.#isMoreWanted) change();
+    process.on('SIGUSR2', change);
+  }
+
+  #received(statusAtOnce: number): void {
+    if (this.#daemon === null || this.#stopping) process.exit(statusAtOnce);
+    this.#stopping = true;
+    const impatience = setTimeout(() => {
+      const words = `not stopped within ${limits.stopMs / 1000} s: ended at once, which is safe`;
+      process.stderr.write(`doozerd: ${words}\n`);
+      process.exit(1);
+    }, limits.stopMs);
+    impatience.unref();
+    this.#daemon.stop().catch((error: unknown) => {
+      process.stderr.write(`${lastWords(error)}\n`);
+      process.exit(1);
+    });
+  }
+}
+
+/** The line for an error that ends the process; with its stack if nobody foresaw it. */
+function lastWords(error: unknown): string {
+  if (error instanceof AssertionError) return oneLine(`doozerd: must hold: ${error.message}`);
+  if (!(error instanceof Error)) return oneLine(`doozerd: ${String(error)}`);
+  if (error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE')
+    return oneLine(`doozerd: ${error.message}; "ss -ltnp" shows by which process`);
+  // A system call fails for a port, a folder, a permission.
+  if (error instanceof ClusterError || 'syscall' in error)
+    return oneLine(`doozerd: ${error.message}`);
+  return `doozerd: ${error.stack ?? error.message}`;
+}

@@ -1,0 +1,97 @@
+// `doozerd restore`: a data folder made from a backup.
+import { ClusterError, lineForShell } from '../../base/index.ts';
+import { parseAddress } from '../../client/discovery/index.ts';
+import type { RestoredFolder } from '../../server/daemon/index.ts';
+import { progressTold, wantedAt } from '../backup/wanted.ts';
+import { Complaint } from '../complaint.ts';
+import { type Flag, kindsOf } from '../flag-table.ts';
+import { isOn, lastGiven, type ParsedFlags, parseSpreadFlags } from '../go-flags.ts';
+import { heldLines } from '../held-keys.ts';
+import type { Terminal } from '../terminal.ts';
+import { tlsVariables, variable } from '../variables.ts';
+import { doozerdDefaults } from './help.ts';
+
+export const restoreFlags: readonly Flag[] = [
+  { name: 'from', value: 'store', text: 'the backup: a folder, or s3://BUCKET/PREFIX' },
+  { name: 'c', value: 'name', text: 'the name of the cluster there, or its id' },
+  { name: 'at', value: 'when', text: 'a time, or a revision; without it the newest state' },
+  { name: 'replace', value: null, text: 'go on as that cluster, which is gone for good' },
+  { name: 'force', value: null, text: 'with -replace: even if it seems to live' },
+  { name: 'l', value: 'addr', text: 'where the node will listen' },
+  { name: 'backup-key', value: 'file', text: 'the key that encrypts the backup' },
+];
+
+const usage = 'doozerd restore DIR -from STORE -c NAME [-at TIME | -at REVISION] [-replace]';
+const wrong = (reason: string): Complaint => new Complaint(`doozerd: ${reason}; use: ${usage}`, 2);
+
+/** Resolves with the exit status. */
+export async function runRestore(words: readonly string[], terminal: Terminal): Promise<number> {
+  const { folder, flags } = read(words);
+  if (isOn(flags, 'h')) {
+    const lines = restoreFlags.map(({ name, value, text }) => {
+      return `  -${`${name} ${value ?? ''}`.padEnd(18)} ${text}\n`;
+    });
+    await terminal.write(`usage: ${usage}\n${lines.join('')}`);
+    return 0;
+  }
+  const [url, cluster] = [lastGiven(flags, 'from'), lastGiven(flags, 'c')];
+  if (!folder || !url || !cluster) throw wrong('a folder, -from and -c are needed');
+  const [replaces, isForced] = [isOn(flags, 'replace'), isOn(flags, 'force')];
+  // Who is in a hurry would start one more cluster of that name.
+  if (isForced && !replaces) throw wrong('-force needs -replace');
+  const tell = (line: string) => terminal.complain(`doozerd: ${line}`);
+  const wanted = wantedAt(lastGiven(flags, 'at'), tell, wrong);
+  const address = parseAddress(lastGiven(flags, 'l') ?? doozerdDefaults.l);
+  if (address === null) throw wrong(`-l "${lastGiven(flags, 'l')}": HOST or HOST:PORT is wanted`);
+  const { env } = terminal;
+  const tls = tlsVariables(env);
+  const { restoreInto } = await import('../../server/daemon/index.ts');
+  try {
+    const done = await restoreInto(folder, {
+      url,
+      keyFile: lastGiven(flags, 'backup-key'),
+      cluster,
+      wanted,
+      address,
+      replaces,
+      isForced,
+      secret: variable(env, 'DOOZER_RWSECRET') ?? '',
+      tls: tls.caFile === undefined ? null : tls,
+      progress: progressTold(tell),
+    });
+    if (done.clockWarning !== null) tell(`warning: ${done.clockWarning}`);
+    await terminal.write(textOf(folder, done, replaces));
+    return 0;
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    tell(error.message);
+    return 1;
+  }
+}
+
+/** The folder may stand before or after the options. */
+function read(words: readonly string[]): { folder: string | undefined; flags: ParsedFlags } {
+  const found = parseSpreadFlags(words, { ...kindsOf(restoreFlags), h: 'switch' });
+  if (found.kind === 'bad') throw wrong(found.reason);
+  const [folder, more] = found.rest;
+  if (more !== undefined) throw wrong(`unexpected argument "${more}"`);
+  return { folder, flags: found };
+}
+
+function textOf(folder: string, done: RestoredFolder, replaces: boolean): string {
+  const { clusterName, clusterId, epoch, revision, revisionAfter, files, wallMs, damage } = done;
+  const data = lineForShell(['-data', folder]);
+  const start = lineForShell(['doozerd', '-c', clusterName, '-data', folder]);
+  const lines = [
+    `restored  cluster "${clusterName}" as of ${new Date(wallMs).toISOString()}, revision ${revision}, ${files} files`,
+    ...damage.map((what) => `damaged   ${what}; gone around`),
+    replaces
+      ? `becomes   epoch ${epoch} of that cluster, from revision ${revisionAfter} on`
+      : `becomes   a cluster of its own, ${clusterId}, from revision ${revisionAfter} on`,
+    ...heldLines(done.heldSpaces).map((text) => `keys      ${text}`),
+    replaces
+      ? `next      start it as before with ${data}, and the others with empty folders and -a`
+      : `next      ${start} -l 127.0.0.1:PORT`,
+  ];
+  return lines.map((line) => `${line}\n`).join('');
+}

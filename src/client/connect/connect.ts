@@ -1,0 +1,177 @@
+import { randomBytes } from 'node:crypto';
+import { ClusterError, prng } from '../../base/index.ts';
+import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
+import { clientTls } from '../../io/tls/index.ts';
+import { locate, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
+import { aTime, Client, type ClientOptions } from '../index.ts';
+import { processClock } from './clock.ts';
+import { webSocketDial } from './dial.ts';
+import {
+  type ConnectOptions,
+  captureConnectOptions,
+  captureTlsFiles,
+  checkedTlsTexts,
+  checkSecondArgument,
+} from './options.ts';
+
+/** How long `connect` looks for a node, unless told. */
+const openTimeoutMs = 5000;
+
+/** The client's own options, and how its connections are encrypted. */
+type Resolved = {
+  readonly client: ClientOptions;
+  readonly tls: (() => TlsTexts) | null;
+};
+
+/**
+ * Finds a node of a cluster and resolves with a client of it, over real sockets. The process stays alive until
+ * the client is closed.
+ *
+ * @throws ERR_UNREACHABLE when no node answers in time, or the boot cluster does not know the name;
+ *   ERR_ACCESS_DENIED, ERR_WRONG_CLUSTER; ERR_BAD_ARGUMENT when a file for TLS cannot be used. A URI or an address that is
+ *   none is a `TypeError`.
+ *
+ * @example
+ * const client = await connect('doozer:?ca=10.0.0.1:8046&ca=10.0.0.2:8046');
+ * await client.set('/motd', 'hello');
+ * await client.close();
+ */
+export function connect(where: string | ConnectOptions): Promise<Client>;
+export async function connect(where: string | ConnectOptions, extra?: unknown): Promise<Client> {
+  checkSecondArgument(extra);
+  const given = typeof where === 'string' ? { uri: where } : where;
+  if (typeof given !== 'object' || given === null) {
+    throw new TypeError(`connect() takes a URI or options, not ${String(given)}`);
+  }
+  const options = captureConnectOptions(given);
+  const { openTimeoutMs: timeoutMs = openTimeoutMs, signal } = options;
+  const endMs = performance.now() + aTime(timeoutMs, 'openTimeoutMs');
+  const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
+  const { client: wanted, tls } = await resolved(options, leftMs);
+  const client = openClient(wanted, tls);
+  try {
+    await client.open({ timeoutMs: leftMs(), ...(signal && { signal }) });
+    return client;
+  } catch (error) {
+    await client.close();
+    throw error;
+  }
+}
+
+/** The client's own options, with addresses, name and secret as the URI and the boot cluster say. */
+async function resolved(options: ConnectOptions, leftMs: () => number): Promise<Resolved> {
+  const {
+    addresses: given = [],
+    bootUri,
+    openTimeoutMs: _,
+    prefer: near = [],
+    signal,
+    tls: tlsOption,
+    uri: text,
+    ...rest
+  } = options;
+  const addresses = addressesOf(given);
+  const prefer = addressesOf(near);
+  if (text === undefined) {
+    if (addresses.length === 0) throw new TypeError('A client needs an address: "addresses" is []');
+    return { client: { ...rest, addresses, prefer }, tls: tlsOf(tlsOption ?? false, {}) };
+  }
+  const uri = uriOf(text);
+  const ofBoot = bootUri === undefined || uri.clusterName === null ? null : uriOf(bootUri);
+  const bootFiles = ofBoot?.tls ?? null;
+  if (uri.tls === null && bootFiles === null && tlsOption !== undefined && tlsOption !== false) {
+    throw new TypeError('Invalid uri: with TLS it must begin with "doozers:?"');
+  }
+  if (uri.tls !== null && tlsOption === false) {
+    throw new TypeError('Invalid uri: without TLS it must begin with "doozer:?"');
+  }
+  const tls = uri.tls === null ? null : tlsOf(tlsOption ?? true, uri.tls);
+  const told = { ...rest, prefer: [...prefer, ...uri.prefer] };
+  const withSecret = uri.secret === null ? told : { secret: uri.secret, ...told };
+  if (uri.clusterName === null || bootUri === undefined) {
+    if (uri.addresses.length + addresses.length === 0) {
+      throw new TypeError('Invalid uri: "cn" without "ca" needs a boot cluster to be looked up in');
+    }
+    return { client: { ...withSecret, addresses: [...addresses, ...uri.addresses] }, tls };
+  }
+  const { clusterName } = uri;
+  const bounds = signal && { signal };
+  const ofBootCluster = (error: unknown): never => {
+    if (error instanceof ClusterError && !(error instanceof NotAnnouncedError)) {
+      error.message += `; that is the boot cluster, in which "${clusterName}" is looked up`;
+    }
+    throw error;
+  };
+  // What the boot cluster's own URI names is nearer: files, and the secret.
+  const tlsOfBoot = typeof tlsOption === 'object' ? { ...tlsOption, ...bootFiles } : tlsOption;
+  const boot = await connect({
+    ...rest,
+    // Whatever the cluster is called that is looked for, the boot cluster is called otherwise.
+    clusterName: null,
+    lineage: null,
+    uri: bootUri,
+    openTimeoutMs: leftMs(),
+    ...bounds,
+    ...(bootFiles !== null && tlsOfBoot !== undefined && { tls: tlsOfBoot }),
+    ...(ofBoot?.secret && { secret: ofBoot.secret }),
+  }).catch(ofBootCluster);
+  try {
+    const within = { ...bounds, timeoutMs: leftMs() };
+    const located = await locate(boot, clusterName, within).catch(ofBootCluster);
+    return { client: { clusterName, ...withSecret, addresses: located }, tls };
+  } finally {
+    await boot.close();
+  }
+}
+
+/** What the option says, with the files of the URI where it names none. */
+function tlsOf(
+  option: NonNullable<ConnectOptions['tls']>,
+  ofUri: TlsFiles,
+): (() => TlsTexts) | null {
+  if (option === false) return null;
+  if (!['boolean', 'object', 'function'].includes(typeof option)) {
+    throw new TypeError(`"tls" is true, false, files or a function, not ${String(option)}`);
+  }
+  if (typeof option === 'function') return checkedTlsTexts(option);
+  return clientTls(option === true ? ofUri : captureTlsFiles(option, ofUri));
+}
+
+function addressesOf(given: readonly string[]): string[] {
+  if (!Array.isArray(given)) {
+    throw new TypeError(`The addresses must be a list, not ${JSON.stringify(given)}`);
+  }
+  return given.map((text: unknown) => {
+    const address = typeof text === 'string' ? parseAddress(text) : null;
+    if (address !== null) return address;
+    throw new TypeError(`${JSON.stringify(text)} is no address: use HOST or HOST:PORT`);
+  });
+}
+
+function uriOf(text: string) {
+  if (typeof text !== 'string') throw new TypeError(`A URI must be a text, not ${typeof text}`);
+  const uri = parseUri(text);
+  if (uri.kind === 'invalid') throw new TypeError(`Invalid uri: ${uri.reason}`);
+  return uri;
+}
+
+/** What the program is called, for those who look who is connected: its script with the folder, as many are an index.js. */
+const programOf = ([, script = '']: readonly string[]): string =>
+  script.split(/[\\/]/).slice(-2).join('/') || 'doozer';
+
+/**
+ * A client over real sockets. It keeps the process alive until it is closed: its timers do not, and between two
+ * connections there is no socket that would.
+ */
+function openClient(options: ClientOptions, tls: Resolved['tls']): Client {
+  const parts = {
+    dial: webSocketDial(tls),
+    clock: processClock,
+    prng: prng(randomBytes(4).readUInt32LE()),
+    closed: () => clearInterval(anchor),
+    warn: (text: string) => process.emitWarning(text, 'DoozerWarning'),
+  };
+  const client = new Client(parts, { client: programOf(process.argv), ...options });
+  const anchor = setInterval(() => undefined, 2 ** 30);
+  return client;
+}

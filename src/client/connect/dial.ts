@@ -1,0 +1,100 @@
+import type { Duplex } from 'node:stream';
+import WebSocket from 'ws';
+import { ClusterError, limits, observeProgress } from '../../base/index.ts';
+import type { Dial, Socket, TlsTexts } from '../../io/interfaces/index.ts';
+import {
+  connectionOptions,
+  handshakeReason,
+  networkReasons,
+  systemReason,
+} from '../../io/tls/index.ts';
+
+/** Where nodes take clients that speak our own protocol. */
+const clientPath = '/client';
+/** How long the closing handshake may take. A stopped node never answers it. */
+const closeMs = 250;
+
+/** Real sockets; with TLS when `tls` says how, asked for each connection. */
+export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
+  connect: (address, timeoutMs) =>
+    new Promise<Socket>((opened, failed) => {
+      const socket = new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${clientPath}`, {
+        ...connectionOptions(tls?.() ?? null),
+        // Both ends must refuse it, or every message passes through zlib.
+        perMessageDeflate: false,
+        maxPayload: limits.frameBytesMax,
+        handshakeTimeout: Math.max(1, Math.ceil(timeoutMs)),
+        followRedirects: false,
+      });
+      socket.binaryType = 'nodebuffer';
+      socket.on('error', failed);
+      // Its status line explains: TLS is wanted, or a certificate.
+      socket.once('unexpected-response', (_request, { statusCode, statusMessage }) => {
+        failed(new Error(statusMessage || `it answers with HTTP status ${statusCode}`));
+        socket.terminate();
+      });
+      socket.once('upgrade', (response) => {
+        socket.once('open', () => {
+          socket.off('error', failed);
+          opened(socketOver(socket, response.socket));
+        });
+      });
+    }).catch((error: Error) => {
+      // Thrown, too, for an address that a node gave and no URL can hold, and for certificates that are none.
+      throw unreachable(address, error);
+    }),
+});
+
+function unreachable(address: string, error: NodeJS.ErrnoException): ClusterError {
+  const noAnswer = error.message.includes('timed out') ? 'no answer' : null;
+  const reason =
+    handshakeReason(error) ?? noAnswer ?? networkReasons[error.code ?? ''] ?? systemReason(error);
+  return new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason || 'failed'}`, {
+    cause: error,
+  });
+}
+
+function socketOver(socket: WebSocket, stream: Duplex): Socket {
+  let reason: string | null = null;
+  let closed: ((reason: string) => void) | null = null;
+  let over = false;
+  // A node may speak before anybody listens: the first frame can come with the handshake's answer.
+  let early: Buffer[] | null = [];
+  let listener: ((bytes: Uint8Array) => void) | null = null;
+  socket.on('message', (data: Buffer) => {
+    if (listener === null) early?.push(data);
+    else listener(data);
+  });
+  let progressed: (() => void) | null = null;
+  observeProgress(socket, stream, { now: () => performance.now(), progress: () => progressed?.() });
+  socket.on('error', (error) => {
+    reason = error.message;
+  });
+  socket.on('close', (code, text) => {
+    over = true;
+    closed?.(reason ?? (text.length > 0 ? text.toString('utf8') : `closed with code ${code}`));
+  });
+  return {
+    send: (bytes) => {
+      // A frame for a connection that is going is dropped: `onClose` tells.
+      if (socket.readyState === WebSocket.OPEN) socket.send(bytes, { binary: true });
+    },
+    onMessage: (handler) => {
+      listener = handler;
+      for (const data of early ?? []) handler(data);
+      early = null;
+    },
+    onProgress: (handler) => {
+      progressed = handler;
+    },
+    onClose: (handler) => {
+      closed = handler;
+      if (over) handler(reason ?? 'closed');
+    },
+    close: () => {
+      socket.close(1000);
+      const timer = setTimeout(() => socket.terminate(), closeMs);
+      socket.once('close', () => clearTimeout(timer));
+    },
+  };
+}

@@ -1,0 +1,90 @@
+import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
+import {
+  type ClientOptions,
+  captureOptions,
+  checkOptionNames,
+  type OptionRules,
+} from '../index.ts';
+
+/** Where a cluster is: a URI, or its parts. */
+export type ConnectOptions = Omit<ClientOptions, 'addresses'> & {
+  /** `doozer:?ca=HOST:PORT&cn=NAME&sk=SECRET`; `doozers:?...` with TLS. */
+  readonly uri?: string;
+  /** host:port of nodes, beside those of the URI. */
+  readonly addresses?: readonly string[];
+  /** A cluster in which the `cn` of the URI is looked up. Without it `cn` has no meaning, as ever. */
+  readonly bootUri?: string;
+  /**
+   * TLS, with the public CAs (`true`), with files, or with the texts that a function returns for each connection. Files beat those of the
+   * URI. With a URI it must begin with `doozers:`; with addresses alone this is what turns TLS on.
+   */
+  readonly tls?: boolean | TlsFiles | (() => TlsTexts);
+  /** How long to look for a node before giving up. Default 5,000 ms. */
+  readonly openTimeoutMs?: number;
+  /** Stops looking. Without meaning once the client is there. */
+  readonly signal?: AbortSignal;
+};
+
+const names = [
+  'uri',
+  'addresses',
+  'bootUri',
+  'prefer',
+  'onlyThese',
+  'clusterName',
+  'lineage',
+  'secret',
+  'tls',
+  'client',
+  'signal',
+  'openTimeoutMs',
+  'requestTimeoutMs',
+  'connectTimeoutMs',
+  'sessionLengthMs',
+] as const;
+
+const fileRules = { names: ['caFile', 'certFile', 'keyFile'] } as const satisfies OptionRules;
+
+/** Validates and copies the options of `connect`. @throws TypeError. */
+export function captureConnectOptions(given: ConnectOptions): ConnectOptions {
+  const { addresses, uri } = given;
+  // An application's own settings often have such names. Without any address, they explain what is missing.
+  const hasAddress = uri !== undefined || addresses !== undefined;
+  const unrelated = ['timeoutMs', 'secrets', 'clients', ...(hasAddress ? ['url', 'address'] : [])];
+  // The URI turns TLS on as well, and `tls: false` must not hide a request for it.
+  const tls = given.tls || (typeof uri === 'string' && uri.startsWith('doozers:')) || undefined;
+  checkOptionNames({ ...given, uri, addresses, tls }, { names, unrelated });
+  const options = captureOptions(given, { names, unrelated: Object.keys(given) });
+  return { ...options, ...(options.lineage && { lineage: { ...options.lineage } }) };
+}
+
+/** Rejects `connect(uri, options)`, which would drop the options. `uris.map(connect)` passes a harmless index. */
+export function checkSecondArgument(extra: unknown): void {
+  if (typeof extra !== 'object' || extra === null) return;
+  const options = Object.entries(captureConnectOptions(extra));
+  const [name] = options.find(([, value]) => value !== false && value !== null) ?? [];
+  if (name === undefined) return;
+  throw new TypeError(
+    `connect() takes one argument, so "${name}" would be ignored; use connect({ uri, ${name} })`,
+  );
+}
+
+/** Returns the files of the `tls` option, with those of the URI where it names none. @throws TypeError. */
+export function captureTlsFiles(option: TlsFiles, ofUri: TlsFiles): TlsFiles {
+  return captureOptions({ ...ofUri, ...option }, fileRules);
+}
+
+/** Checks each result of the `tls` function: with a misspelled `ca`, the public CAs would be trusted instead. */
+export function checkedTlsTexts(texts: () => TlsTexts): () => TlsTexts {
+  return () => {
+    const result = texts();
+    const misplaced = fileRules.names.find(
+      (name) => name in (result ?? {}) && !(name.replace('File', '') in result),
+    );
+    if (misplaced === undefined) return result;
+    const expected = misplaced.replace('File', '');
+    throw new TypeError(
+      `the "tls" function returned "${misplaced}"; return the PEM text as "${expected}"`,
+    );
+  };
+}

@@ -1,0 +1,60 @@
+import { limits } from '../../base/index.ts';
+
+/** A condition that needs an operator's attention. It stays active until the condition ends. */
+export type Alarm = {
+  /** A stable, hyphenated identifier for metrics and scripts, such as `disk-full`. */
+  readonly name: string;
+  /** Describes the problem, including the relevant values. */
+  readonly cause: string;
+  /**
+   * The suggested fix. Commands are in backquotes, and `doozer status` prints each on a separate
+   * line for copying.
+   */
+  readonly next: string;
+};
+
+/** Called when an alarm is raised, changes its cause, or is cleared. */
+export type AlarmListener = (alarm: Alarm, state: 'raised' | 'cleared') => void;
+
+/**
+ * The active alarms of one node, as shown by status, metrics, the log and the web view. The
+ * component that detects a problem raises and clears its alarm.
+ *
+ * There is at most one alarm per name. Beyond `limits.alarmsMax` names, new alarms are only passed
+ * to the listener.
+ */
+export class Alarms {
+  readonly #listener: AlarmListener;
+  readonly #standing = new Map<string, Alarm>();
+
+  constructor(listener: AlarmListener = () => undefined) {
+    this.#listener = listener;
+  }
+
+  get standing(): readonly Alarm[] {
+    return [...this.#standing.values()];
+  }
+
+  /** Does nothing if the alarm is already active with the same cause. */
+  raise(alarm: Alarm): void {
+    if (this.#standing.get(alarm.name)?.cause === alarm.cause) return;
+    if (this.#standing.has(alarm.name) || this.#standing.size < limits.alarmsMax) {
+      this.#standing.set(alarm.name, alarm);
+    }
+    this.#listener(alarm, 'raised');
+  }
+
+  clear(name: string): void {
+    const alarm = this.#standing.get(name);
+    if (alarm === undefined) return;
+    this.#standing.delete(name);
+    this.#listener(alarm, 'cleared');
+  }
+
+  /** Raises `alarms` and clears the other alarms named in `kinds`. */
+  settle(kinds: Iterable<string>, alarms: readonly Alarm[]): void {
+    const names = new Set(alarms.map(({ name }) => name));
+    for (const kind of kinds) if (!names.has(kind)) this.clear(kind);
+    for (const alarm of alarms) this.raise(alarm);
+  }
+}

@@ -1,0 +1,260 @@
+import { limits, lineForShell, majority } from '../../base/index.ts';
+import type { Alarm } from './alarms.ts';
+
+/**
+ * A member as seen by the leader or, if there is no leader, by a client that queried every node.
+ */
+export type JudgedMember = {
+  readonly id: string;
+  readonly address: string;
+  /** A `parked` spare becomes a voter again only if a slot names it. */
+  readonly part: 'voter' | 'spare' | 'parked';
+  /** Time since the last contact, or `null` if there has been none. */
+  readonly silentMs: number | null;
+  /** How long the member has been missing committed entries, or `null` if unknown. */
+  readonly behindMs: number | null;
+  /** The replication mode. */
+  readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
+  /** Why the member is unreachable, if known. */
+  readonly trouble?: string | null;
+};
+
+/** The input to the health evaluation. A leader's health report has this shape. */
+export type ClusterView = {
+  readonly clusterName: string;
+  /** `null` if there is no leader. */
+  readonly leaderAddress: string | null;
+  readonly members: readonly JudgedMember[];
+  /** Slots that no voter occupies. */
+  readonly emptySlots: readonly string[];
+  /** How long the leader has had an uncommitted entry, or `null` if unknown. */
+  readonly uncommittedMs: number | null;
+  /** The leader's active alarms. */
+  readonly alarms: readonly Alarm[];
+  /** The cluster's backup store. */
+  readonly backup?: { readonly store: string; readonly keyFingerprint: string | null } | null;
+};
+
+export type Judged = Alarm & {
+  /** How long the condition has lasted, or `null` if unknown. */
+  readonly forMs: number | null;
+};
+
+export type Judgement = {
+  /** Whether the cluster currently accepts writes. */
+  readonly writes: boolean;
+  /** How many more voters can fail, in the worst case, before writes stop. */
+  readonly failureTolerance: number;
+  /** Cluster-wide alarms, most severe first. */
+  readonly alarms: readonly Judged[];
+};
+
+/** The names of the alarms that the evaluation can return. */
+export const judgedNames = [
+  'no-leader',
+  'no-commit',
+  'voter-silent',
+  'voter-behind',
+  'slot-empty',
+  'few-voters',
+] as const;
+
+/** The number of voters needed to tolerate one failure. */
+const votersWanted = 3;
+
+/**
+ * Evaluates the health of a cluster. Status, alarms, metrics and the web view all use this pure
+ * function.
+ */
+export function judge(view: ClusterView): Judgement {
+  // In a superseded cluster, a missing member may be healthy and belong to the successor.
+  if (view.alarms.some(({ name }) => name === 'superseded')) {
+    return { writes: false, failureTolerance: 0, alarms: [] };
+  }
+  const voters = view.members.filter(({ part }) => part === 'voter');
+  const needed = majority(voters.length);
+  const there = voters.filter((voter) => isHeard(voter) && !isBehind(voter));
+  const commits = view.leaderAddress !== null && (view.uncommittedMs ?? 0) < limits.uncommittedMs;
+  const has = (wanted: string): boolean => view.alarms.some(({ name }) => name === wanted);
+  const writes = commits && !has('disk-full') && !has('memory-full');
+  if (!commits) {
+    return { writes, failureTolerance: 0, alarms: [blocked(view, voters, needed)] };
+  }
+  return {
+    writes,
+    // At the memory quota the cluster still commits, and tolerates failures as before.
+    failureTolerance: has('disk-full') ? 0 : Math.max(0, there.length - needed),
+    alarms: [
+      ...silentVoters(view, voters),
+      ...laggingVoters(voters),
+      ...emptySlots(view, voters.length),
+      ...fewVoters(view, voters.length),
+    ],
+  };
+}
+
+/** Returns the ids of the voters that the alarm `name` reports as unresponsive or lagging. */
+export function votersNamedBy(name: string, { members }: ClusterView): readonly string[] {
+  const isNamed = (voter: JudgedMember): boolean => {
+    if (name === 'voter-silent') return isSilent(voter);
+    if (name === 'voter-behind') return isHeard(voter) && isBehind(voter);
+    return (name === 'no-leader' || name === 'no-commit') && (!isHeard(voter) || isBehind(voter));
+  };
+  return members.filter((member) => member.part === 'voter' && isNamed(member)).map(({ id }) => id);
+}
+
+const isSilent = ({ silentMs }: JudgedMember): boolean => (silentMs ?? 0) >= limits.memberQuietMs;
+
+const isHeard = ({ silentMs }: JudgedMember): boolean =>
+  silentMs !== null && silentMs < limits.memberThereMs;
+
+const isBehind = ({ behindMs }: JudgedMember): boolean =>
+  behindMs !== null && behindMs >= limits.memberQuietMs;
+
+const named = (members: readonly JudgedMember[]): string =>
+  members.map(({ id, address }) => `${id} at ${address}`).join(', ');
+
+/** Lists members, each with the reason why it is unreachable, if known. */
+const missed = (members: readonly JudgedMember[]): string =>
+  members.map((one) => `${named([one])}${one.trouble ? ` (${one.trouble})` : ''}`).join(', ');
+
+/**
+ * Returns advice for recovering an unresponsive node. It suggests "restart" because "start" does
+ * not affect a hung process, and points to the log of a node that cannot run.
+ */
+export const bringBack = (addresses: string): string =>
+  `at ${addresses}: \`systemctl restart doozerd\`; if that does not help, check its log: \`journalctl -u doozerd -n 20\``;
+
+const addressesOf = (members: readonly JudgedMember[]): string =>
+  members.map(({ address }) => address).join(', ');
+
+const isAre = (count: number): string => (count === 1 ? 'is' : 'are');
+
+/**
+ * Returns the alarm for a cluster that cannot commit. New members cannot be added in this state, so
+ * existing ones must be recovered.
+ */
+function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: number): Judged {
+  if (voters.length === 0) {
+    return {
+      name: 'no-leader',
+      cause: 'these nodes are in no cluster yet',
+      next: "check each node's log to see what it is waiting for: `journalctl -u doozerd -n 20`",
+      forMs: null,
+    };
+  }
+  const missing = voters.filter((voter) => !isHeard(voter));
+  const behind = voters.filter((voter) => isHeard(voter) && isBehind(voter));
+  const count = voters.length - missing.length - behind.length;
+  const cause = [
+    `${count} of ${voters.length} voters ${count === 1 ? 'keeps' : 'keep'} up, ${needed} ${isAre(needed)} needed`,
+    ...(missing.length === 0 ? [] : [`missing: ${missed(missing)}`]),
+    ...(behind.length === 0 ? [] : [`behind: ${named(behind)}`]),
+  ].join('; ');
+  const next = [
+    ...(missing.length === 0 ? [] : [bringBack(addressesOf(missing))]),
+    ...(behind.length === 0 ? [] : [`at ${addressesOf(behind)}: \`systemctl restart doozerd\``]),
+  ].join('; ');
+  if (view.leaderAddress !== null) {
+    return {
+      name: 'no-commit',
+      cause: `what is written is not committed: ${cause}`,
+      next: next || 'wait, or check which disk is slow: `doozer status`',
+      forMs: view.uncommittedMs,
+    };
+  }
+  // Voters that change address notify only current members, so the responding spares may have been
+  // removed.
+  const spares = view.members.filter((member) => member.part !== 'voter' && isHeard(member));
+  const moved =
+    missing.length === voters.length && spares.length > 0
+      ? `if the voters have moved, restart ${addressesOf(spares)} with the new address of one: \`-a HOST:PORT\`; otherwise `
+      : '';
+  return {
+    name: 'no-leader',
+    cause: `nobody leads: ${cause}`,
+    next:
+      count < needed
+        ? `${moved}${next}; if their data directories are permanently lost, see docs/troubleshooting.md, "Loss of the quorum"`
+        : 'an election takes about a second; check again: `doozer status`',
+    forMs: null,
+  };
+}
+
+function silentVoters(view: ClusterView, voters: readonly JudgedMember[]): readonly Judged[] {
+  const silent = voters.filter(isSilent);
+  if (silent.length === 0) return [];
+  return [
+    {
+      name: 'voter-silent',
+      cause: `voter ${missed(silent)} ${isAre(silent.length)} silent`,
+      next: `${bringBack(addressesOf(silent))}; if a machine is permanently lost, ${newNode(view)}`,
+      forMs: Math.max(...silent.map(({ silentMs }) => silentMs ?? 0)),
+    },
+  ];
+}
+
+function laggingVoters(voters: readonly JudgedMember[]): readonly Judged[] {
+  const behind = voters.filter((voter) => isHeard(voter) && isBehind(voter));
+  if (behind.length === 0) return [];
+  const isFed = behind.every(({ flow }) => flow === 'snapshot');
+  const why = isFed
+    ? 'a snapshot is being sent'
+    : 'a disk or the network is slow, or replication has stalled';
+  return [
+    {
+      name: 'voter-behind',
+      cause: `voter ${named(behind)} ${isAre(behind.length)} there and ${behind.length === 1 ? 'lacks' : 'lack'} what is committed: ${why}`,
+      next: isFed
+        ? 'wait; if the transfer does not finish, check the network'
+        : `wait if the lag is shrinking; otherwise, at ${addressesOf(behind)}: \`systemctl restart doozerd\``,
+      forMs: Math.max(...behind.map(({ behindMs }) => behindMs ?? 0)),
+    },
+  ];
+}
+
+function emptySlots(view: ClusterView, voters: number): readonly Judged[] {
+  const { emptySlots: empty, members } = view;
+  const [slot] = empty;
+  if (slot === undefined) return [];
+  const spares = members.filter((member) => member.part === 'spare' && isHeard(member));
+  const parked = members.find(({ part }) => part === 'parked');
+  const take = parked === undefined ? newNode(view) : `\`doozer promote ${parked.address}\``;
+  return [
+    {
+      name: 'slot-empty',
+      cause: `slot ${empty.join(', ')} ${isAre(empty.length)} empty: ${voters} vote, ${voters + empty.length} are wanted`,
+      next:
+        spares.length < empty.length
+          ? `${take}; or, to run with fewer voters: \`doozer del /ctl/cal/${slot} -1\``
+          : 'wait: a spare takes an empty slot once it has received the log',
+      forMs: null,
+    },
+  ];
+}
+
+/** Warns if the cluster cannot tolerate a failure. A single node is assumed to be intentional. */
+function fewVoters(view: ClusterView, voters: number): readonly Judged[] {
+  const { members, emptySlots: empty } = view;
+  if (voters >= votersWanted || members.length < 2 || empty.length > 0) return [];
+  const wanted = votersWanted - voters;
+  const spares = members.filter((member) => member.part !== 'voter' && isHeard(member));
+  const promote = spares.slice(0, wanted).map(({ address }) => `\`doozer promote ${address}\``);
+  const start = `${newNode(view)}, and then \`doozer promote HOST:8046\``;
+  return [
+    {
+      name: 'few-voters',
+      cause: `${voters} of ${members.length} members ${voters === 1 ? 'votes' : 'vote'}: writes stop if ${voters === 1 ? 'it' : 'either'} fails`,
+      next: [...promote, ...(promote.length < wanted ? [start] : [])].join('; '),
+      forMs: null,
+    },
+  ];
+}
+
+function newNode({ backup, clusterName, leaderAddress }: ClusterView): string {
+  const store = backup?.store ? ['-backup', backup.store] : [];
+  const key = store.length > 0 && backup?.keyFingerprint ? ['-backup-key', 'FILE'] : [];
+  const at = ['-l', 'HOST:8046', '-a', leaderAddress ?? 'HOST:8046'];
+  const command = lineForShell(['doozerd', '-c', clusterName, ...at, ...store, ...key]);
+  return `on a new machine with the same secrets and TLS options: \`${command}\``;
+}

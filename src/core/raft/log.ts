@@ -1,0 +1,228 @@
+// The in-memory Raft log. `output.ts` tracks how much of it is durable.
+import type { ClusterTime, LogIndex, Term } from '../../base/index.ts';
+import { assert, logIndex, must, nextIndex } from '../../base/index.ts';
+import { PackedEntries } from './packed-entries.ts';
+import type { Entry, EntryPayload, Position } from './types.ts';
+
+/** The position just before the first entry. It is covered by a snapshot, or its index is 0. */
+export type LogBase = Position & { readonly time: ClusterTime };
+
+/** Accounted size of an entry's index, term, time and framing. */
+const entryOverheadBytes = 32;
+/** A generous estimate (twice an id and its address), because memberships are not measured. */
+const memberBytes = 128;
+
+/**
+ * Returns the size of an entry as counted by the limits on appends, windows and uncommitted
+ * entries.
+ */
+export function entryBytes(payload: EntryPayload): number {
+  switch (payload.kind) {
+    case 'noop':
+      return entryOverheadBytes;
+    case 'command':
+      return commandBytes(payload.bytes);
+    case 'membership':
+      return entryOverheadBytes + memberBytes * payload.membership.addresses.size;
+  }
+}
+
+export const commandBytes = (bytes: Uint8Array): number => entryOverheadBytes + bytes.length;
+
+/**
+ * Consecutive entries starting at `base.index + 1`. Older entries are packed and newer ones are
+ * kept as objects. Append and lookup are O(1). Packing and compaction are amortised O(1), because
+ * unused slots are released once they make up half of the array.
+ */
+export class Log {
+  readonly #packedCount: number;
+  #base: LogBase;
+  /** The first chunk may start at or before the base. */
+  #packed: PackedEntries[] = [];
+  #entries: Entry[] = [];
+  /** Slot and index of the first unpacked entry. Earlier slots are unused. */
+  #start = 0;
+  #startIndex: LogIndex;
+
+  /**
+   * @param packedCount the number of entries per packed chunk. By default, entries are never
+   * packed.
+   */
+  constructor(base: LogBase, entries: readonly Entry[], packedCount = Infinity) {
+    this.#packedCount = packedCount;
+    this.#base = base;
+    this.#startIndex = nextIndex(base.index);
+    for (const entry of entries) this.append(entry);
+  }
+
+  get base(): LogBase {
+    return this.#base;
+  }
+
+  get firstIndex(): LogIndex {
+    return nextIndex(this.#base.index);
+  }
+
+  get lastIndex(): LogIndex {
+    return (this.#startIndex - 1 + this.#entries.length - this.#start) as LogIndex;
+  }
+
+  get last(): Position {
+    const entry = this.#entries.at(-1);
+    return this.#isEmpty() || entry === undefined
+      ? { index: this.#base.index, term: this.#base.term }
+      : { index: entry.index, term: entry.term };
+  }
+
+  get lastTime(): ClusterTime {
+    const entry = this.#entries.at(-1);
+    return this.#isEmpty() || entry === undefined ? this.#base.time : entry.time;
+  }
+
+  /** Returns the entry at `index`, or `null` if it is compacted or beyond the end of the log. */
+  at(index: LogIndex): Entry | null {
+    if (index <= this.#base.index) return null;
+    if (index >= this.#startIndex) return this.#entries[this.#slot(index)] ?? null;
+    return must(this.#packed[this.#packedSlot(index)], 'the log has no gap').at(index);
+  }
+
+  /**
+   * Returns the term at `index`, which may be the base, or `null` if the index is outside the log.
+   */
+  termAt(index: LogIndex): Term | null {
+    return index === this.#base.index ? this.#base.term : (this.at(index)?.term ?? null);
+  }
+
+  holds(position: Position): boolean {
+    return this.termAt(position.index) === position.term;
+  }
+
+  /** Returns the entries in [from, upto). */
+  slice(from: LogIndex, upto: LogIndex): Entry[] {
+    assert(from > this.#base.index, 'slice must start after the log base');
+    assert(upto <= this.lastIndex + 1, 'slice must end within the log');
+    if (from >= this.#startIndex) return this.#entries.slice(this.#slot(from), this.#slot(upto));
+    const entries: Entry[] = [];
+    for (let i = from; i < upto; i = nextIndex(i)) {
+      entries.push(must(this.at(i), 'the log has no gap'));
+    }
+    return entries;
+  }
+
+  /**
+   * Returns entries in [from, through], limited by `countMax` and `bytesMax`. The first entry may
+   * exceed `bytesMax`.
+   */
+  window(from: LogIndex, through: LogIndex, countMax: number, bytesMax: number): Entry[] {
+    const most = Math.min(through, from + countMax - 1);
+    let upto = from;
+    let bytes = 0;
+    while (upto <= most) {
+      bytes += entryBytes(must(this.at(upto), 'window must be within the log'));
+      if (bytes > bytesMax && upto > from) break;
+      upto = nextIndex(upto);
+    }
+    return this.slice(from, upto);
+  }
+
+  append(entry: Entry): void {
+    const last = (this.#isEmpty() ? null : this.#entries.at(-1)) ?? this.#base;
+    assert(entry.index === last.index + 1, 'an append must not leave a gap');
+    assert(entry.term >= last.term, 'R2: terms in the log must not decrease');
+    assert(entry.time >= last.time, 'cluster time in the log must not decrease');
+    this.#entries.push(entry);
+  }
+
+  /** Removes the entries from `index` onwards, because they conflict with a newer leader's log. */
+  truncateFrom(index: LogIndex): void {
+    assert(index > this.#base.index, 'entries covered by a snapshot must not be truncated');
+    assert(
+      this.#packed.length === 0 || index > this.#startIndex,
+      'packed entries are committed and must not be truncated',
+    );
+    this.#entries.length = this.#slot(index);
+  }
+
+  /**
+   * Packs entries before `committed`. That index is excluded, so the last entry is never packed.
+   */
+  pack(committed: LogIndex): void {
+    while (this.#startIndex + this.#packedCount <= committed) {
+      const entries = this.#entries.slice(this.#start, this.#start + this.#packedCount);
+      this.#packed.push(new PackedEntries(entries));
+      this.#startAt(logIndex(this.#startIndex + this.#packedCount));
+    }
+  }
+
+  /** Discards the entries up to and including `through`, which becomes the new base. */
+  compact(through: LogIndex): void {
+    const entry = must(this.at(through), 'compaction must end at an entry in the log');
+    this.#base = { index: entry.index, term: entry.term, time: entry.time };
+    if (this.firstIndex >= this.#startIndex) {
+      this.#packed = [];
+      this.#startAt(this.firstIndex);
+    } else {
+      this.#packed.splice(0, this.#packedSlot(this.firstIndex));
+      this.#packed[0]?.forget(through);
+    }
+  }
+
+  /** Resets to an empty log that follows a snapshot at `base`. */
+  restart(base: LogBase): void {
+    this.#base = base;
+    this.#packed = [];
+    this.#entries = [];
+    this.#start = 0;
+    this.#startIndex = nextIndex(base.index);
+  }
+
+  /**
+   * Returns the last index at or below `index` whose term is at most `term`. This finds where two
+   * logs may agree without probing every index (the optimisation at the end of Raft 5.3). Returns
+   * the index before the base if even the base has a later term.
+   */
+  lastIndexWithTermAtMost(index: LogIndex, term: Term): LogIndex {
+    if (index < this.#base.index) return index;
+    let low: number = this.#base.index;
+    let high: number = Math.min(index, this.lastIndex);
+    if (this.#base.term > term) return logIndex(Math.max(0, low - 1));
+    // Binary search works because terms never decrease (R2). Loop invariant: the term at `low` is
+    // at most `term`.
+    while (low < high) {
+      // A shift would overflow, because an index can exceed 32 bits.
+      const middle = Math.ceil((low + high) / 2);
+      const there = must(this.termAt(middle as LogIndex), 'the log has no gap');
+      if (there <= term) low = middle;
+      else high = middle - 1;
+    }
+    return logIndex(low);
+  }
+
+  #isEmpty(): boolean {
+    return this.#entries.length === this.#start;
+  }
+
+  #slot(index: LogIndex): number {
+    return this.#start + (index - this.#startIndex);
+  }
+
+  #packedSlot(index: LogIndex): number {
+    return Math.floor((index - (this.#packed[0]?.first ?? 0)) / this.#packedCount);
+  }
+
+  #startAt(index: LogIndex): void {
+    this.#start = this.#slot(index);
+    this.#startIndex = index;
+    if (this.#start * 2 < this.#entries.length) return;
+    this.#entries = this.#entries.slice(this.#start);
+    this.#start = 0;
+  }
+}
+
+export const lesser = (a: LogIndex, b: LogIndex): LogIndex => logIndex(Math.min(a, b));
+export const greater = (a: LogIndex, b: LogIndex): LogIndex => logIndex(Math.max(a, b));
+
+/** Orders logs by how up to date they are: by last term, then by length (Raft 5.4.1). */
+export function comparePositions(a: Position, b: Position): number {
+  return a.term !== b.term ? a.term - b.term : a.index - b.index;
+}

@@ -1,0 +1,424 @@
+// Log replication: appending, sending, acknowledging and committing entries (Raft 5.3).
+import type { ClusterTime, LogIndex, NodeId } from '../../base/index.ts';
+import {
+  assert,
+  clusterTime,
+  logIndex,
+  membersOf,
+  must,
+  nextIndex,
+  noIndex,
+  previousIndex,
+} from '../../base/index.ts';
+import { entryBytes, greater, lesser } from './log.ts';
+import { hasPromisedMatched, noteTruncated, promiseMatched, reply, request } from './output.ts';
+import {
+  acknowledge,
+  finishRound,
+  hear,
+  isHeard,
+  newProgress,
+  refuse,
+  toProbe,
+  toSnapshot,
+} from './progress.ts';
+import { quorumIndex } from './quorum.ts';
+import type { MembershipRecord, RaftState } from './state.ts';
+import { effective } from './state.ts';
+import type { Entry, EntryPayload, Message, Position, Progress, Role } from './types.ts';
+
+export type Leader = Extract<Role, { kind: 'leader' }>;
+type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
+type Sender = { readonly from: NodeId; readonly boot: Progress['boot'] };
+
+// --- the local log ---
+
+/** Appends an entry to the local log. A membership entry takes effect immediately (R10). */
+export function appendEntry(raft: RaftState, entry: Entry): void {
+  assert(entry.term <= raft.term, 'R2: no term in the log exceeds the current term');
+  raft.log.append(entry);
+  if (entry.kind === 'membership') {
+    raft.memberships.push({
+      at: { index: entry.index, term: entry.term },
+      membership: entry.membership,
+    });
+    noticeMembership(raft);
+  }
+}
+
+function truncateFrom(raft: RaftState, index: LogIndex): void {
+  assert(index > raft.commitIndex, 'R7: committed entries must not be truncated');
+  raft.log.truncateFrom(index);
+  noteTruncated(raft, index);
+  const before = effective(raft);
+  // Roll the effective membership back with the log, based on the entries that remain
+  // (openraft#1808).
+  while (effective(raft).at.index >= index && raft.memberships.length > 1) raft.memberships.pop();
+  if (effective(raft) !== before) noticeMembership(raft);
+}
+
+export function noticeMembership(raft: RaftState): void {
+  raft.outbox.notices.push({ kind: 'membership', ...noticeOf(effective(raft)) });
+}
+
+const noticeOf = ({ at, membership }: MembershipRecord) => ({ membership, at });
+
+/** Advances the commit index. A lower index is ignored. */
+export function commitThrough(raft: RaftState, index: LogIndex): void {
+  if (index <= raft.commitIndex) return;
+  assert(index <= raft.log.lastIndex, 'R1: commit <= last');
+  if (raft.role.kind === 'leader') {
+    for (let i = nextIndex(raft.commitIndex); i <= index; i = nextIndex(i)) {
+      raft.uncommittedBytes -= entryBytes(
+        must(raft.log.at(i), 'uncommitted entries must be in the log'),
+      );
+    }
+  }
+  raft.commitIndex = index;
+}
+
+// --- the leader -------------------------------------------------------------------------------
+
+/**
+ * Appends an entry in the leader's term. `time` is raised to the last entry's time if it is
+ * earlier.
+ */
+export function appendAsLeader(raft: RaftState, payload: EntryPayload, time: ClusterTime): Entry {
+  const index = nextIndex(raft.log.lastIndex);
+  return appendOwn(raft, { index, term: raft.term, time: timeAfter(raft, time), ...payload });
+}
+
+/** Like `appendAsLeader`, but allocates only the entry, because commands are the hot path. */
+export function appendCommand(raft: RaftState, bytes: Uint8Array, time: ClusterTime): void {
+  const index = nextIndex(raft.log.lastIndex);
+  const { term } = raft;
+  appendOwn(raft, { index, term, time: timeAfter(raft, time), kind: 'command', bytes });
+}
+
+const timeAfter = ({ log }: RaftState, time: ClusterTime): ClusterTime =>
+  clusterTime(Math.max(time, log.lastTime));
+
+function appendOwn(raft: RaftState, entry: Entry): Entry {
+  assert(raft.role.kind === 'leader', 'only the leader can create entries');
+  appendEntry(raft, entry);
+  raft.uncommittedBytes += entryBytes(entry);
+  return entry;
+}
+
+/**
+ * Commits the highest index stored by a quorum, if that entry is from the current term (Raft 5.3,
+ * 5.4.2; figure 8).
+ */
+export function commitByCounting(raft: RaftState, leader: Leader): void {
+  const { membership } = effective(raft);
+  const index = quorumIndex(membership, (id) => matchedOf(raft, leader, id));
+  if (index <= raft.commitIndex) return;
+  // R6: only entries of the current term are committed by counting replicas. Earlier entries commit
+  // with them.
+  if (raft.log.termAt(index) !== raft.term) return;
+  commitThrough(raft, index);
+}
+
+function matchedOf(raft: RaftState, leader: Leader, id: NodeId): LogIndex {
+  // Like any follower, the leader counts only its durable entries (thesis 10.2.1).
+  if (id === raft.id) return raft.durableIndex;
+  return leader.progress.get(id)?.matched ?? noIndex;
+}
+
+/**
+ * Maintains a progress record for every other member, and for removed nodes that have yet to learn
+ * of their removal.
+ */
+export function syncProgress(raft: RaftState, leader: Leader): void {
+  const { at, membership } = effective(raft);
+  const members = membersOf(membership);
+  for (const id of members) {
+    if (id === raft.id) continue;
+    const known = leader.progress.get(id);
+    if (known === undefined || known.leaving !== null) {
+      const fresh = newProgress(raft.log.lastIndex);
+      if (known !== undefined) fresh.boot = known.boot;
+      leader.progress.set(id, fresh);
+    }
+  }
+  for (const [id, progress] of leader.progress) {
+    if (!members.includes(id)) progress.leaving ??= { finalIndex: at.index, ticks: 0 };
+  }
+}
+
+/**
+ * Sends each follower the entries that flow control allows. Called once per loop iteration, which
+ * batches them.
+ */
+export function sendAppends(raft: RaftState, leader: Leader): void {
+  const memo: AppendMemo = { message: null };
+  for (const [id, progress] of leader.progress) {
+    switch (progress.flow.mode) {
+      case 'probe':
+        sendProbe(raft, id, progress, memo);
+        break;
+      case 'replicate':
+        sendStream(raft, id, progress, memo);
+        break;
+      case 'snapshot':
+        break;
+    }
+  }
+}
+
+/**
+ * A probe with more than this is sent without entries. Every heartbeat reply repeats the probe, and
+ * on a slow link the copies would delay the entries that the follower needs.
+ */
+const probeBytesMax = 16 * 1024;
+
+/** Caches the last request built, so that followers at the same index share it. */
+type AppendMemo = { message: Of<'appendRequest'> | null };
+
+function sendProbe(raft: RaftState, id: NodeId, progress: Progress, memo: AppendMemo): void {
+  if (progress.flow.mode !== 'probe' || progress.flow.paused) return;
+  if (progress.next < raft.log.firstIndex) {
+    sendSnapshot(raft, id, progress);
+    return;
+  }
+  progress.flow.paused = true;
+  const bytes = windowFrom(raft, progress).reduce((sum, entry) => sum + entryBytes(entry), 0);
+  if (bytes > probeBytesMax) sendEmptyAppend(raft, id, progress);
+  else sendAppend(raft, id, progress, memo);
+}
+
+function sendStream(raft: RaftState, id: NodeId, progress: Progress, memo: AppendMemo): void {
+  const { flow } = progress;
+  if (flow.mode !== 'replicate') return;
+  if (progress.next < raft.log.firstIndex) {
+    toProbe(progress, progress.next, false);
+    sendProbe(raft, id, progress, memo);
+    return;
+  }
+  const { inFlightMessagesMax, inFlightBytesMax } = raft.options;
+  let sentAny = false;
+  while (progress.next <= raft.log.lastIndex) {
+    if (flow.inFlight.length >= inFlightMessagesMax || flow.inFlightBytes >= inFlightBytesMax)
+      break;
+    const { entries } = sendAppend(raft, id, progress, memo);
+    const last = logIndex(progress.next + entries.length - 1);
+    let bytes = 0;
+    for (const entry of entries) bytes += entryBytes(entry);
+    flow.inFlight.push({ last, bytes });
+    flow.inFlightBytes += bytes;
+    progress.next = nextIndex(last);
+    sentAny = true;
+  }
+  // When idle, send a new commit index immediately, or the last write would wait for a heartbeat.
+  // Under load, it is sent with the next entries or the next commit. A follower can only commit
+  // entries that were sent to it.
+  const tellable = lesser(raft.commitIndex, previousIndex(progress.next));
+  const isQuiet = raft.commitIndex === raft.log.lastIndex;
+  if (!sentAny && (progress.nudge || (isQuiet && tellable > progress.commitSent))) {
+    sendEmptyAppend(raft, id, progress);
+  }
+  progress.nudge = false;
+}
+
+/**
+ * Sends one request with as many entries from `next` onwards as fit in a message, possibly none.
+ */
+function sendAppend(
+  raft: RaftState,
+  id: NodeId,
+  progress: Progress,
+  memo: AppendMemo,
+): Of<'appendRequest'> {
+  const previous = previousIndex(progress.next);
+  if (memo.message === null || memo.message.previous.index !== previous) {
+    const previousTerm = must(
+      raft.log.termAt(previous),
+      'the entry before an append must have a known term',
+    );
+    memo.message = {
+      kind: 'appendRequest',
+      term: raft.term,
+      previous: { index: previous, term: previousTerm },
+      commit: raft.commitIndex,
+      entries: windowFrom(raft, progress),
+    };
+  }
+  progress.commitSent = raft.commitIndex;
+  request(raft, id, memo.message);
+  return memo.message;
+}
+
+/** Sends the commit index and checks that the follower has all entries before `next`. */
+function sendEmptyAppend(raft: RaftState, id: NodeId, progress: Progress): void {
+  const index = previousIndex(progress.next);
+  const term = must(raft.log.termAt(index), 'the entry before an append must have a known term');
+  const commit = raft.commitIndex;
+  progress.commitSent = commit;
+  const previous = { index, term };
+  request(raft, id, { kind: 'appendRequest', term: raft.term, previous, commit, entries: [] });
+}
+
+/**
+ * Returns the entries from `next` that fit in one message. An oversized first entry is included, so
+ * there is never a gap (logcabin#160).
+ */
+function windowFrom(raft: RaftState, { next }: Progress): Entry[] {
+  const { log, options } = raft;
+  return log.window(next, log.lastIndex, options.appendEntriesMax, options.appendBytesMax);
+}
+
+/**
+ * Sends the latest snapshot to a follower that needs compacted entries, provided that the follower
+ * is responsive.
+ */
+function sendSnapshot(raft: RaftState, id: NodeId, progress: Progress): void {
+  if (!isHeard(progress, raft.options.electionTimeoutTicks)) return;
+  const meta = raft.snapshot;
+  assert(meta.index >= raft.log.base.index, 'the snapshot must cover the compacted entries');
+  toSnapshot(progress, meta.index, raft.commitIndex);
+  request(raft, id, { kind: 'snapshot', term: raft.term, meta });
+}
+
+/** Sends a heartbeat to every follower. `round` lets the replies confirm pending reads. */
+export function sendHeartbeats(raft: RaftState, leader: Leader): void {
+  raft.heartbeatDue = false;
+  raft.ticksSinceHeartbeat = 0;
+  const { term } = raft;
+  const { round } = raft.reads;
+  for (const [id, { matched }] of leader.progress) {
+    // A heartbeat has no log consistency check, so it may only commit entries that the follower has
+    // acknowledged.
+    const commit = lesser(matched, raft.commitIndex);
+    request(raft, id, { kind: 'heartbeat', term, commit, newest: raft.commitIndex, round });
+  }
+}
+
+/**
+ * Records a reply and returns the sender's progress. Returns `null` if the sender is unknown or the
+ * reply is from an older boot.
+ */
+export function progressOf(raft: RaftState, leader: Leader, sender: Sender): Progress | null {
+  const progress = leader.progress.get(sender.from);
+  if (progress === undefined) return null;
+  return hear(progress, sender.boot, raft.commitIndex) ? progress : null;
+}
+
+export function onAppendReply(raft: RaftState, sender: Sender, m: Of<'appendReply'>): void {
+  if (raft.role.kind !== 'leader') return;
+  const progress = progressOf(raft, raft.role, sender);
+  if (progress === null) return;
+  if (m.matched > raft.log.lastIndex) {
+    // The follower has committed entries that the voters have lost. Probing at the leader's last
+    // entry lets it detect that.
+    toProbe(progress, nextIndex(raft.log.lastIndex), true);
+    return;
+  }
+  acknowledge(progress, m.matched, raft.log.firstIndex);
+  commitByCounting(raft, raft.role);
+  finishRound(progress, raft.commitIndex);
+  const { leaving } = progress;
+  if (leaving === null || raft.commitIndex < leaving.finalIndex) return;
+  const knows = progress.matched >= leaving.finalIndex && progress.commitSent >= leaving.finalIndex;
+  if (knows) raft.role.progress.delete(sender.from);
+}
+
+export function onAppendRefusal(raft: RaftState, sender: Sender, m: Of<'appendRefusal'>): void {
+  if (raft.role.kind !== 'leader') return;
+  const progress = progressOf(raft, raft.role, sender);
+  if (progress === null) return;
+  refuse(progress, m.previous, raft.log.lastIndexWithTermAtMost(m.hint.index, m.hint.term));
+}
+
+export function onHeartbeatReply(raft: RaftState, sender: Sender): void {
+  if (raft.role.kind !== 'leader') return;
+  const progress = progressOf(raft, raft.role, sender);
+  if (progress === null) return;
+  const { flow } = progress;
+  if (flow.mode === 'probe') flow.paused = false;
+  // The follower replies to heartbeats but has not acknowledged the appends in flight. One may be
+  // lost, and checking is cheap.
+  else if (flow.mode === 'replicate' && progress.matched < progress.next - 1) progress.nudge = true;
+}
+
+/** Stops tracking a removed node one election timeout after its removal commits. */
+export function tickLeaving(raft: RaftState, leader: Leader): void {
+  for (const [id, { leaving }] of leader.progress) {
+    if (leaving === null || raft.commitIndex < leaving.finalIndex) continue;
+    leaving.ticks++;
+    if (leaving.ticks >= raft.options.electionTimeoutTicks) leader.progress.delete(id);
+  }
+}
+
+// --- the follower -----------------------------------------------------------------------------
+
+export function onAppendRequest(raft: RaftState, from: NodeId, m: Of<'appendRequest'>): void {
+  const { log } = raft;
+  const { index, term } = m.previous;
+  const isOther = (position: Position): boolean => isOverruledBy(raft, position);
+  if (isOther(m.previous) || (index < raft.commitIndex && m.entries.some(isOther))) {
+    raft.outbox.notices.push({ kind: 'overruled', by: from });
+    return;
+  }
+  // Entries before the base are committed, so they match every leader's log (R7).
+  if (index >= log.base.index && log.termAt(index) !== term) {
+    // Reply false if the log holds no entry at the previous index with its term (Raft 5.3).
+    const hint = log.lastIndexWithTermAtMost(lesser(index, log.lastIndex), term);
+    const hintTerm = must(log.termAt(hint), 'the two logs must agree at the base');
+    reply(raft, from, {
+      kind: 'appendRefusal',
+      term: raft.term,
+      previous: index,
+      hint: { index: hint, term: hintTerm },
+    });
+    return;
+  }
+  const next = m.entries.find((entry) => log.termAt(entry.index) !== entry.term);
+  const held = next === undefined ? null : log.at(logIndex(next.index - 1));
+  if (next !== undefined && held !== null && next.time < held.time) {
+    // Cluster time never decreases within a log, so the leader must have a different entry at the
+    // preceding index and term.
+    raft.outbox.notices.push({ kind: 'overruled', by: from });
+    return;
+  }
+  for (const entry of m.entries) appendOrKeep(raft, entry);
+  const through = logIndex(index + m.entries.length);
+  const committed = raft.commitIndex;
+  // Adopt the leader's commit index, up to the last entry that this request verified (Raft figure
+  // 2).
+  commitThrough(raft, lesser(m.commit, through));
+  const matched = greater(through, raft.commitIndex);
+  // A request that only advances the commit index needs no second acknowledgement. If the first was
+  // lost, the leader sends another empty append.
+  const isNews = m.entries.length === 0 && raft.commitIndex > committed;
+  if (!isNews || !hasPromisedMatched(raft, from, matched)) promiseMatched(raft, from, matched);
+}
+
+/**
+ * Returns true if a log that contains this position must lack an entry that is committed on this
+ * node. Relies on terms never decreasing within a log.
+ */
+export function isOverruledBy({ log, commitIndex }: RaftState, { index, term }: Position): boolean {
+  if (index < log.base.index) return term > log.base.term;
+  if (index > commitIndex)
+    return term < must(log.termAt(commitIndex), 'the commit index must be within the log');
+  return log.termAt(index) !== term;
+}
+
+function appendOrKeep(raft: RaftState, entry: Entry): void {
+  const { log } = raft;
+  if (entry.index <= log.base.index) return;
+  const held = log.termAt(entry.index);
+  // Keep a matching entry and everything after it, because the request may be stale.
+  if (held === entry.term) return;
+  // Delete a conflicting entry and all that follow it (Raft 5.3).
+  if (held !== null) truncateFrom(raft, entry.index);
+  appendEntry(raft, entry);
+}
+
+export function onHeartbeat(raft: RaftState, from: NodeId, m: Of<'heartbeat'>): void {
+  // `m.commit` is based on what this node acknowledged, possibly before a restart. A suspect node
+  // may have lost those entries and have older ones in their place, so it waits for an append,
+  // which checks consistency.
+  if (raft.suspect === null) commitThrough(raft, lesser(m.commit, raft.log.lastIndex));
+  reply(raft, from, { kind: 'heartbeatReply', term: raft.term, round: m.round });
+}

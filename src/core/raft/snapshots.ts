@@ -1,0 +1,103 @@
+// Installing a snapshot from the leader, tracking snapshots sent to followers, and compacting the
+// log.
+import type { NodeId } from '../../base/index.ts';
+import { assert, nextIndex } from '../../base/index.ts';
+import { promiseMatched } from './output.ts';
+import { toProbe } from './progress.ts';
+import type { Leader } from './replication.ts';
+import { commitThrough, isOverruledBy, noticeMembership } from './replication.ts';
+import type { RaftState } from './state.ts';
+import type { Input, Message, Progress, SnapshotMeta } from './types.ts';
+
+/**
+ * Handles a snapshot from the leader. The driver has already received and durably stored its data.
+ */
+export function onSnapshot(
+  raft: RaftState,
+  from: NodeId,
+  { meta }: Extract<Message, { kind: 'snapshot' }>,
+): void {
+  if (isOverruledBy(raft, meta)) {
+    raft.outbox.notices.push({ kind: 'overruled', by: from });
+    return;
+  }
+  if (meta.index > raft.commitIndex) {
+    // If the log contains the snapshot's last entry, keep the entries that follow it (Raft figure
+    // 13, step 6).
+    if (raft.log.holds(meta)) commitThrough(raft, meta.index);
+    else install(raft, meta);
+  }
+  promiseMatched(raft, from, raft.commitIndex);
+}
+
+/**
+ * Discards the entire log and resets the indexes and membership to `meta` (Raft figure 13, step 7).
+ */
+function install(raft: RaftState, meta: SnapshotMeta): void {
+  const { log, outbox } = raft;
+  const after = nextIndex(meta.index);
+  // Saved entries beyond the snapshot must also be removed from disk. The snapshot supersedes a
+  // pending truncation at an earlier index.
+  const isSavedBeyond = outbox.unsavedFrom > after || outbox.truncateFrom !== null;
+  outbox.truncateFrom = isSavedBeyond ? after : null;
+  log.restart({ index: meta.index, term: meta.term, time: meta.time });
+  outbox.snapshot = meta;
+  outbox.unsavedFrom = after;
+  raft.durableIndex = meta.index;
+  raft.snapshot = meta;
+  raft.commitIndex = meta.index;
+  raft.handedIndex = meta.index;
+  raft.appliedIndex = meta.index;
+  raft.memberships.length = 0;
+  raft.memberships.push({ at: meta.membershipAt, membership: meta.membership });
+  noticeMembership(raft);
+}
+
+/** Records that a local snapshot is durable, and compacts the log up to `compactThrough`. */
+export function onCompacted(raft: RaftState, input: Extract<Input, { kind: 'compacted' }>): void {
+  const { meta, compactThrough } = input;
+  assert(meta.index <= raft.appliedIndex, 'R1: snapshot <= applied');
+  assert(compactThrough <= meta.index, 'only entries covered by a snapshot can be compacted');
+  if (meta.index > raft.snapshot.index) raft.snapshot = meta;
+  if (compactThrough <= raft.log.base.index) return;
+  assert(compactThrough < raft.outbox.unsavedFrom, 'only saved entries can be compacted');
+  raft.log.compact(compactThrough);
+  const { memberships } = raft;
+  let covered = 0;
+  while ((memberships[covered + 1]?.at.index ?? Infinity) <= compactThrough) covered++;
+  memberships.splice(0, covered);
+  assert(memberships.length > 0, 'R10: there must be an effective membership');
+}
+
+/**
+ * Handles the end of a snapshot stream. Only the follower's acknowledgement proves that the
+ * snapshot arrived.
+ */
+export function onSnapshotSent(
+  raft: RaftState,
+  input: Extract<Input, { kind: 'snapshotSent' }>,
+): void {
+  const progress = raft.role.kind === 'leader' ? raft.role.progress.get(input.to) : undefined;
+  if (progress === undefined || progress.flow.mode !== 'snapshot') return;
+  if (progress.flow.pending !== input.index) return;
+  if (input.delivered) progress.flow.ticksDelivered = 0;
+  else probeAgain(progress);
+}
+
+/** Falls back to probing if a delivered snapshot is not acknowledged within an election timeout. */
+export function tickSnapshots(raft: RaftState, leader: Leader): void {
+  for (const progress of leader.progress.values()) {
+    const { flow } = progress;
+    if (flow.mode !== 'snapshot' || flow.ticksDelivered === null) continue;
+    flow.ticksDelivered++;
+    if (flow.ticksDelivered >= raft.options.electionTimeoutTicks) probeAgain(progress);
+  }
+}
+
+/**
+ * Pauses probing until the follower replies to a heartbeat, to avoid a tight retry loop on a
+ * failing link.
+ */
+function probeAgain(progress: Progress): void {
+  toProbe(progress, progress.next, true);
+}

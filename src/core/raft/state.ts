@@ -1,0 +1,331 @@
+// The mutable state of the core. `Raft` owns it and passes it to the handlers.
+import type { LogIndex, Membership, NodeId, Term } from '../../base/index.ts';
+import {
+  assert,
+  isJoint,
+  isMember,
+  isVoter,
+  must,
+  nextIndex,
+  noIndex,
+  noTerm,
+} from '../../base/index.ts';
+import { comparePositions, Log } from './log.ts';
+import type {
+  Envelope,
+  Notice,
+  Position,
+  RaftOptions,
+  ReadResult,
+  Receipt,
+  Role,
+  SnapshotMeta,
+} from './types.ts';
+
+/** A membership and the position of its log entry (R10). */
+export type MembershipRecord = { readonly at: Position; readonly membership: Membership };
+
+/** Confirms to the leader of `term` that the local log is durable up to `matched`. */
+export type Acknowledgement = { readonly to: NodeId; readonly term: Term; matched: LogIndex };
+
+/** Work queued for the driver since the last `take`. */
+export type Outbox = {
+  hardStateChanged: boolean;
+  snapshot: SnapshotMeta | null;
+  truncateFrom: LogIndex | null;
+  /** The first entry that has not been passed to the driver for saving. */
+  unsavedFrom: LogIndex;
+  /**
+   * The last position of the pending save, if any. `take` must not be called until that save
+   * completes.
+   */
+  saving: Position | null;
+  /** Can be sent immediately. */
+  requests: Envelope[];
+  /** Can be sent immediately, unless the term or vote is being saved. */
+  replies: Envelope[];
+  /** Must be sent only after the save (R8). */
+  promises: Envelope[];
+  /**
+   * A single acknowledgement that covers all appends of this loop iteration. It is sent after the
+   * save.
+   */
+  acknowledgement: Acknowledgement | null;
+  /** The last acknowledgement passed to the driver. */
+  acknowledged: Acknowledgement | null;
+  receipts: Receipt[];
+  reads: ReadResult[];
+  notices: Notice[];
+};
+
+/** A waiter for a read barrier: a local read, or a follower's read requests up to number `n`. */
+export type Reader =
+  | { readonly kind: 'local'; readonly ref: number }
+  | { readonly kind: 'remote'; readonly from: NodeId; readonly n: number };
+
+/**
+ * A pending read barrier. Its readers get `index` once a quorum acknowledges `round` or a later
+ * round.
+ */
+export type ReadRound = {
+  readonly round: number;
+  readonly index: LogIndex;
+  readonly readers: readonly Reader[];
+};
+
+export type ReadState = {
+  /** Leader: readers waiting for the next round. */
+  joining: Reader[];
+  /** Leader: rounds awaiting a quorum, oldest first. */
+  rounds: ReadRound[];
+  /**
+   * The latest round sent. Numbers are never reused, so an acknowledgement identifies one round.
+   */
+  round: number;
+  /** Follower: local reads waiting for the next request to the leader. */
+  waiting: number[];
+  /** Follower: requests awaiting a reply, oldest first. */
+  asked: { readonly n: number; readonly refs: readonly number[]; ticks: number }[];
+  /** The number of the latest request. Numbers are unique across restarts. */
+  n: number;
+};
+
+/** Schedules a few early campaigns after the link to the leader closes. */
+export type LinkHint = { ticksLeft: number; triesLeft: number };
+
+export type Transfer = { readonly to: NodeId; ticks: number; asked: boolean };
+
+export type RaftState = {
+  readonly options: RaftOptions;
+  readonly id: NodeId;
+  /** Never decreases (R3). */
+  term: Term;
+  /** Set at most once per term (R3). */
+  votedFor: NodeId | null;
+  readonly log: Log;
+  /** The latest local snapshot that is durable or being saved. */
+  snapshot: SnapshotMeta;
+  /**
+   * The highest index known to be committed. Never decreases.
+   *
+   * R1: snapshot <= applied <= commit <= last. It can exceed `durableIndex`, because a quorum of
+   * other nodes can commit an entry before it is durable on this node.
+   */
+  commitIndex: LogIndex;
+  appliedIndex: LogIndex;
+  /** The last committed index passed to the driver. */
+  handedIndex: LogIndex;
+  /**
+   * The log on disk matches the in-memory log up to this index. A leader uses it as its own match
+   * index.
+   */
+  durableIndex: LogIndex;
+  /**
+   * The memberships at the log base and in the log, oldest first. Never empty; the last one is in
+   * effect (R10).
+   */
+  readonly memberships: MembershipRecord[];
+  role: Role;
+  /**
+   * Non-leaders: ticks since this node last heard from the leader, granted a vote or campaigned.
+   */
+  ticksQuiet: number;
+  /** This node campaigns when `ticksQuiet` reaches this value. */
+  electionTimeout: number;
+  /**
+   * Whether recent contact with the leader makes this node reject vote requests. Cleared when the
+   * link to the leader closes.
+   */
+  isSticky: boolean;
+  hint: LinkHint | null;
+  /** Leader: ticks since the last heartbeat. */
+  ticksSinceHeartbeat: number;
+  heartbeatDue: boolean;
+  /** Leader: bytes appended and not committed. */
+  uncommittedBytes: number;
+  transfer: Transfer | null;
+  readonly reads: ReadState;
+  /** This node may have acknowledged entries up to this position and then lost them. */
+  suspect: Position | null;
+  /** See the `skipTerms` input. */
+  termsToSkip: number;
+  /** Whether the `aloneInDoubt` notice has been emitted. */
+  isAloneTold: boolean;
+  /**
+   * The number of pre-vote requests from voters with a less up-to-date log since the last contact
+   * with a leader.
+   */
+  timesSought: number;
+  /** See the `toldOfMembership` input. */
+  toldOfMembershipAt: Position | null;
+  /** This node's tree has diverged. Its log, term and vote are still valid. */
+  isDiverged: boolean;
+  readonly outbox: Outbox;
+};
+
+export function newState(options: RaftOptions): RaftState {
+  const { snapshot, hardState, entries, suspect } = options;
+  const base = { index: snapshot.index, term: snapshot.term, time: snapshot.time };
+  const log = new Log(base, entries, options.packedEntries);
+  assert(hardState.term >= log.last.term, 'R2: no term in the log exceeds the current term');
+  const memberships: MembershipRecord[] = [
+    { at: snapshot.membershipAt, membership: snapshot.membership },
+  ];
+  for (const entry of entries) {
+    if (entry.kind === 'membership') {
+      memberships.push({ at: entry, membership: entry.membership });
+    }
+  }
+  const isSuspect = suspect !== null && comparePositions(log.last, suspect) < 0;
+  return {
+    // Drop this reference to the entries, or they would stay in memory after compaction.
+    options: { ...options, entries: [] },
+    id: options.id,
+    term: hardState.term,
+    votedFor: hardState.votedFor,
+    log,
+    snapshot,
+    commitIndex: options.isLogCommitted === true ? log.lastIndex : snapshot.index,
+    appliedIndex: snapshot.index,
+    handedIndex: snapshot.index,
+    durableIndex: log.lastIndex,
+    memberships,
+    role: { kind: 'follower', leader: null },
+    ticksQuiet: 0,
+    electionTimeout: 1,
+    isSticky: true,
+    hint: null,
+    ticksSinceHeartbeat: 0,
+    heartbeatDue: false,
+    uncommittedBytes: 0,
+    transfer: null,
+    reads: newReadState(options),
+    suspect: isSuspect ? suspect : null,
+    termsToSkip: 0,
+    isAloneTold: false,
+    timesSought: 0,
+    toldOfMembershipAt: null,
+    isDiverged: false,
+    outbox: newOutbox(log.lastIndex),
+  };
+}
+
+/** Each boot numbers its read requests within a separate range of this size. */
+const readsPerBoot = 2 ** 32;
+
+function newReadState(options: RaftOptions): ReadState {
+  // A late reply to a request from before a restart must not match a new request, because its index
+  // may be stale.
+  const n = options.boot * readsPerBoot;
+  assert(Number.isSafeInteger(n + readsPerBoot), 'read request numbers must be safe integers');
+  return { joining: [], rounds: [], round: 0, waiting: [], asked: [], n };
+}
+
+const newOutbox = (lastIndex: LogIndex): Outbox => ({
+  hardStateChanged: false,
+  snapshot: null,
+  truncateFrom: null,
+  unsavedFrom: nextIndex(lastIndex),
+  saving: null,
+  requests: [],
+  replies: [],
+  promises: [],
+  acknowledgement: null,
+  acknowledged: null,
+  receipts: [],
+  reads: [],
+  notices: [],
+});
+
+/**
+ * Returns the effective membership: the latest in the snapshot and log, whether or not it is
+ * committed (R10).
+ */
+export const effective = (raft: RaftState): MembershipRecord =>
+  must(raft.memberships.at(-1), 'there must be an effective membership');
+
+/** Returns the last membership known to be committed. */
+export function committedMembership(raft: RaftState): MembershipRecord {
+  const known = lastThrough(raft, raft.commitIndex);
+  // The commit index is lost on restart. But only the last membership can be uncommitted, because a
+  // leader appends one only after the previous one commits (R10).
+  const before = raft.memberships.at(-2);
+  return before !== undefined && before.at.index > known.at.index ? before : known;
+}
+
+/** Returns the last membership at or before `index`. */
+export function lastThrough(raft: RaftState, index: LogIndex): MembershipRecord {
+  const { memberships } = raft;
+  for (let i = memberships.length - 1; i > 0; i--) {
+    const record = memberships[i];
+    if (record !== undefined && record.at.index <= index) return record;
+  }
+  return must(memberships[0], 'the log must start with a membership');
+}
+
+/**
+ * Returns the position of the last membership that includes this node, or index 0 if there is none.
+ */
+export function memberAt(raft: RaftState): Position {
+  for (let i = raft.memberships.length - 1; i >= 0; i--) {
+    const record = raft.memberships[i];
+    if (record !== undefined && isMember(record.membership, raft.id)) return record.at;
+  }
+  return { index: noIndex, term: noTerm };
+}
+
+/** Returns true if the effective membership is uncommitted or joint. */
+export function isChangePending(raft: RaftState): boolean {
+  const { at, membership } = effective(raft);
+  return at.index > raft.commitIndex || isJoint(membership);
+}
+
+/** Returns true if this node is the leader and has committed an entry in its term. */
+export const isEstablished = (raft: RaftState): boolean =>
+  raft.role.kind === 'leader' && raft.commitIndex >= raft.role.termStart;
+
+export function leaderOf(raft: RaftState): NodeId | null {
+  if (raft.role.kind === 'leader') return raft.id;
+  return raft.role.kind === 'follower' ? raft.role.leader : null;
+}
+
+/** High enough that another voter usually wins an election before a non-voter campaigns. */
+const timesSoughtMin = 3;
+
+/**
+ * Returns true if this node may campaign. Besides the current voters, this includes:
+ *
+ * - A voter of the committed membership. An uncommitted entry may remove the node with the most
+ *   up-to-date log, and no other node could win (openraft#2091).
+ * - A node that voters with older logs keep asking for its vote. If a voter was restored from an
+ *   old copy of its data directory, a learner or removed node may have more entries than any voter.
+ */
+export function mayCampaign(raft: RaftState): boolean {
+  if (raft.isDiverged || isAloneInDoubt(raft)) return false;
+  const { membership } = effective(raft);
+  return (
+    isVoter(membership, raft.id) ||
+    raft.timesSought >= timesSoughtMin ||
+    isVoter(committedMembership(raft).membership, raft.id)
+  );
+}
+
+/**
+ * Returns true if this node appears to be the only voter but may have lost entries. A lost entry
+ * may have added other voters, so the node waits for one of them or for the operator.
+ */
+export const isAloneInDoubt = (raft: RaftState): boolean =>
+  raft.suspect !== null && isSoleVoter(raft);
+
+export const isSoleVoter = (raft: RaftState): boolean =>
+  isSoleVoterIn(effective(raft).membership, raft.id);
+
+/**
+ * Returns true if this node would be the only voter after losing its non-durable entries. No peer
+ * could then clear a suspect mark, so a power failure must not be able to cause one.
+ */
+export const isSoleVoterIfCut = (raft: RaftState): boolean =>
+  isSoleVoterIn(lastThrough(raft, raft.durableIndex).membership, raft.id);
+
+const isSoleVoterIn = ({ voters, outgoing }: Membership, id: NodeId): boolean =>
+  outgoing === null && voters.length === 1 && voters[0] === id;

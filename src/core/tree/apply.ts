@@ -1,0 +1,380 @@
+import {
+  assert,
+  type ClusterTime,
+  type ErrorCode,
+  isMember,
+  leaseId,
+  noLease,
+  noSession,
+  unreachable,
+  utf8,
+} from '../../base/index.ts';
+import { errorFile, nodeFolder, parsePath } from '../paths/index.ts';
+import { byNobody } from './authors.ts';
+import { Draft } from './draft.ts';
+import { badMutation, checkSizes, type Refusal } from './guards.ts';
+import { weighLeasedFile } from './lease.ts';
+import { applyMembership } from './members.ts';
+import { isRefusal, noSuchLease, write } from './operations.ts';
+import { PathMap } from './path-map.ts';
+import { canHoldFile } from './places.ts';
+import { SavedReplies } from './saved-replies.ts';
+import { knownAnswer, remember } from './sessions.ts';
+import type { TreeState } from './state.ts';
+import { takeKeys } from './take-keys.ts';
+import { transact } from './transaction.ts';
+import {
+  authorsVersion,
+  type Change,
+  type Command,
+  type CommandEnvelope,
+  deadlinesVersion,
+  type Event,
+  newestVersion,
+  type Reply,
+  sessionsVersion,
+} from './types.ts';
+
+/** The result of applying a change. The previous state remains valid and unchanged. */
+export type Applied = {
+  readonly state: TreeState;
+  /** `null` unless the change was a command. */
+  readonly reply: Reply | null;
+  /** In revision order, one revision per event. The last event has `state.revision`. */
+  readonly events: readonly Event[];
+};
+
+/**
+ * Applies `change`, which must have the next log index, and returns the same result on every node.
+ * Values are stored without copying, so the caller must not modify them afterwards.
+ *
+ * Client input never triggers an assertion: an invalid command is rejected.
+ */
+export function apply(state: TreeState, change: Change): Applied {
+  assert(change.index === state.appliedIndex + 1, 'entries are applied in order, each once');
+  const { body } = change;
+  switch (body.kind) {
+    case 'command':
+      return applyEnvelope(state, change, body.envelope);
+    case 'membership': {
+      const draft = new Draft(state);
+      return finish(draft, state, change, applyMembership(draft, state, body.membership), null);
+    }
+    case 'nothing':
+      return finish(new Draft(state), state, change, state, null);
+    default:
+      return unreachable(body);
+  }
+}
+
+function applyEnvelope(state: TreeState, change: Change, given: CommandEnvelope): Applied {
+  const { behaviourVersion } = state;
+  if (given.command.kind === 'takeKeys' && behaviourVersion < authorsVersion) {
+    // Earlier releases decode this command as unreadable, so it must produce the same state here.
+    const why = badMutation('This cluster gives keys from `doozer finish-upgrade` on');
+    return refuse(state, change, unreadable(given), { ...why, code: 'ERR_UNKNOWN_VERB' });
+  }
+  const isReadable =
+    (given.by === null || behaviourVersion >= authorsVersion) &&
+    (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion);
+  const envelope = isReadable ? given : unreadable(given);
+  const { command } = envelope;
+  const isOfLater = envelope.session !== 0 || isOfSessionsVersion(command);
+  if (isOfLater && behaviourVersion < sessionsVersion) {
+    const why = badMutation(`The cluster follows behaviour version ${behaviourVersion}`);
+    return refuse(state, change, envelope, { ...why, code: 'ERR_UNKNOWN_VERB' });
+  }
+  const draft = new Draft(state, envelope);
+  const known = knownAnswer(draft, state, envelope);
+  if (known !== null) return finish(draft, state, change, state, known);
+  const outcome = applyCommand(draft, state, change, envelope);
+  if ('note' in outcome) return refuse(state, change, envelope, outcome);
+  if (!remember(draft, state, envelope, outcome)) {
+    return refuse(state, change, envelope, noRoomForReply(state));
+  }
+  return finish(draft, state, change, settledBy(state, command), outcome);
+}
+
+/**
+ * Returns what earlier releases decode from an envelope that has an author or an unknown command.
+ */
+const unreadable = ({ origin }: CommandEnvelope): CommandEnvelope => ({
+  ...{ origin, session: noSession, seq: 0, ackedBelow: 0, ...byNobody },
+  command: { kind: 'unreadable' },
+});
+
+function settledBy(state: TreeState, command: Command): TreeState {
+  if (command.kind === 'found') return founded(state, command);
+  if (command.kind !== 'raiseVersion') return state;
+  const { behaviourVersion } = command;
+  return behaviourVersion > state.behaviourVersion ? { ...state, behaviourVersion } : state;
+}
+
+const isOfSessionsVersion = (command: Command): boolean => {
+  switch (command.kind) {
+    case 'create':
+    case 'count':
+    case 'transaction':
+    case 'grant':
+    case 'revoke':
+    case 'expire':
+      return true;
+    case 'set':
+      return (command.lease ?? noLease) !== noLease;
+    default:
+      return false;
+  }
+};
+
+/** Rejects the command: discards its partial changes and records only the reason. */
+function refuse(
+  state: TreeState,
+  change: Change,
+  envelope: CommandEnvelope,
+  refusal: Refusal,
+): Applied {
+  const draft = new Draft(state, envelope);
+  noteRefusal(draft, refusal);
+  const { code, detail } = refusal;
+  const reply: Reply = { kind: 'refused', code, detail, revision: draft.revision };
+  remember(draft, state, envelope, reply);
+  return finish(draft, state, change, state, reply);
+}
+
+const noRoomForReply = ({ limits: { sessionReplyBytesMax } }: TreeState): Refusal => ({
+  code: 'ERR_OVERLOADED',
+  note: 'too large',
+  detail: `What the session has read and not acknowledged has more than ${sessionReplyBytesMax} bytes`,
+});
+
+/** The fields of the state that ordinary writes do not change. */
+type Settings = Pick<
+  TreeState,
+  'lineage' | 'name' | 'limits' | 'behaviourVersion' | 'membership' | 'membershipInForce'
+>;
+
+function finish(
+  draft: Draft,
+  before: TreeState,
+  { index, term, time }: Change,
+  settings: Settings,
+  reply: Reply | null,
+): Applied {
+  if (before.behaviourVersion >= authorsVersion) draft.endUnused();
+  const { events, revision } = draft;
+  // Fields are listed explicitly because spreading this large object took a fifth of the time of a
+  // write.
+  const state: TreeState = {
+    revision,
+    appliedIndex: index,
+    appliedTerm: term,
+    // A new leader's timestamps may be lower than its predecessor's, but cluster time never
+    // decreases (T5).
+    clusterTime: Math.max(before.clusterTime, time) as ClusterTime,
+    files: draft.files,
+    directories: draft.directories,
+    filesDigest: draft.filesDigest,
+    lastEvent: events.at(-1) ?? before.lastEvent,
+    lineage: settings.lineage,
+    name: settings.name,
+    limits: settings.limits,
+    behaviourVersion: settings.behaviourVersion,
+    membership: settings.membership,
+    membershipInForce: settings.membershipInForce,
+    leases: draft.leases,
+    leasesDigest: draft.leasesDigest,
+    fileBytes: draft.fileBytes,
+    leaseBytes: draft.leaseBytes,
+  };
+  assert(
+    state.revision === before.revision + events.length,
+    'T1: each event has a revision of its own',
+  );
+  return { state, reply, events };
+}
+
+/**
+ * Writes the refusal's note to /ctl/err. If that is impossible (/ctl is a file, or /ctl/err is a
+ * directory), a nop consumes the revision instead.
+ */
+function noteRefusal(draft: Draft, { note }: Refusal): void {
+  if (canHoldFile(draft, errorFile)) draft.set(errorFile, utf8(note));
+  else draft.nop();
+}
+
+/** After a refusal the draft may contain partial changes and must be discarded. */
+function applyCommand(
+  draft: Draft,
+  state: TreeState,
+  change: Change,
+  envelope: CommandEnvelope,
+): Reply | Refusal {
+  const { command } = envelope;
+  switch (command.kind) {
+    case 'set':
+    case 'delete':
+    case 'create':
+    case 'count': {
+      const outcome = write(draft, state, command);
+      if (isRefusal(outcome)) return outcome;
+      const { revision, value } = outcome;
+      return value === null ? { kind: 'applied', revision } : { kind: 'counted', revision, value };
+    }
+    case 'nop':
+      draft.nop();
+      return applied(draft);
+    case 'transaction':
+      return transact(draft, state, command);
+    case 'takeKeys':
+      return takeKeys(draft, state, command);
+    case 'grant':
+      return grant(draft, state, change, command, envelope.by?.name ?? '');
+    case 'revoke': {
+      const { detail, code } = noSuchLease(command.lease);
+      if (draft.usableLease(command.lease) === undefined) return quietly(state, code, detail);
+      draft.end(command.lease);
+      return applied(draft);
+    }
+    case 'expire':
+      return expire(draft, state, change, command);
+    case 'checkpoint':
+      return checkpoint(draft, state, change, command);
+    case 'found':
+      return found(draft, state, command) ?? applied(draft);
+    case 'publish':
+      publish(draft, state, command);
+      return applied(draft);
+    case 'raiseVersion':
+      if (command.behaviourVersion <= newestVersion) return applied(draft);
+      return badMutation('This version does not know the rules');
+    case 'unreadable':
+      return badMutation('This version cannot read the command');
+    default:
+      return unreachable(command);
+  }
+}
+
+const applied = ({ revision }: Draft): Reply => ({ kind: 'applied', revision });
+
+/**
+ * Builds a refusal that writes no note, because commands that affect only leases never take a
+ * revision. `detail` is hashed into the digest, so its wording is frozen (see `Refusal`).
+ */
+const quietly = ({ revision }: TreeState, code: ErrorCode, detail: string): Reply => ({
+  kind: 'refused',
+  code,
+  detail,
+  revision,
+});
+
+function grant(
+  draft: Draft,
+  state: TreeState,
+  { index }: Change,
+  { lengthMs, window }: Extract<Command, { kind: 'grant' }>,
+  owner: string,
+): Reply {
+  const { leasesMax, leaseLengthMsMin, leaseLengthMsMax, sessionWindowMax } = state.limits;
+  if (!(lengthMs >= leaseLengthMsMin && lengthMs <= leaseLengthMsMax)) {
+    const bounds = `from ${leaseLengthMsMin} to ${leaseLengthMsMax} ms`;
+    return quietly(state, 'ERR_BAD_ARGUMENT', `A lease lasts ${bounds}, not ${lengthMs}`);
+  }
+  if (window > sessionWindowMax) {
+    const why = `A session has at most ${sessionWindowMax} requests in its window, not ${window}`;
+    return quietly(state, 'ERR_BAD_ARGUMENT', why);
+  }
+  if (draft.leases.size >= leasesMax) {
+    return quietly(
+      state,
+      'ERR_OVERLOADED',
+      `The cluster has ${leasesMax} leases, the most it keeps`,
+    );
+  }
+  const id = leaseId(index);
+  const session =
+    window === 0 ? null : { window, ackedBelow: 1, replies: SavedReplies.of(), replyBytes: 0 };
+  const files = PathMap.empty(weighLeasedFile);
+  draft.grant({ id, lengthMs, deadline: null, owner, files, session });
+  return { kind: 'granted', revision: draft.revision, lease: id };
+}
+
+/**
+ * Applies only in the term of the leader that proposed it, because a later leader may have renewed
+ * the leases.
+ */
+function expire(
+  draft: Draft,
+  state: TreeState,
+  change: Change,
+  { leases, term }: Extract<Command, { kind: 'expire' }>,
+): Reply {
+  if (change.term !== term) {
+    const why = `The leader of term ${term} is none in term ${change.term}`;
+    return quietly(state, 'ERR_BAD_ARGUMENT', why);
+  }
+  for (const id of leases) if (draft.lease(id) !== undefined) draft.end(id);
+  return applied(draft);
+}
+
+function checkpoint(
+  draft: Draft,
+  state: TreeState,
+  change: Change,
+  { leases, term }: Extract<Command, { kind: 'checkpoint' }>,
+): Reply {
+  if (term !== change.term) {
+    const why = `A checkpoint of term ${term} has no effect in term ${change.term}`;
+    return quietly(state, 'ERR_BAD_ARGUMENT', why);
+  }
+  const now = Math.max(state.clusterTime, change.time);
+  for (const { lease: id, leftMs } of leases) {
+    const lease = draft.lease(id);
+    const deadline = (now + leftMs) as ClusterTime;
+    if (lease !== undefined && deadline > (lease.deadline ?? -1))
+      draft.setDeadline(lease, deadline);
+  }
+  return applied(draft);
+}
+
+type Found = Extract<Command, { kind: 'found' }>;
+type Publish = Extract<Command, { kind: 'publish' }>;
+
+/** Bootstraps the cluster, at most once. The initial files are written atomically. */
+function found(draft: Draft, state: TreeState, command: Found): Refusal | null {
+  if (state.lineage !== null) return badMutation(`Cluster "${state.name}" is founded already`);
+  const ruled = founded(state, command);
+  const trial = new Draft(state);
+  for (const { path, body } of command.files) {
+    const outcome = write(trial, ruled, { kind: 'set', path, body, guard: -1 });
+    if (isRefusal(outcome)) return outcome;
+  }
+  for (const { path, body } of command.files) draft.set(path, body);
+  return null;
+}
+
+/** Returns the state with the cluster settings of the bootstrap command. */
+const founded = (
+  state: TreeState,
+  { lineage, name, limits, behaviourVersion }: Found,
+): TreeState => ({
+  ...state,
+  lineage,
+  name,
+  limits,
+  behaviourVersion,
+});
+
+/**
+ * Writes a member's status files. Ignores nodes that are no longer members: their last update may
+ * commit after their removal, and the files would never be deleted. A file whose path is blocked by
+ * a client's file is skipped silently, because a heartbeat that wrote /ctl/err would overwrite
+ * every other note.
+ */
+function publish(draft: Draft, state: TreeState, { node, files }: Publish): void {
+  if (!isMember(state.membership, node) && !isMember(state.membershipInForce, node)) return;
+  for (const { name, body } of files) {
+    const path = name.includes('/') ? null : parsePath(`${nodeFolder(node)}/${name}`);
+    if (path === null || checkSizes(state.limits, path, body) !== null) continue;
+    if (canHoldFile(draft, path)) draft.set(path, body);
+  }
+}

@@ -1,0 +1,33 @@
+import { textOf, unreachable } from '../../base/index.ts';
+import type { Event, OperationResult, Reply } from './types.ts';
+
+/** Formats an event for scenarios, logs and the simulator, for example `event set /a @3`. */
+export const describeEvent = ({ kind, path, revision }: Event): string =>
+  `event ${kind} ${path} @${revision}`;
+
+/** Formats a reply, for example `applied revision=3` or `refused ERR_REV_MISMATCH revision=3`. */
+export function describeReply(reply: Reply): string {
+  const { kind, revision } = reply;
+  switch (kind) {
+    case 'applied':
+      return `applied revision=${revision}`;
+    case 'counted':
+      return `counted ${reply.value} revision=${revision}`;
+    case 'granted':
+      return `granted ${reply.lease} revision=${revision}`;
+    case 'decided':
+      return `decided ${reply.succeeded ? 'then' : 'else'} [${reply.results.map(describeResult).join(' ')}] revision=${revision}`;
+    case 'keys':
+      return `${reply.count} keys ${reply.form} from ${reply.first} revision=${revision}`;
+    case 'refused':
+      return `refused ${reply.code} revision=${revision}`;
+    default:
+      return unreachable(kind);
+  }
+}
+
+function describeResult(result: OperationResult): string {
+  if (result.kind === 'written') return `@${result.revision}`;
+  if (result.kind === 'counted') return `${result.value}@${result.revision}`;
+  return result.file === null ? 'missing' : `${textOf(result.file.body)}@${result.file.changed}`;
+}

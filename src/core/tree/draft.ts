@@ -1,0 +1,231 @@
+import {
+  appended,
+  type ClusterTime,
+  type LeaseId,
+  must,
+  nextRevision,
+  noLease,
+  type Revision,
+} from '../../base/index.ts';
+import { type Path, rootPath } from '../paths/index.ts';
+import { byNobody } from './authors.ts';
+import { DigestSum, mix } from './digest.ts';
+import type { Directories } from './directories.ts';
+import { KeptEvent, WrittenFile } from './kept.ts';
+import { isForOneFile, type Lease, leaseDigest, leaseKey, mayUse } from './lease.ts';
+import type { PathMap } from './path-map.ts';
+import type { SavedReply } from './saved-replies.ts';
+import type { TreeState } from './state.ts';
+import type { Authorship, Digest, Event, File } from './types.ts';
+import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
+
+/**
+ * The mutable files and leases of a tree while one change is applied. Each file operation takes the
+ * next revision and emits exactly one event, which keeps revisions and events aligned (T1).
+ */
+export class Draft {
+  fileBytes: number;
+  leaseBytes: number;
+  #events: Event[] | null = null;
+  #files: PathMap<File>;
+  #directories: Directories;
+  #revision: Revision;
+  /** `null` until a file is written. */
+  #sum: DigestSum | null = null;
+  readonly #before: Digest;
+  #leases: PathMap<Lease>;
+  /** `null` until a lease or a saved reply changes. */
+  #leasesSum: DigestSum | null = null;
+  readonly #leasesBefore: Digest;
+  /** Single-file leases that lost their file, or `null` if there are none. */
+  #unused: LeaseId[] | null = null;
+  readonly #authorship: Authorship;
+
+  /** @param authorship  recorded on every file and event that this draft writes. */
+  constructor(state: TreeState, authorship: Authorship = byNobody) {
+    const { files, directories, revision, filesDigest, leases, leasesDigest } = state;
+    this.fileBytes = state.fileBytes;
+    this.leaseBytes = state.leaseBytes;
+    this.#authorship = authorship;
+    this.#files = files;
+    this.#directories = directories;
+    this.#revision = revision;
+    this.#before = filesDigest;
+    this.#leases = leases;
+    this.#leasesBefore = leasesDigest;
+  }
+
+  get files(): PathMap<File> {
+    return this.#files;
+  }
+
+  get directories(): Directories {
+    return this.#directories;
+  }
+
+  get events(): readonly Event[] {
+    return this.#events ?? [];
+  }
+
+  get revision(): Revision {
+    return this.#revision;
+  }
+
+  get filesDigest(): Digest {
+    return this.#sum ?? this.#before;
+  }
+
+  get leases(): PathMap<Lease> {
+    return this.#leases;
+  }
+
+  get leasesDigest(): Digest {
+    return this.#leasesSum ?? this.#leasesBefore;
+  }
+
+  lease(id: LeaseId): Lease | undefined {
+    return this.#leases.get(leaseKey(id));
+  }
+
+  /** Returns the lease if it exists and the command's author may use it. */
+  usableLease(id: LeaseId): Lease | undefined {
+    const lease = this.lease(id);
+    return lease !== undefined && mayUse(lease, this.#authorship.by) ? lease : undefined;
+  }
+
+  /**
+   * Writes a file. The caller must have checked that no ancestor is a file, that `at` is not a
+   * directory, and that the lease exists.
+   *
+   * @param old  the current file at `at`, if the caller has already looked it up.
+   */
+  set(
+    at: Path,
+    body: Uint8Array,
+    lease: LeaseId = noLease,
+    old: File | undefined = this.#files.get(at),
+  ): void {
+    const path = old instanceof WrittenFile ? old.path : at;
+    const changed = nextRevision(this.#revision);
+    const created = old?.created ?? changed;
+    const authorship = this.#authorship;
+    const digest = mix(path, body, created, changed, lease, authorship);
+    const file = new WrittenFile(path, body, created, changed, lease, authorship, digest);
+    this.#next('set', path, file, old ?? null);
+    this.#files = this.#files.with(path, file);
+    this.fileBytes += fileUsage(path, file) - (old === undefined ? 0 : fileUsage(path, old));
+    this.#sum ??= new DigestSum(this.#before);
+    if (old !== undefined) this.#sum.subtract(path, old);
+    else this.#directories = this.#directories.withFile(path);
+    this.#sum.addDigest(file);
+    const leaseBefore = old?.lease ?? noLease;
+    if (leaseBefore === lease) return;
+    if (leaseBefore !== noLease) this.#untie(path, leaseBefore);
+    if (lease !== noLease) this.#tie(path, lease);
+  }
+
+  /**
+   * Deletes a file and any directories that become empty. A missing file only produces an event.
+   */
+  delete(path: Path): void {
+    const old = this.#files.get(path);
+    this.#next('delete', path, null, old ?? null);
+    if (old === undefined) return;
+    this.#files = this.#files.without(path);
+    this.fileBytes -= fileUsage(path, old);
+    this.#sum ??= new DigestSum(this.#before);
+    this.#sum.subtract(path, old);
+    this.#directories = this.#directories.withoutFile(path);
+    if (old.lease !== noLease) this.#untie(path, old.lease);
+  }
+
+  /** Adds a new lease, which must have no files and no saved replies. */
+  grant(lease: Lease): void {
+    this.#leases = this.#leases.with(leaseKey(lease.id), lease);
+    this.leaseBytes += leaseUsage(lease);
+    this.#changedLeases().addDigest(leaseDigest(lease));
+  }
+
+  setDeadline(old: Lease, deadline: ClusterTime): void {
+    const { id, lengthMs, owner, files, session } = old;
+    const lease = { id, lengthMs, deadline, owner, files, session };
+    const sum = this.#changedLeases();
+    sum.subtractDigest(leaseDigest(old));
+    sum.addDigest(leaseDigest(lease));
+    this.#leases = this.#leases.with(leaseKey(id), lease);
+  }
+
+  /** Ends a lease and deletes its files, in walk order. */
+  end(id: LeaseId): void {
+    const { files } = this.#must(id);
+    for (const [path] of files.entries()) this.delete(path);
+    const lease = this.#must(id);
+    const sum = this.#changedLeases();
+    sum.subtractDigest(leaseDigest(lease));
+    for (const { digest } of lease.session?.replies ?? []) sum.subtractDigest(digest);
+    this.#leases = this.#leases.without(leaseKey(id));
+    this.leaseBytes -= leaseUsage(lease);
+  }
+
+  /** Ends single-file leases whose file was deleted or moved to another lease. */
+  endUnused(): void {
+    if (this.#unused === null) return;
+    for (const id of this.#unused) if (this.lease(id)?.files.size === 0) this.end(id);
+  }
+
+  /**
+   * Stores a session's updated replies and acknowledgement. @param gone the replies that were
+   * evicted.
+   */
+  updateSession(lease: Lease, gone: readonly SavedReply[], added: SavedReply | null): void {
+    const { id } = lease;
+    const sum = this.#changedLeases();
+    const old = this.#must(id);
+    if (old.session?.ackedBelow !== lease.session?.ackedBelow) {
+      sum.subtractDigest(leaseDigest(old));
+      sum.addDigest(leaseDigest(lease));
+    }
+    for (const { digest } of gone) sum.subtractDigest(digest);
+    if (added !== null) sum.addDigest(added.digest);
+    this.leaseBytes += leaseUsage(lease) - leaseUsage(old);
+    this.#leases = this.#leases.with(leaseKey(id), lease);
+  }
+
+  nop(): void {
+    this.#next('nop', rootPath, null, null);
+  }
+
+  #must(id: LeaseId): Lease {
+    return must(this.lease(id), 'T4: the lease of a file exists');
+  }
+
+  #changedLeases(): DigestSum {
+    this.#leasesSum ??= new DigestSum(this.#leasesBefore);
+    return this.#leasesSum;
+  }
+
+  /** The lease's digest needs no update, because each file's digest already covers its lease id. */
+  #tie(path: Path, id: LeaseId): void {
+    const lease = this.#must(id);
+    this.leaseBytes += overheadBytes.leasedFile;
+    this.#leases = this.#leases.with(leaseKey(id), {
+      ...lease,
+      files: lease.files.with(path, true),
+    });
+  }
+
+  #untie(path: Path, id: LeaseId): void {
+    const lease = this.#must(id);
+    const files = lease.files.without(path);
+    this.leaseBytes -= overheadBytes.leasedFile;
+    this.#leases = this.#leases.with(leaseKey(id), { ...lease, files });
+    if (files.size > 0 || !isForOneFile(lease)) return;
+    this.#unused = appended(this.#unused, id);
+  }
+
+  #next(kind: Event['kind'], path: Path, file: File | null, before: File | null): void {
+    this.#revision = nextRevision(this.#revision);
+    const event = new KeptEvent(kind, path, this.#revision, file, before, this.#authorship);
+    this.#events = appended(this.#events, event);
+  }
+}

@@ -1,0 +1,65 @@
+// Adjusts the state that a new epoch inherits from the previous one.
+import { type LeaseId, type LogIndex, logIndex, noIndex, textOf } from '../../base/index.ts';
+import { epochFile, keysFolder } from '../paths/index.ts';
+import { addDigests, noDigest } from './digest.ts';
+import { Draft } from './draft.ts';
+import { beginKeysOf, hold, type KeysKnown } from './keys.ts';
+import { leaseDigest } from './lease.ts';
+import type { TreeState, View } from './state.ts';
+import { leaseUsage } from './usage.ts';
+
+/**
+ * Returns the state without sessions. Later requests of their clients may be lost, and a request
+ * that was already answered must not run again as a new one. The sessions remain as plain leases,
+ * with their files. Deadlines are dropped too: an acknowledged keep-alive may be lost, so every
+ * lease must last its full length again.
+ */
+export function withoutSessions(state: TreeState): TreeState {
+  let { leases } = state;
+  let leasesDigest = noDigest;
+  let leaseBytes = 0;
+  for (const [key, lease] of state.leases.entries()) {
+    const isPlain = lease.session === null && lease.deadline === null;
+    const plain = isPlain ? lease : { ...lease, deadline: null, session: null };
+    if (plain !== lease) leases = leases.with(key, plain);
+    leasesDigest = addDigests(leasesDigest, leaseDigest(plain));
+    leaseBytes += leaseUsage(plain);
+  }
+  return { ...state, leases, leasesDigest, leaseBytes };
+}
+
+/**
+ * Returns the state with its key spaces advanced, so that `epoch` cannot reissue a key.
+ *
+ * @param others the latest known states of this cluster's epochs, or `null` if another copy may
+ * continue as this cluster or use the same epoch. In that case all counter-based spaces are held
+ * until an operator sets their start.
+ */
+export function keysInNextEpoch(
+  state: TreeState,
+  epoch: number,
+  others: readonly KeysKnown[] | null,
+): TreeState {
+  const draft = new Draft(state);
+  // A file at this path predates key spaces and would block all of them.
+  if (draft.files.has(keysFolder)) draft.delete(keysFolder);
+  if (others === null) hold(draft);
+  else beginKeysOf(epoch, draft, others);
+  const { directories, events, fileBytes, files, filesDigest, revision } = draft;
+  const lastEvent = events.at(-1) ?? state.lastEvent;
+  return { ...state, directories, fileBytes, files, filesDigest, revision, lastEvent };
+}
+
+/** Returns the log index at which the epoch starts, or 0 in a cluster's first epoch. */
+function firstIndex({ files }: Pick<View, 'files'>): LogIndex {
+  const file = files.get(epochFile);
+  const text = file === undefined ? '' : textOf(file.body);
+  return /^[0-9]{1,15}$/.test(text) ? logIndex(Number(text)) : noIndex;
+}
+
+/**
+ * Returns true if the lease was granted in an earlier epoch. Its holder may have revoked it since,
+ * and would then keep it alive unknowingly.
+ */
+export const isOfEarlierEpoch = (view: Pick<View, 'files'>, lease: LeaseId): boolean =>
+  lease < firstIndex(view);

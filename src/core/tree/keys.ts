@@ -1,0 +1,173 @@
+// Key spaces record which keys have been issued, so that no key is issued twice.
+import { decodeText, type KeyForm, keyForms, utf8 } from '../../base/index.ts';
+import { heldKeysFile, isInKeys, keysFolder, nameOf, type Path } from '../paths/index.ts';
+import type { Draft } from './draft.ts';
+import { badMutation, type Refusal } from './guards.ts';
+import { emptyTree, type TreeState } from './state.ts';
+import { stringifyDeep } from './stringify-deep.ts';
+import { authorsVersion, type File } from './types.ts';
+
+/** The JSON contents of `/ctl/keys/SPACE`. */
+export type KeySpace =
+  | { readonly form: 'uuid'; readonly sets: number }
+  /** A key is `epoch` x 10^12 plus a counter. `next` is the next counter value. */
+  | {
+      readonly form: 'number';
+      readonly sets: number;
+      readonly epoch: number;
+      readonly next: number;
+    }
+  /** `next` is the next key. After a restore it advances by `skip`. */
+  | {
+      readonly form: 'short';
+      readonly sets: number;
+      readonly next: number;
+      readonly start: number;
+      readonly skip: number;
+    };
+
+const countsOfEpoch = 1e12;
+
+const counts: { readonly [Form in KeyForm]: readonly string[] } = {
+  uuid: ['sets'],
+  number: ['sets', 'epoch', 'next'],
+  short: ['sets', 'next', 'start', 'skip'],
+};
+
+/** Parses a key space file. Returns `null` if the body is not a valid key space. */
+export function parseKeySpace(body: Uint8Array): KeySpace | null {
+  try {
+    const space = JSON.parse(decodeText(body) ?? '');
+    const isOne =
+      keyForms.includes(space.form) &&
+      counts[space.form as KeyForm].every((name) => Number.isSafeInteger(space[name]));
+    return isOne ? space : null;
+  } catch {
+    return null;
+  }
+}
+
+/** A file written before `/ctl/keys` was reserved may have extra fields, nested to any depth. */
+export const bodyOf = (space: KeySpace): Uint8Array => utf8(stringifyDeep(space));
+
+/**
+ * Returns true if the space is on hold: this cluster started from a copy, another cluster may have
+ * issued the next keys, and no operator has set a new start yet.
+ */
+export const isHeld = ({ files }: Pick<Draft, 'files'>, file: Path): boolean =>
+  (files.get(file)?.changed ?? 0) < (files.get(heldKeysFile)?.changed ?? 0);
+
+/** Returns the next key, or `null` for UUIDs, which are not known in advance. */
+export const nextKeyOf = (space: KeySpace): number | null =>
+  space.form === 'uuid'
+    ? null
+    : space.next + (space.form === 'number' ? space.epoch * countsOfEpoch : 0);
+
+/** Returns the number of keys that a space can still issue (infinite for `uuid`). */
+export function leftIn(space: KeySpace): number {
+  if (space.form === 'uuid') return Number.POSITIVE_INFINITY;
+  // Numbers above 2^53 would be rounded, and restores may have pushed a space past the last epoch.
+  const end =
+    space.form === 'number'
+      ? Math.min(countsOfEpoch, 2 ** 53 - space.epoch * countsOfEpoch)
+      : Number.MAX_SAFE_INTEGER;
+  return Math.max(0, end - space.next);
+}
+
+/**
+ * K5: rejects ordinary writes below `/ctl/keys`. Files that predate key spaces may still be
+ * deleted.
+ *
+ * @param old  the file to delete; omitted for a write.
+ */
+export function checkNoKeys(
+  { behaviourVersion }: Pick<TreeState, 'behaviourVersion'>,
+  path: Path,
+  old?: File,
+): Refusal | null {
+  if (!isInKeys(path) || behaviourVersion < authorsVersion) return null;
+  if (old !== undefined && path !== heldKeysFile && parseKeySpace(old.body) === null) return null;
+  return badMutation(
+    `"${path}" tells which keys were given: only "doozer keys" and its like write there`,
+  );
+}
+
+/** The part of a state that records issued keys. */
+export type KeysKnown = Pick<TreeState, 'files'>;
+
+/** Returns a copy of the state that contains only the key space files. */
+export function onlyKeys(state: KeysKnown): KeysKnown {
+  let { files } = emptyTree();
+  for (const [path, file] of keyFiles(state)) files = files.with(path, file);
+  return { files };
+}
+
+/** Returns the names of the spaces that issue no keys until an operator sets their start. */
+export function heldSpaces(state: KeysKnown): string[] {
+  const held: string[] = [];
+  for (const [path, { body }] of keyFiles(state)) {
+    const space = parseKeySpace(body);
+    if (space !== null && space.form !== 'uuid' && isHeld(state, path)) held.push(nameOf(path));
+  }
+  return held;
+}
+
+function* keyFiles({ files }: KeysKnown): Generator<readonly [Path, File]> {
+  for (const [path, file] of files.entries(keysFolder)) {
+    if (!isInKeys(path)) return;
+    yield [path, file];
+  }
+}
+
+/**
+ * Advances each space for `epoch`, past every key that the draft or any of `others` records as
+ * issued. Held spaces stay on hold. Revisions increase across epochs, so the highest revision
+ * identifies the latest write.
+ */
+export function beginKeysOf(epoch: number, draft: Draft, others: readonly KeysKnown[]): void {
+  const all = [draft, ...others];
+  const changedAt = (path: Path): number =>
+    Math.max(...all.map(({ files }) => files.get(path)?.changed ?? 0));
+  const spaces = new Map<Path, KeySpace>();
+  for (const state of all) {
+    for (const [path, { body }] of keyFiles(state)) {
+      const space = parseKeySpace(body);
+      if (space !== null) spaces.set(path, furthest(spaces.get(path) ?? space, space));
+    }
+  }
+  const heldAt = changedAt(heldKeysFile);
+  const goesOn = new Map<Path, KeySpace>();
+  for (const [path, space] of spaces) {
+    if (space.form === 'uuid') {
+      if (!draft.files.has(path)) draft.set(path, bodyOf(space));
+    } else if (changedAt(path) < heldAt) draft.set(path, bodyOf(space));
+    else goesOn.set(path, space);
+  }
+  // The marker holds exactly the spaces that were written before it.
+  if (heldAt > 0) hold(draft);
+  for (const [path, space] of goesOn) draft.set(path, bodyOf(inEpoch(epoch, space)));
+}
+
+/**
+ * Puts all counter-based spaces on hold until an operator sets their start. The marker's text is
+ * part of the digest and must not change.
+ */
+export const hold = (draft: Draft): void =>
+  draft.set(heldKeysFile, utf8('docs/keys.md tells what this is\n'));
+
+function furthest(known: KeySpace, other: KeySpace): KeySpace {
+  if (known.form === 'number' && other.form === 'number') {
+    return other.epoch > known.epoch ? other : known;
+  }
+  if (known.form !== 'short' || other.form !== 'short') return known;
+  // An operator can raise the skip without moving `next`, and keys were then issued up to the new skip.
+  return (other.next - known.next || other.skip - known.skip) > 0 ? other : known;
+}
+
+function inEpoch(epoch: number, space: KeySpace): KeySpace {
+  if (space.form === 'uuid') return space;
+  if (space.form === 'short') {
+    return { ...space, next: Math.min(space.next + space.skip, Number.MAX_SAFE_INTEGER) };
+  }
+  return { ...space, epoch: Math.max(epoch, space.epoch + 1), next: 1 };
+}

@@ -1,0 +1,104 @@
+import { clusterTime, type LeaseId, leaseId } from '../../base/index.ts';
+import { comparePaths, type Path } from '../paths/index.ts';
+import type { ByteReader } from './bytes.ts';
+import { DigestSum, noDigest } from './digest.ts';
+import {
+  type Lease,
+  leaseDigest,
+  leaseKey,
+  type Session,
+  savedReply,
+  weighLease,
+  weighLeasedFile,
+} from './lease.ts';
+import { PathMap } from './path-map.ts';
+import { PathMapBuilder } from './path-map-builder.ts';
+import { readReply } from './replies.ts';
+import { SavedReplies, type SavedReply } from './saved-replies.ts';
+import type { TreeState } from './state.ts';
+import { authorsVersion, deadlinesVersion } from './types.ts';
+import { leaseUsage, overheadBytes } from './usage.ts';
+
+type Read = { readonly lease: Lease; files: PathMapBuilder<true> | null };
+
+/** Decodes the leases of a snapshot, then attaches the files that refer to them. */
+export class LeasesReader {
+  readonly #read = new Map<LeaseId, Read>();
+  readonly #sum = new DigestSum(noDigest);
+  #last: Path | null = null;
+  #bytes = 0;
+
+  /** The sum of `leaseUsage` so far. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get size(): number {
+    return this.#read.size;
+  }
+
+  read(reader: ByteReader, behaviourVersion: number): void {
+    const id = leaseId(reader.number());
+    const key = leaseKey(id);
+    if (this.#last !== null && comparePaths(this.#last, key) >= 0) {
+      reader.fail('leases are out of order');
+    }
+    this.#last = key;
+    const lengthMs = reader.number();
+    const owner = behaviourVersion >= authorsVersion ? reader.text() : '';
+    const stored = behaviourVersion >= deadlinesVersion ? reader.number() : 0;
+    const deadline = stored === 0 ? null : clusterTime(stored - 1);
+    const window = reader.number();
+    const session = window === 0 ? null : readSession(reader, id, window);
+    const files = PathMap.empty(weighLeasedFile);
+    const lease: Lease = { id, lengthMs, deadline, owner, files, session };
+    this.#sum.addDigest(leaseDigest(lease));
+    for (const { digest } of session?.replies ?? []) this.#sum.addDigest(digest);
+    this.#read.set(id, { lease, files: null });
+    this.#bytes += leaseUsage(lease);
+  }
+
+  /**
+   * Attaches a file to its lease. Paths must arrive in walk order. Returns false if the lease does
+   * not exist.
+   */
+  tie(path: Path, id: LeaseId): boolean {
+    const read = this.#read.get(id);
+    if (read === undefined) return false;
+    read.files ??= new PathMapBuilder<true>();
+    read.files.add(path, true);
+    this.#bytes += overheadBytes.leasedFile;
+    return true;
+  }
+
+  finish(): Pick<TreeState, 'leases' | 'leasesDigest' | 'leaseBytes'> {
+    const leases = new PathMapBuilder<Lease>();
+    for (const { lease, files } of this.#read.values()) {
+      leases.add(
+        leaseKey(lease.id),
+        files === null ? lease : { ...lease, files: files.finish(weighLeasedFile) },
+      );
+    }
+    return {
+      leases: leases.finish(weighLease),
+      leasesDigest: this.#sum.sum,
+      leaseBytes: this.#bytes,
+    };
+  }
+}
+
+function readSession(reader: ByteReader, id: LeaseId, window: number): Session {
+  const ackedBelow = reader.number();
+  const replies: SavedReply[] = [];
+  let replyBytes = 0;
+  let least = ackedBelow;
+  for (let left = reader.number(); left > 0; left--) {
+    const seq = reader.number();
+    if (seq < least || seq >= ackedBelow + window) reader.fail('an answer is not in the window');
+    least = seq + 1;
+    const saved = savedReply(id, seq, readReply(reader));
+    replies.push(saved);
+    replyBytes += saved.bytes;
+  }
+  return { window, ackedBelow, replies: SavedReplies.of(replies), replyBytes };
+}

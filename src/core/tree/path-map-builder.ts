@@ -1,0 +1,54 @@
+import { assert } from '../../base/index.ts';
+import { comparePaths, type Path } from '../paths/index.ts';
+import { PathMap } from './path-map.ts';
+import { ShardedMap } from './sharded-map.ts';
+import { pieceMax, SortedPaths } from './sorted-paths.ts';
+import type { Weigh } from './undo.ts';
+
+/**
+ * Builds a map from paths that arrive in walk order, which avoids searching for insertion points.
+ */
+export class PathMapBuilder<V> {
+  readonly #values = new ShardedMap<V>();
+  readonly #pieces: Path[][] = [];
+  #piece: Path[] = [];
+  #last: Path | null = null;
+
+  get size(): number {
+    return this.#values.size;
+  }
+
+  /** The greatest path so far. */
+  get last(): Path | null {
+    return this.#last;
+  }
+
+  add(path: Path, value: V): void {
+    assert(
+      this.#last === null || comparePaths(this.#last, path) < 0,
+      'a map is built from paths in walk order',
+    );
+    this.#last = path;
+    this.#values.set(path, value);
+    if (this.#piece.length === pieceMax) this.#endPiece();
+    this.#piece.push(path);
+  }
+
+  /** Replaces the value of a path that was already added. */
+  replace(path: Path, value: V): void {
+    assert(this.#values.has(path), 'what is replaced was added');
+    this.#values.set(path, value);
+  }
+
+  /** Returns the map. No paths may be added afterwards. */
+  finish(weigh?: Weigh<V>): PathMap<V> {
+    if (this.#piece.length > 0) this.#endPiece();
+    return PathMap.of(this.#values, new SortedPaths(this.#pieces), null, weigh);
+  }
+
+  #endPiece(): void {
+    // Copying drops the spare capacity that `push` leaves in an array.
+    this.#pieces.push(this.#piece.slice());
+    this.#piece = [];
+  }
+}

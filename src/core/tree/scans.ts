@@ -1,0 +1,257 @@
+// Reads whose cost depends on the size of the tree. Each is a generator that yields every few steps,
+// so that its caller decides when to let other work run.
+import { must } from '../../base/index.ts';
+import {
+  childOf,
+  comparePaths,
+  endOfSubtree,
+  type Glob,
+  type Path,
+  rootPath,
+} from '../paths/index.ts';
+import type { Cursors } from './cursors.ts';
+import { lengthOf } from './kept.ts';
+import type { View } from './state.ts';
+import type { Found, Stat } from './views.ts';
+
+/** Yields the cost of the work since the last yield, where 1 is about one examined file, and returns the result. */
+export type Scan<T> = Generator<number, T, undefined>;
+
+/** Every path up to and including `after` was examined. `null`: work that did not move the position. */
+type Step<T> = { readonly after: Path; readonly item: T | null } | null;
+
+/** The items of a listing, in walk order. */
+export type Source<T> = {
+  readonly view: View;
+  /** Distinguishes the listings of one view. */
+  readonly key: string;
+  /** Iterates from just after `after`, or from the start if it is `null`. */
+  readonly steps: (after: Path | null) => Iterable<Step<T>>;
+  /** Returns the position just after an item. */
+  readonly positionOf: (item: T) => Path;
+};
+
+/** The files that `glob` matches. Only paths that start with its literal prefix are examined. */
+export const matchesOf = (view: View, glob: Glob): Source<Found> => ({
+  view,
+  key: `g${glob.text}`,
+  steps: (after) => matchSteps(view, glob, after),
+  positionOf: ({ path }) => path,
+});
+
+function* matchSteps({ files }: View, glob: Glob, after: Path | null): Generator<Step<Found>> {
+  const head = glob.head as Path;
+  const isResumed = after !== null && comparePaths(after, head) >= 0;
+  if (glob.exact !== null) {
+    const file = isResumed ? undefined : files.get(head);
+    if (file !== undefined) yield { after: head, item: { path: head, file } };
+    return;
+  }
+  for (const path of files.scan(isResumed ? after : head, isResumed, head)) {
+    if (path === null) {
+      yield null;
+      continue;
+    }
+    if (!path.startsWith(head)) return;
+    const file = glob.matches(path) ? files.get(path) : undefined;
+    yield { after: path, item: file === undefined ? null : { path, file } };
+  }
+}
+
+/** The names in `directory`; none if it is missing or a file. */
+export const namesOf = (view: View, directory: Path): Source<string> => ({
+  view,
+  key: `d${directory}`,
+  steps: (after) => nameSteps(view, directory, after),
+  positionOf: (name) => endOfSubtree(childOf(directory, name)),
+});
+
+function* nameSteps({ files }: View, directory: Path, after: Path | null): Generator<Step<string>> {
+  const prefix = directory === rootPath ? '/' : `${directory}/`;
+  for (let next: Path | null = after ?? directory; next !== null; ) {
+    const paths = files.scan(next, true, prefix);
+    next = null;
+    for (const path of paths) {
+      if (path === null) {
+        yield null;
+        continue;
+      }
+      if (!path.startsWith(prefix)) return;
+      const end = path.indexOf('/', prefix.length);
+      const exists = files.has(path);
+      if (!exists || end === -1) {
+        yield { after: path, item: exists ? path.slice(prefix.length) : null };
+        continue;
+      }
+      next = endOfSubtree(path.slice(0, end) as Path);
+      yield { after: next, item: path.slice(prefix.length, end) };
+      break;
+    }
+  }
+}
+
+/** A yield passes through every enclosing generator, which costs about as much as a step. */
+const stepsPerYield = 8;
+
+export type PageReader<T> = {
+  /** The number of items to skip. Ignored if `after` is given. */
+  readonly offset: number;
+  /** Start with the first item after this position. */
+  readonly after?: Path | null;
+  /** Returns false if the page has no room for `item`. */
+  readonly take: (item: T) => boolean;
+  /** Checked after every step. Returning true ends the page without searching for another item. */
+  readonly isComplete?: () => boolean;
+};
+
+/** Reads one page of a listing. Returns false if the listing has ended, true if items may follow. */
+export function* scanPage<T>(
+  source: Source<T>,
+  reader: PageReader<T>,
+  cursors: Cursors,
+): Scan<boolean> {
+  const { offset, after = null } = reader;
+  if (after !== null) return yield* scanPageAfter(source, reader, after, cursors);
+  const cursor = cursors.open(source.view.files, source.key);
+  const from = cursor.before(offset);
+  let { offset: passed, after: position } = from;
+  // Tracked because the reader may request the next page by path.
+  let last: T | null = null;
+  let steps = 0;
+  try {
+    if (cursor.count !== null && offset >= cursor.count) return false;
+    for (const step of source.steps(position)) {
+      if (step !== null && step.item !== null) {
+        if (passed >= offset && !reader.take(step.item)) return true;
+        cursor.pass(++passed, step.after);
+        last = step.item;
+      }
+      position = step?.after ?? position;
+      if (reader.isComplete?.() === true) return true;
+      if (++steps % stepsPerYield === 0) yield stepsPerYield;
+    }
+    cursor.count = passed;
+    return false;
+  } finally {
+    // Also when the scan is cancelled: a retry then continues from here.
+    cursor.stop(from, { offset: passed, after: position });
+    if (last !== null && position !== null) cursor.noteGap(null, source.positionOf(last), position);
+    cursors.close(cursor);
+  }
+}
+
+function* scanPageAfter<T>(
+  source: Source<T>,
+  reader: PageReader<T>,
+  after: Path,
+  cursors: Cursors,
+): Scan<boolean> {
+  const cursor = cursors.open(source.view.files, source.key);
+  let last = after;
+  let steps = 0;
+  let position = cursor.skipGap(after);
+  try {
+    for (const step of source.steps(position)) {
+      if (step !== null && step.item !== null) {
+        if (!reader.take(step.item)) return true;
+        last = source.positionOf(step.item);
+      }
+      position = step?.after ?? position;
+      if (reader.isComplete?.() === true) return true;
+      if (++steps % stepsPerYield === 0) yield stepsPerYield;
+    }
+    return false;
+  } finally {
+    cursor.noteGap(after, last, position);
+    cursors.close(cursor);
+  }
+}
+
+/** Returns the item at `offset`, or `null` if the listing is shorter. */
+export function* scanItem<T>(source: Source<T>, offset: number, cursors: Cursors): Scan<T | null> {
+  if (offset < 0) return null;
+  let found: T | null = null;
+  const take = (item: T): boolean => {
+    found = item;
+    return true;
+  };
+  yield* scanPage(source, { offset, take, isComplete: () => found !== null }, cursors);
+  return found;
+}
+
+/** Calls `take` with each item after the position `after`, until it returns false. Caches nothing. */
+export function* scanEach<T>(
+  source: Source<T>,
+  after: Path | null,
+  take: (item: T) => boolean,
+): Scan<void> {
+  for (const step of source.steps(after)) {
+    if (step !== null && step.item !== null && !take(step.item)) return;
+    yield 1;
+  }
+}
+
+/** The cost of indexing one chunk of an undo log. */
+const indexSteps = 256;
+
+/** Prepares an old view for lookups. Otherwise the first lookup would index every write since. */
+export function* scanIndex({ files, directories }: View): Scan<void> {
+  for (const _ of files.index()) yield indexSteps;
+  for (const _ of directories.index()) yield indexSteps;
+}
+
+export function* scanIsDirectory(view: View, path: Path): Scan<boolean> {
+  const count = view.directories.get(path);
+  if (count !== 'unknown') return count !== undefined;
+  if (path === rootPath) return true;
+  let hasName = false;
+  yield* scanEach(namesOf(view, path), null, () => {
+    hasName = true;
+    return false;
+  });
+  return hasName;
+}
+
+/** @param cursors  caches the count of a partly visible directory. */
+export function* scanStat(view: View, path: Path, cursors: Cursors | null): Scan<Stat> {
+  const file = view.files.get(path);
+  if (file !== undefined) return { kind: 'file', length: lengthOf(file), revision: file.changed };
+  const known = view.directories.get(path);
+  if (known === undefined) return { kind: 'missing' };
+  const count = known === 'unknown' ? yield* scanCount(namesOf(view, path), cursors) : known;
+  return count > 0 || path === rootPath ? { kind: 'directory', count } : { kind: 'missing' };
+}
+
+function* scanCount<T>(source: Source<T>, cursors: Cursors | null): Scan<number> {
+  if (cursors === null) {
+    let count = 0;
+    yield* scanEach(source, null, () => ++count > 0);
+    return count;
+  }
+  const cursor = cursors.open(source.view.files, source.key);
+  yield* scanPage(source, { offset: Number.MAX_SAFE_INTEGER, take: () => false }, cursors);
+  return must(cursor.count, 'a scan that reached the end has counted the items');
+}
+
+/** The result of one step through a directory. */
+export type ChildAt =
+  | { readonly kind: 'name'; readonly name: string }
+  | { readonly kind: 'notDirectory' }
+  | { readonly kind: 'noEntry' }
+  /** `offset` is negative, or there are not that many names. */
+  | { readonly kind: 'range' };
+
+/** Returns the name at `offset` in `directory`, in byte order. */
+export function* scanChild(
+  view: View,
+  directory: Path,
+  offset: number,
+  cursors: Cursors,
+): Scan<ChildAt> {
+  const count = view.directories.get(directory);
+  if (count === undefined) return { kind: view.files.has(directory) ? 'notDirectory' : 'noEntry' };
+  if (count !== 'unknown' && offset >= count) return { kind: 'range' };
+  const name = yield* scanItem(namesOf(view, directory), offset, cursors);
+  if (name !== null) return { kind: 'name', name };
+  return { kind: (yield* scanIsDirectory(view, directory)) ? 'range' : 'noEntry' };
+}

@@ -1,0 +1,116 @@
+import {
+  isMember,
+  type Membership,
+  type NodeId,
+  parseNodeId,
+  textOf,
+  utf8,
+} from '../../base/index.ts';
+import { isInSlots, isSlot, type Path, slotName, slotsFolder } from '../paths/index.ts';
+import type { Draft } from './draft.ts';
+import type { Refusal } from './guards.ts';
+import type { PathMap } from './path-map.ts';
+import type { TreeState } from './state.ts';
+import type { File } from './types.ts';
+
+/** A voter position, /ctl/cal/NAME. `holder` is the file's body; an empty slot requests a voter. */
+export type Slot = { readonly path: Path; readonly holder: string };
+
+/** Returns all slots, in walk order. */
+export function slotsOf(files: PathMap<File>): Slot[] {
+  const slots: Slot[] = [];
+  for (const [path, { body }] of files.entries(slotsFolder)) {
+    if (!isInSlots(path)) break;
+    slots.push({ path, holder: textOf(body) });
+  }
+  return slots;
+}
+
+/**
+ * Validates a write that may target a slot. A slot must be empty or contain the id of a member that
+ * has no other slot (T7), and at least one voter must keep a slot. The refusal texts are frozen
+ * (see `Refusal`).
+ *
+ * @param body  `null` for a delete.
+ */
+export function checkSlot(
+  { files }: Draft,
+  state: TreeState,
+  path: Path,
+  body: Uint8Array | null,
+): Refusal | null {
+  return isInSlots(path) ? checkInSlots(files, state, path, body) : null;
+}
+
+/** A separate function, because V8 allocates a function's closure context on every call. */
+function checkInSlots(
+  files: PathMap<File>,
+  state: TreeState,
+  path: Path,
+  body: Uint8Array | null,
+): Refusal | null {
+  if (body === null || (body.length === 0 && isSlot(path))) {
+    return checkVacating(files, state.membershipInForce, path);
+  }
+  if (!isSlot(path)) return badSlot(path, 'slots are files directly in /ctl/cal');
+  const id = body.length === 16 ? parseNodeId(textOf(body)) : null;
+  if (id === null) return badSlot(path, 'a slot is empty or holds the id of a member');
+  // Before the first membership entry there are no members to check. Only bootstrap files are
+  // written that early.
+  if (state.lineage !== null || state.membershipInForce.addresses.size > 0) {
+    if (!isMember(state.membership, id) && !isMember(state.membershipInForce, id)) {
+      return badSlot(path, `${id} is no member`);
+    }
+  }
+  const other = slotsOf(files).find((slot) => slot.holder === id && slot.path !== path);
+  if (other !== undefined) return badSlot(path, `${id} stands in slot ${slotName(other.path)}`);
+  return null;
+}
+
+/**
+ * Emptying or deleting an occupied slot demotes its voter or shrinks the cluster, so another slot
+ * must still contain a voter. Outgoing voters do not count, because they are about to lose their
+ * slots.
+ */
+function checkVacating(files: PathMap<File>, inForce: Membership, path: Path): Refusal | null {
+  const body = files.get(path)?.body;
+  if (body === undefined || body.length === 0) return null;
+  const voters: readonly string[] = inForce.voters;
+  const stays = slotsOf(files).some((slot) => slot.path !== path && voters.includes(slot.holder));
+  return stays ? null : badSlot(path, 'no voter would be left in any slot');
+}
+
+const badSlot = (path: Path, reason: string): Refusal => ({
+  code: 'ERR_BAD_SLOT',
+  note: 'bad slot',
+  detail: `Cannot change slot "${path}": ${reason}`,
+});
+
+/**
+ * Updates the slots to match the final membership `after`. A member that was demoted or removed
+ * loses its slot, while a learner that an operator assigned keeps it. New voters without a slot
+ * first take the vacated slots, then the empty ones, both in walk order. Any remaining voters get
+ * no slot.
+ */
+export function settleSlots(draft: Draft, before: Membership, after: Membership): void {
+  const slots = slotsOf(draft.files);
+  const keeps = (holder: string): boolean => {
+    const id = parseNodeId(holder);
+    if (id === null || !isMember(after, id)) return false;
+    return !before.voters.includes(id) || after.voters.includes(id);
+  };
+  const named = new Set(slots.map((slot) => slot.holder).filter(keeps));
+  const homeless = after.voters.filter((id) => !before.voters.includes(id) && !named.has(id));
+  const holders = new Map<Path, NodeId | ''>();
+  for (const { path, holder } of slots) {
+    if (holder !== '' && !keeps(holder)) holders.set(path, homeless.shift() ?? '');
+  }
+  for (const { path, holder } of slots) {
+    const id = holder === '' ? homeless.shift() : undefined;
+    if (id !== undefined) holders.set(path, id);
+  }
+  for (const { path } of slots) {
+    const holder = holders.get(path);
+    if (holder !== undefined) draft.set(path, utf8(holder));
+  }
+}

@@ -1,0 +1,134 @@
+import {
+  type ClusterTime,
+  emptyMembership,
+  type Lineage,
+  type LogIndex,
+  limits,
+  type Membership,
+  noIndex,
+  noRevision,
+  noTerm,
+  noTime,
+  type Revision,
+  type Term,
+} from '../../base/index.ts';
+import type { Path } from '../paths/index.ts';
+import { noDigest } from './digest.ts';
+import { Directories } from './directories.ts';
+import { lengthOf } from './kept.ts';
+import { type Lease, weighLease } from './lease.ts';
+import { PathMap } from './path-map.ts';
+import type { Digest, Event, File, TreeLimits } from './types.ts';
+
+/**
+ * The replicated state at one applied index. It is immutable and cheap to retain: `apply` returns a
+ * new state that shares most of its data.
+ */
+export type TreeState = {
+  /** The number of operations applied to the tree. T1: no file has a higher revision. */
+  readonly revision: Revision;
+  /** The index of the last applied entry. Each change increases it by exactly 1. */
+  readonly appliedIndex: LogIndex;
+  readonly appliedTerm: Term;
+  /** The highest entry timestamp so far. T5: it never decreases. */
+  readonly clusterTime: ClusterTime;
+  readonly files: PathMap<File>;
+  readonly directories: Directories;
+  /** The sum of the digests of all files. */
+  readonly filesDigest: Digest;
+  /**
+   * The event at `revision`, or `null` at revision 0. It is part of the state so that a node that
+   * starts from a snapshot can serve a watch from the current revision.
+   */
+  readonly lastEvent: Event | null;
+  /** The cluster's identity, or `null` until the `found` command bootstraps it. */
+  readonly lineage: Lineage | null;
+  readonly name: string;
+  readonly limits: TreeLimits;
+  /** Selects the rules that `apply` follows. 0 until the `found` command. */
+  readonly behaviourVersion: number;
+  /** The last final membership. */
+  readonly membership: Membership;
+  /** The last applied membership, joint or final. */
+  readonly membershipInForce: Membership;
+  /**
+   * Leases and sessions, keyed by `leaseKey`. T4: every file's lease is in this map and lists the
+   * file.
+   */
+  readonly leases: PathMap<Lease>;
+  /** The sum of the digests of all leases and their saved replies. */
+  readonly leasesDigest: Digest;
+  /** The sums of `fileUsage` and `leaseUsage`. */
+  readonly fileBytes: number;
+  readonly leaseBytes: number;
+};
+
+/** The tree at one revision. */
+export type WholeView = Pick<TreeState, 'revision' | 'files' | 'directories'>;
+
+/** The part of the tree at one revision that a reader has permission to see. */
+export type View = {
+  readonly revision: Revision;
+  readonly files: SeenFiles;
+  readonly directories: SeenDirectories;
+  /** Leases have no history, so a view of a past revision contains the current leases. */
+  readonly leases: Pick<PathMap<SeenLease>, 'get'>;
+};
+
+export type SeenFiles = Pick<PathMap<File>, 'get' | 'has' | 'index'> & {
+  /**
+   * See `PathMap.scan`. It may end at the first path that does not start with `within`. It also yields
+   * hidden paths, as positions: show a path only if `get` or `has` finds it.
+   */
+  readonly scan: (place: Path, isAfter: boolean, within: string) => Iterable<Path | null>;
+};
+
+export type SeenDirectories = Pick<Directories, 'index'> & {
+  /**
+   * Returns the number of names in a directory. `unknown`: the reader may see only part of it, perhaps
+   * nothing, which takes a scan to find out (`scanStat`, `scanIsDirectory`).
+   */
+  readonly get: (path: Path) => number | 'unknown' | undefined;
+};
+
+export type SeenLease = Omit<Lease, 'files'> & {
+  readonly files: { readonly size: number; readonly entries: () => Iterable<[Path, true]> };
+};
+
+/** The default limits of a new cluster. */
+export const usualLimits: TreeLimits = {
+  valueBytesMax: limits.valueBytesMax,
+  pathBytesMax: limits.pathBytesMax,
+  transactionOperationsMax: limits.transactionOperationsMax,
+  transactionBytesMax: limits.transactionBytesMax,
+  leasesMax: limits.leasesMax,
+  leaseFilesMax: limits.leaseFilesMax,
+  leaseLengthMsMin: limits.leaseLengthMsMin,
+  leaseLengthMsMax: limits.leaseLengthMsMax,
+  sessionWindowMax: limits.sessionWindowMax,
+  sessionReplyBytesMax: limits.sessionReplyBytesMax,
+};
+
+/** The state before the first entry. */
+export function emptyTree(): TreeState {
+  return {
+    revision: noRevision,
+    appliedIndex: noIndex,
+    appliedTerm: noTerm,
+    clusterTime: noTime,
+    files: PathMap.empty<File>(lengthOf),
+    directories: Directories.empty(),
+    filesDigest: noDigest,
+    lastEvent: null,
+    lineage: null,
+    name: '',
+    limits: usualLimits,
+    behaviourVersion: 0,
+    membership: emptyMembership,
+    membershipInForce: emptyMembership,
+    leases: PathMap.empty(weighLease),
+    leasesDigest: noDigest,
+    fileBytes: 0,
+    leaseBytes: 0,
+  };
+}

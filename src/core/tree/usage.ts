@@ -1,0 +1,101 @@
+// Estimates the memory that a tree occupies, for the quota. The estimate is a function of the state alone, so
+// all nodes of one release report the same figure. It is not part of snapshots or digests.
+import { fileLeaseWindow, limits, noLease } from '../../base/index.ts';
+import { isSlot, keySpaceFile, type Path, rootPath, slotsFolder } from '../paths/index.ts';
+import { isDeep, newEntries } from './directories.ts';
+import { lengthOf } from './kept.ts';
+import type { Lease } from './lease.ts';
+import { resultBytes } from './saved-replies.ts';
+import type { TreeState } from './state.ts';
+import type { Command, File, Operation } from './types.ts';
+
+/** Bytes that each object occupies in addition to its path and value, rounded up from measurements on Node 20. */
+export const overheadBytes = {
+  file: 400,
+  directory: 160,
+  lease: 1600,
+  /** A file's entry in its lease. */
+  leasedFile: 200,
+  /** A response that a session retains until the client acknowledges it. */
+  reply: 320,
+} as const;
+
+export const fileUsage = (path: Path, file: File): number =>
+  overheadBytes.file + path.length + lengthOf(file);
+
+export function leaseUsage({ files, session }: Lease): number {
+  const bytes = overheadBytes.lease + files.size * overheadBytes.leasedFile;
+  if (session === null) return bytes;
+  const { replies, replyBytes } = session;
+  return bytes + replies.length * overheadBytes.reply + replies.detailBytes + replyBytes;
+}
+
+/** Estimated bytes of all files, directories, leases and sessions. Takes constant time. */
+export const treeUsage = ({ fileBytes, leaseBytes, directories }: TreeState): number =>
+  fileBytes + leaseBytes + directories.size * overheadBytes.directory;
+
+/** A counter's value, a generated name and a key space's file are all shorter than this. */
+const smallValueBytes = 128;
+
+/**
+ * Returns an upper bound of the usage that `command` adds to `state`; 0 if it only deletes, shrinks or overwrites.
+ * Deletes earn no credit, because concurrent commands could all claim the same file. Sessions, slots and the
+ * members' own files count as 0: operators need them to recover from a full cluster.
+ */
+export function commandGrowth(state: TreeState, command: Command | Operation): number {
+  switch (command.kind) {
+    case 'set': {
+      if (isSlot(command.path) && slotCount(state) < limits.slotsMax) return 0;
+      const { path, body, lease = noLease } = command;
+      const old = state.files.get(path);
+      if (old === undefined) return newFileBytes(path) + body.length;
+      const isTied = lease !== noLease && old.lease === noLease;
+      return Math.max(0, body.length - lengthOf(old)) + (isTied ? overheadBytes.leasedFile : 0);
+    }
+    case 'create':
+      return newFileBytes(command.prefix) + smallValueBytes + command.body.length;
+    case 'count':
+      return smallFileGrowth(state, command.path);
+    case 'takeKeys':
+      return smallFileGrowth(state, keySpaceFile(command.space));
+    case 'grant':
+      return command.window === 0 || command.window === fileLeaseWindow ? overheadBytes.lease : 0;
+    case 'transaction':
+      return Math.max(branchGrowth(state, command.ifTrue), branchGrowth(state, command.ifFalse));
+    default:
+      return 0;
+  }
+}
+
+/** A response with this many results is as small as any other, so that a full cluster accepts small transactions. */
+const smallResults = 4;
+
+/** Estimates the values and results that the response to `command` retains if it is sent in a session. */
+export function replyGrowth({ files }: TreeState, command: Command): number {
+  if (command.kind !== 'transaction') return 0;
+  const results = Math.max(command.ifTrue.length, command.ifFalse.length);
+  let bytes = Math.max(0, results - smallResults) * resultBytes;
+  for (const operation of [...command.ifTrue, ...command.ifFalse]) {
+    if (operation.kind === 'get') bytes += lengthOf(files.get(operation.path));
+  }
+  return bytes;
+}
+
+const slotCount = (state: TreeState): number => state.directories.get(slotsFolder) ?? 0;
+
+const smallFileGrowth = (state: TreeState, path: Path): number =>
+  state.files.has(path) ? 0 : newFileBytes(path) + smallValueBytes;
+
+function branchGrowth(state: TreeState, operations: readonly Operation[]): number {
+  let bytes = 0;
+  for (const operation of operations) bytes += commandGrowth(state, operation);
+  return bytes;
+}
+
+/** Assumes that the file has a lease and that all its directories are new. A deep file may also add the entry where it branches off. */
+function newFileBytes(path: string): number {
+  const entries = newEntries(rootPath, path as Path).length + (isDeep(path as Path) ? 1 : 0);
+  return (
+    overheadBytes.file + overheadBytes.leasedFile + path.length + entries * overheadBytes.directory
+  );
+}

@@ -1,0 +1,76 @@
+import type { Revision } from '../../base/index.ts';
+import { endOfSubtree, type Glob, type Path, rootPath } from '../paths/index.ts';
+import type { View, WholeView } from './state.ts';
+import type { File } from './types.ts';
+
+/** Describes the file or directory at a path. */
+export type Stat =
+  | { readonly kind: 'file'; readonly length: number; readonly revision: Revision }
+  /** `count` is the number of direct children. */
+  | { readonly kind: 'directory'; readonly count: number }
+  | { readonly kind: 'missing' };
+
+export type Found = { readonly path: Path; readonly file: File };
+
+export const fileAt = (view: Pick<View, 'files'>, path: Path): File | null =>
+  view.files.get(path) ?? null;
+
+export const isDirectory = (view: WholeView, path: Path): boolean => view.directories.has(path);
+
+export function stat(view: WholeView, path: Path): Stat {
+  const file = view.files.get(path);
+  if (file !== undefined) {
+    return { kind: 'file', length: file.body.length, revision: file.changed };
+  }
+  const count = view.directories.get(path);
+  return count === undefined ? { kind: 'missing' } : { kind: 'directory', count };
+}
+
+/**
+ * Yields every file that `glob` matches, in walk order. It examines only the paths that start with
+ * the glob's literal prefix. Client requests use `listMatches` instead, which can pause.
+ */
+export function* walk(view: WholeView, glob: Glob): Generator<Found, void> {
+  if (glob.exact !== null) {
+    const file = view.files.get(glob.exact);
+    if (file !== undefined) yield { path: glob.exact, file };
+    return;
+  }
+  // In walk order, paths with a common prefix are contiguous.
+  for (const [path, file] of view.files.entries(glob.head as Path)) {
+    if (!path.startsWith(glob.head)) return;
+    if (glob.matches(path)) yield { path, file };
+  }
+}
+
+type Names = Pick<WholeView, 'files'>;
+
+/** Yields the names in a directory in byte order, or nothing if it is missing or a file. */
+export function* children(view: Names, directory: Path): Generator<string, void> {
+  for (let name = firstChild(view, directory); name !== null; ) {
+    yield name;
+    name = childAfter(view, directory, name);
+  }
+}
+
+/** The first name in a directory, or `null`. */
+const firstChild = (view: Names, directory: Path): string | null =>
+  childFrom(view, directory, directory);
+
+/** The name that follows `name` in a directory, or `null`. */
+const childAfter = (view: Names, directory: Path, name: string): string | null =>
+  childFrom(view, directory, endOfSubtree(`${folder(directory)}${name}` as Path));
+
+const folder = (directory: Path): string => (directory === rootPath ? '/' : `${directory}/`);
+
+/**
+ * Returns the child of `directory` that is, or contains, the first file after `position`, or
+ * `null`.
+ */
+function childFrom({ files }: Names, directory: Path, place: Path): string | null {
+  const above = folder(directory);
+  const next = files.nextAfter(place);
+  if (next === null || !next.startsWith(above)) return null;
+  const end = next.indexOf('/', above.length);
+  return end === -1 ? next.slice(above.length) : next.slice(above.length, end);
+}

@@ -1,0 +1,235 @@
+import { assert, must, type Revision } from '../../base/index.ts';
+import type { Path } from '../paths/index.ts';
+import type { Event, TreeState, View } from '../tree/index.ts';
+import { Earlier } from './earlier.ts';
+import { PastEvents } from './past-events.ts';
+import { PastViews } from './past-views.ts';
+import { type PinStep, Pins } from './pins.ts';
+
+export type HistoryOptions = {
+  /** `sweep` evicts the views that are at least this many revisions behind the latest. */
+  readonly revisionsMax: number;
+  /**
+   * `sweep` also evicts views that were superseded this many sweeps ago. By default there is no age
+   * limit.
+   */
+  readonly viewSweeps?: number | undefined;
+  /**
+   * Above this size, the oldest views are evicted immediately. Pinned views may use up to half of
+   * it.
+   */
+  readonly bytesMax: number;
+  /** How many sweeps an event is retained after its view is evicted. */
+  readonly eventSweeps: number;
+  /** The size limit for events whose views have been evicted. */
+  readonly eventBytesMax: number;
+};
+
+/** Estimated memory per revision besides the path and bodies: its view and the replaced file. */
+const viewBytes = 512;
+/** The same estimate for an event whose view has been evicted. */
+const eventBytes = 256;
+
+/**
+ * A node's recent history: a view of the tree for each recent revision, and events for a longer
+ * period. It starts at the snapshot that the node loaded.
+ *
+ * Views can cost more than events, and the operator configures how many are kept. Events are also
+ * retained by time, because a client that watches a busy cluster and loses its node needs every
+ * event until it has reconnected to another.
+ */
+export class History {
+  readonly #options: HistoryOptions;
+  #events = new PastEvents(0);
+  #views: PastViews | null = null;
+  #pins = new Pins(0);
+  #oldest = 0;
+  /** The size of the revisions that have views, and of the older events. */
+  #bytes = 0;
+  #eventBytes = 0;
+  /** The latest revision and the oldest readable revision, as of earlier sweeps. */
+  #newestThen: Earlier | null = null;
+  #oldestThen = new Earlier(0);
+  #current: TreeState | null = null;
+  /** The first revision that is served from the current state. */
+  #currentFrom = 0;
+
+  constructor(options: HistoryOptions) {
+    assert(options.revisionsMax > 0, 'revisionsMax must be positive');
+    this.#options = options;
+    this.#forgetSweeps();
+  }
+
+  /**
+   * Resets the history to the revision and last event of `state`. Everything older is discarded,
+   * because there may be a gap.
+   */
+  start(state: TreeState): void {
+    const { lastEvent, revision } = state;
+    this.#events = new PastEvents(revision);
+    this.#events.push(lastEvent);
+    this.#views = new PastViews(state, { get: (key) => this.current.leases.get(key) });
+    this.#pins = new Pins(this.#options.bytesMax / 2);
+    this.#oldest = revision;
+    this.#bytes = viewBytes + this.#events.sizeAt(revision);
+    this.#eventBytes = 0;
+    this.#forgetSweeps();
+    this.#current = state;
+    this.#currentFrom = revision;
+  }
+
+  /**
+   * Adds the events of one change and the resulting state. A read at any of their revisions returns
+   * that state, so the change appears atomic.
+   */
+  push(state: TreeState, events: readonly Event[]): void {
+    const before = this.current;
+    const bytesBefore = this.#bytes;
+    let newest = before.revision;
+    for (const event of events) {
+      newest++;
+      assert(event.revision === newest, 'T1: history has no gap');
+      this.#events.push(event);
+      this.#bytes += viewBytes + this.#events.sizeAt(newest);
+    }
+    assert(state.revision === newest, 'T1: the last event leads to the state');
+    if (events.length > 0) {
+      this.#past.push(this.#currentFrom, before);
+      this.#currentFrom = before.revision + 1;
+    }
+    // A change without events can still modify leases.
+    this.#current = state;
+    this.#pins.update(this.#oldest, this.#bytes - bytesBefore);
+    const bytesMax = this.#options.bytesMax - this.#pins.bytes;
+    while (this.#bytes > bytesMax && this.#oldest < newest) this.#forgetView();
+  }
+
+  get current(): TreeState {
+    assert(this.#current !== null, 'start() must be called before using the history');
+    return this.#current;
+  }
+
+  /** The oldest readable revision. Its event is also retained. */
+  get oldest(): Revision {
+    return this.#oldest as Revision;
+  }
+
+  /** The oldest revision whose event is retained. All later events are retained too. */
+  get oldestEvent(): Revision {
+    return this.#events.first as Revision;
+  }
+
+  /** Returns the view at a revision. A revision below 1 is treated as 1. */
+  viewAt(revision: number): View | 'compacted' | 'future' {
+    const wanted = Math.max(1, revision);
+    if (wanted > this.current.revision) return 'future';
+    if (wanted >= this.#currentFrom && wanted >= this.#oldest) return this.current;
+    const pinned = this.#pins.viewAt(wanted);
+    return pinned ?? (wanted < this.#oldest ? 'compacted' : this.#past.at(wanted));
+  }
+
+  /**
+   * Keeps `revision` readable for a listing in progress, and the events after it for a watch that follows
+   * the listing. Does nothing if the revision is not readable.
+   */
+  pin(revision: number, step: PinStep): void {
+    const { current, oldest } = this;
+    if (step === 'end') {
+      // A revision in the newer half of the history stays readable for a while anyway.
+      return this.#pins.release(revision, revision - oldest < current.revision - revision);
+    }
+    if (revision > current.revision) return;
+    let view = this.#pins.viewAt(revision);
+    if (view === null && revision >= oldest) {
+      view = revision >= this.#currentFrom ? this.#past.of(current) : this.#past.at(revision);
+    }
+    if (view === null) return;
+    this.#pins.hold(revision, view, step === 'begin', { oldest, bytes: this.#bytes });
+  }
+
+  /** Returns the event at a revision. A revision below 1 is treated as 1. */
+  eventAt(revision: number): Event | 'compacted' | 'future' {
+    const wanted = Math.max(1, revision);
+    if (wanted > this.current.revision) return 'future';
+    return this.#events.at(wanted) ?? 'compacted';
+  }
+
+  /**
+   * Returns the revision of the last retained event that left no file at `path`, or 0 if there is
+   * none.
+   */
+  goneAt(path: Path): number {
+    return this.#events.goneAt(path);
+  }
+
+  /**
+   * Returns the events from `revision` onwards, in order. A revision below 1 is treated as 1. The
+   * result must be consumed synchronously. To read in slices, use `eventAt`, which reports
+   * compaction.
+   */
+  eventsFrom(revision: number): Iterable<Event> | 'compacted' {
+    return this.eventAt(revision) === 'compacted' ? 'compacted' : this.#from(Math.max(1, revision));
+  }
+
+  *#from(revision: number): Generator<Event, void> {
+    for (let at = revision; ; at++) {
+      const event = this.eventAt(at);
+      if (event === 'future') return;
+      assert(event !== 'compacted', 'eventsFrom() must be consumed before the next sweep');
+      yield event;
+    }
+  }
+
+  /**
+   * Evicts views beyond `revisionsMax` or `viewSweeps`, and events whose views were evicted
+   * `eventSweeps` sweeps ago. The owner calls this once a second, like the original doozerd.
+   * Between sweeps, only the byte limits apply.
+   */
+  sweep(): void {
+    this.#keepViews(this.#options.revisionsMax);
+    const then = this.#newestThen?.note(this.current.revision) ?? 0;
+    while (this.oldest < then) this.#forgetView();
+    this.#pins.sweep();
+    const readable = Math.min(this.#oldestThen.note(this.oldest), this.#pins.oldest);
+    while (this.#events.first < readable) this.#forgetEvent();
+  }
+
+  #forgetSweeps(): void {
+    const { eventSweeps, viewSweeps } = this.#options;
+    this.#newestThen = viewSweeps === undefined ? null : new Earlier(viewSweeps);
+    this.#oldestThen = new Earlier(eventSweeps);
+  }
+
+  /**
+   * Evicts all views but the latest. Call this when more revisions are about to be applied than the
+   * history retains. Otherwise, replaying a long log would fill memory with views that are never
+   * read.
+   */
+  outrun(): void {
+    this.#keepViews(1);
+  }
+
+  #keepViews(count: number): void {
+    const { revision } = this.current;
+    while (this.oldest <= revision - count) this.#forgetView();
+  }
+
+  get #past(): PastViews {
+    return must(this.#views, 'start() must be called before using the history');
+  }
+
+  #forgetView(): void {
+    const size = this.#events.sizeAt(this.#oldest);
+    this.#past.forget(this.#oldest++);
+    if (this.#oldest >= this.#currentFrom) this.#past.clear();
+    this.#bytes -= viewBytes + size;
+    this.#eventBytes += eventBytes + size;
+    while (this.#eventBytes > this.#options.eventBytesMax) this.#forgetEvent();
+  }
+
+  #forgetEvent(): void {
+    assert(this.#events.first < this.oldest, 'the event of a readable revision must be retained');
+    this.#eventBytes -= eventBytes + this.#events.sizeAt(this.#events.first);
+    this.#events.shift();
+  }
+}

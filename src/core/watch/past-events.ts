@@ -1,0 +1,77 @@
+import { must, Ring } from '../../base/index.ts';
+import type { Path } from '../paths/index.ts';
+import {
+  bytesOfEvent,
+  type Event,
+  eventOf,
+  type File,
+  type Trace,
+  traceOf,
+} from '../tree/index.ts';
+
+/**
+ * Stores the event of each recent revision. There can be hundreds of thousands, so most are rebuilt
+ * on demand: a write event consists of the written file, which is already in memory, and the file
+ * that it replaced.
+ */
+export class PastEvents {
+  readonly #traces: Ring<Trace>;
+  /** The replaced file of each event that is rebuilt on demand. */
+  readonly #before: Ring<File>;
+  /** Caches each event's size, which is cheaper than reading an old event again. */
+  readonly #sizes: Ring<number>;
+  /** By path, the revision of the last event that left no file there. */
+  readonly #gone = new Map<Path, number>();
+
+  constructor(first: number) {
+    this.#traces = new Ring(first);
+    this.#before = new Ring(first);
+    this.#sizes = new Ring(first);
+  }
+
+  /** The oldest revision whose event is retained. */
+  get first(): number {
+    return this.#traces.first;
+  }
+
+  /** `event` is `null` for the initial revision, which has no event. */
+  push(event: Event | null): void {
+    const { trace, before } = event === null ? noTrace : traceOf(event);
+    if (event !== null && event.kind !== 'set') this.#gone.set(event.path, event.revision);
+    this.#traces.push(trace);
+    this.#before.push(before);
+    this.#sizes.push(event === null ? 0 : event.path.length + bytesOfEvent(event));
+  }
+
+  at(revision: number): Event | null {
+    const trace = this.#traces.at(revision);
+    return trace === null ? null : eventOf(trace, this.#before.at(revision));
+  }
+
+  /**
+   * Returns the revision of the last retained event that left no file at `path`, or 0 if there is
+   * none.
+   */
+  goneAt(path: Path): number {
+    return this.#gone.get(path) ?? 0;
+  }
+
+  /** Returns the combined size of the event's path and bodies, in bytes. */
+  sizeAt(revision: number): number {
+    return must(this.#sizes.at(revision), 'the event must still be retained');
+  }
+
+  /** Evicts the oldest event. */
+  shift(): void {
+    const { first } = this;
+    const trace = this.#traces.at(first);
+    // Most traces are written files, which need no lookup in `#gone`.
+    const left = trace !== null && 'kind' in trace ? trace.path : null;
+    if (left !== null && this.#gone.get(left) === first) this.#gone.delete(left);
+    this.#traces.shift();
+    this.#before.shift();
+    this.#sizes.shift();
+  }
+}
+
+const noTrace = { trace: null, before: null };

@@ -1,0 +1,162 @@
+import { limits } from '../../base/index.ts';
+import type { PastView } from './past-views.ts';
+
+/**
+ * A listing calls `begin` with its first page, `continue` with every later one and `end` with its last.
+ * Listings are only counted, so one that is abandoned keeps its revision until the pin expires.
+ */
+export type PinStep = 'begin' | 'continue' | 'end';
+
+/**
+ * While the history still retains the writes, a pinned view absorbs them in batches of this size.
+ */
+const lagMax = 512;
+
+/** The oldest revision that is readable without a pin, and the bytes of the history from there on. */
+type Retained = { readonly oldest: number; readonly bytes: number };
+
+type Pin = {
+  /**
+   * The view serves the revisions from this one up to its own, so that a transaction appears
+   * atomic.
+   */
+  from: number;
+  readonly view: PastView;
+  /** The number of listings in progress. */
+  listings: number;
+  /** Sweeps since the view was last read. */
+  idleSweeps: number;
+  /** An upper bound on what the view still retains through the undo log. */
+  lagBytes: number;
+  /** The pin's size at the last update. */
+  bytes: number;
+};
+
+/**
+ * Views that listings in progress keep readable after the history has compacted them.
+ *
+ * A pinned view is detached from the undo log, so it retains only its own value of each path that has
+ * changed since. Repeated writes to one file cost it nothing more.
+ */
+export class Pins {
+  /** By the revision of the view, least recently paged first. */
+  readonly #pins = new Map<number, Pin>();
+  readonly #bytesMax: number;
+  #bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** The bytes that the pinned views retain. A shared value is counted once per view. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The oldest pinned revision; infinite if there is none. */
+  get oldest(): number {
+    return Math.min(...this.#pins.keys());
+  }
+
+  /** Returns the pinned view of `revision`, and restarts its idle time. */
+  viewAt(revision: number): PastView | null {
+    const pin = this.#find(revision);
+    if (pin !== null) pin.idleSweeps = 0;
+    return pin?.view ?? null;
+  }
+
+  hold(revision: number, view: PastView, isNewListing: boolean, history: Retained): void {
+    const pin = this.#pins.get(view.revision) ?? {
+      from: revision,
+      view,
+      listings: 0,
+      idleSweeps: 0,
+      lagBytes: lags(view) ? history.bytes : 0,
+      bytes: 0,
+    };
+    pin.from = Math.min(pin.from, revision);
+    pin.listings = isNewListing ? pin.listings + 1 : Math.max(1, pin.listings);
+    pin.idleSweeps = 0;
+    this.#pins.delete(view.revision);
+    if (this.#pins.size >= limits.pinnedRevisionsMax) this.#evict(history.oldest);
+    this.#pins.set(view.revision, pin);
+  }
+
+  /**
+   * @param lingers  keeps the pin for a moment after its last listing, for a client that goes on to list
+   *   a subdirectory at the same revision, or to watch from it.
+   */
+  release(revision: number, lingers: boolean): void {
+    const pin = this.#find(revision);
+    if (pin === null) return;
+    pin.listings = Math.max(0, pin.listings - 1);
+    if (pin.listings === 0 && !lingers) this.#pins.delete(pin.view.revision);
+  }
+
+  /**
+   * Called after every entry. Drops the largest pins while all together exceed their limit.
+   *
+   * @param writtenBytes  what the entry added to the history.
+   */
+  update(oldest: number, writtenBytes: number): void {
+    this.#bytes = 0;
+    if (this.#pins.size === 0) return;
+    let left: number = limits.pinDetachWritesMax;
+    for (const pin of this.#pins.values()) {
+      const { view } = pin;
+      const isCompacted = view.revision < oldest;
+      for (const map of mapsOf(view)) {
+        const writes = isCompacted || map.lag >= lagMax ? Math.min(map.lag, left) : 0;
+        if (writes > 0) map.detach(writes);
+        left -= writes;
+      }
+      pin.lagBytes = lags(view) ? pin.lagBytes + writtenBytes : 0;
+      // Until the history compacts the revision, it counts the undo log itself.
+      pin.bytes = bytesOf(view) + (isCompacted ? pin.lagBytes : 0);
+      this.#bytes += pin.bytes;
+    }
+    while (this.#bytes > this.#bytesMax) {
+      const largest = [...this.#pins.values()].reduce((a, b) => (b.bytes > a.bytes ? b : a));
+      this.#pins.delete(largest.view.revision);
+      this.#bytes -= largest.bytes;
+    }
+  }
+
+  /** Called once a second. */
+  sweep(): void {
+    for (const [revision, pin] of this.#pins) {
+      const sweepsMax = pin.listings > 0 ? limits.pinIdleSeconds : limits.pinLingerSeconds;
+      if (++pin.idleSweeps > sweepsMax) this.#pins.delete(revision);
+    }
+  }
+
+  #find(revision: number): Pin | null {
+    if (this.#pins.size === 0) return null;
+    const exact = this.#pins.get(revision);
+    if (exact !== undefined) return exact;
+    for (const pin of this.#pins.values()) {
+      if (pin.from <= revision && revision <= pin.view.revision) return pin;
+    }
+    return null;
+  }
+
+  /**
+   * Evicts one pin, preferably one without listings, or else one whose revision is still readable
+   * without it.
+   */
+  #evict(oldest: number): void {
+    const all = [...this.#pins.values()];
+    const pin =
+      all.find(({ listings }) => listings === 0) ??
+      all.find(({ from }) => from >= oldest) ??
+      all[0];
+    if (pin !== undefined) this.#pins.delete(pin.view.revision);
+  }
+}
+
+const mapsOf = ({ files, directories }: PastView) => [files, directories.shallow, directories.deep];
+
+const lags = (view: PastView): boolean => mapsOf(view).some(({ lag }) => lag > 0);
+
+const bytesOf = (view: PastView): number =>
+  mapsOf(view).reduce((sum, { retainedBytes }) => sum + retainedBytes, 0);

@@ -1,0 +1,16 @@
+import type { Clock } from '../interfaces/index.ts';
+import { offAbort, onAbort } from './on-abort.ts';
+
+/** Resolves after `ms`, or when a signal is aborted. Leaves nothing behind on them: a node may wait for days. */
+export function pause(clock: Clock, ms: number, ...signals: readonly AbortSignal[]): Promise<void> {
+  return new Promise((resolve) => {
+    if (signals.some(({ aborted }) => aborted)) return resolve();
+    const over = () => {
+      timer.cancel();
+      for (const signal of signals) offAbort(signal, over);
+      resolve();
+    };
+    const timer = clock.after(ms, over);
+    for (const signal of signals) onAbort(signal, over);
+  });
+}

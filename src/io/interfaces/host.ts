@@ -1,0 +1,33 @@
+import type { LogLevel } from '../../base/index.ts';
+import type { Alarms } from '../../core/health/index.ts';
+import type { BackupHealth } from '../../protocol/native/index.ts';
+
+/**
+ * Status and operator controls of the process and machine that a node runs in. Shared by all node
+ * instances of a process.
+ */
+export type Host = {
+  /** Returns the time since the process started. */
+  readonly uptimeMs: () => number;
+  /** Returns disk usage as of a few seconds ago. Unknown values are `null`. */
+  readonly disk: () => { readonly freeBytes: number | null; readonly dataBytes: number | null };
+  /** Returns the mean duration of recent log syncs, or `null` if nothing has been saved. */
+  readonly syncMs: () => number | null;
+  /**
+   * Returns a duration reached by several recent log saves or by the save in progress, or 0 if
+   * there is none.
+   */
+  readonly sustainedSyncMs: () => number;
+  /** Returns the wall-clock time in Unix milliseconds. For display only. */
+  readonly clockMs: () => number;
+  /** Returns the backup status, or `null` if this node does not write backups. */
+  readonly backup: () => BackupHealth | null;
+  /** Returns the number of log lines that could not be written. */
+  readonly lostLogLines: () => number;
+  /** Returns the current log level. */
+  readonly logLevel: () => LogLevel;
+  /** Sets the log level until the next call or until the process exits. */
+  readonly setLogLevel: (level: LogLevel) => void;
+  /** This node's alarms, from all components. */
+  readonly alarms: Alarms;
+};

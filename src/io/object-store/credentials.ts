@@ -1,0 +1,256 @@
+// Credentials as AWS's own programs find them: environment, web identity, shared files, container, instance.
+import { exec } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { promisify } from 'node:util';
+import { ClusterError, limits, trimmed } from '../../base/index.ts';
+import { awsHost } from './bucket.ts';
+import { ask, type Credentials, fromJson, keys } from './credential-values.ts';
+import type { Env } from './env.ts';
+import { refused } from './failure.ts';
+import { endpointOf, type Profile, readProfile } from './shared-files.ts';
+import { assumeRole, assumeRoleWithWebIdentity, type Sts } from './sts.ts';
+import type { Fetch } from './web.ts';
+
+/** Where AWS gives credentials without being told where. */
+const places = {
+  container: 'http://169.254.170.2',
+  instance: 'http://169.254.169.254',
+  instance6: 'http://[fd00:ec2::254]',
+} as const;
+
+/** The credentials that now hold, renewed before they end. */
+export class CredentialSource {
+  readonly #find: () => Promise<Credentials>;
+  #held: Credentials | null = null;
+  #asked: Promise<Credentials> | null = null;
+  #notBeforeMs = 0;
+
+  constructor(find: () => Promise<Credentials>) {
+    this.#find = find;
+  }
+
+  async get(): Promise<Credentials> {
+    const held = this.#held;
+    if (held === null) return this.#ask();
+    const now = Date.now();
+    if (held.endsMs === null || now < held.endsMs - limits.storeRenewMs || now < this.#notBeforeMs)
+      return held;
+    try {
+      return await this.#ask();
+    } catch (error) {
+      // Who cannot renew them uses them to their end, and then hears from the store.
+      if (now < held.endsMs) return held;
+      throw error;
+    }
+  }
+
+  /** The store refused `old`: whether there are others now. */
+  async renew(old: Credentials): Promise<boolean> {
+    const held = this.#held === old ? await this.#ask() : await this.get();
+    return held.secretAccessKey !== old.secretAccessKey || held.sessionToken !== old.sessionToken;
+  }
+
+  #ask(): Promise<Credentials> {
+    this.#notBeforeMs = Date.now() + limits.storeRenewPauseMs;
+    this.#asked ??= this.#find()
+      .then((found) => {
+        this.#held = found;
+        return found;
+      })
+      .finally(() => {
+        this.#asked = null;
+      });
+    return this.#asked;
+  }
+}
+
+/** `send` makes the requests to STS. @throws ERR_STORE_REFUSED, ERR_STORE_UNREACHABLE */
+export async function findCredentials(
+  env: Env,
+  region: string,
+  send: Fetch = fetch,
+): Promise<Credentials> {
+  const profile = await readProfile(env);
+  const sts: Sts = {
+    endpoint: endpointOf(env, profile, 'sts') ?? `https://${awsHost('sts', region)}`,
+    region,
+    sessionName: env['AWS_ROLE_SESSION_NAME'] || `doozer-${process.pid}`,
+    send,
+  };
+  const given = ofEnvironment(env);
+  const [tokenFile, role] = [env['AWS_WEB_IDENTITY_TOKEN_FILE'], env['AWS_ROLE_ARN']];
+  // Keys in the environment take precedence, unless the profile wants them for assuming its role.
+  const isSource =
+    profile.settings?.has('role_arn') &&
+    profile.settings.get('credential_source') === 'Environment';
+  if (given !== null && !isSource) return given;
+  if (given === null && tokenFile && role) return assumeRoleWithWebIdentity(sts, role, tokenFile);
+  if (profile.settings === null && env['AWS_PROFILE'])
+    throw refused(
+      `there is no profile "${profile.name}", which AWS_PROFILE names, in ~/.aws/config`,
+    );
+  const found =
+    (await inProfile(env, sts, profile, [])) ?? (await ofContainer(env)) ?? (await ofInstance(env));
+  if (found !== null) return found;
+  const unread = profile.unreadable.map((what) => `; cannot read ${what}`).join('');
+  throw refused(
+    `there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give this user a file ~/.aws/credentials or this machine a role${unread}`,
+  );
+}
+
+const ofEnvironment = (env: Env): Credentials | null =>
+  keys(
+    'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+    env['AWS_ACCESS_KEY_ID'],
+    env['AWS_SECRET_ACCESS_KEY'],
+    env['AWS_SESSION_TOKEN'],
+  );
+
+/** `chain` lists the profiles whose `source_profile` led to this one. */
+async function inProfile(
+  env: Env,
+  sts: Sts,
+  profile: Profile,
+  chain: readonly string[],
+): Promise<Credentials | null> {
+  const { name, settings } = profile;
+  if (settings === null) return null;
+  const role = settings.get('role_arn');
+  // As in AWS's tools, a source profile with keys ends the chain even if it has a role.
+  if (role === undefined || (chain.length > 0 && settings.has('aws_access_key_id')))
+    return ownCredentials(env, profile);
+  const session = { ...sts, sessionName: settings.get('role_session_name') ?? sts.sessionName };
+  const tokenFile = settings.get('web_identity_token_file');
+  if (tokenFile !== undefined) return assumeRoleWithWebIdentity(session, role, tokenFile);
+  if (settings.has('mfa_serial')) throw needsLogin(name, 'needs an MFA code');
+  const base = await roleSource(env, sts, profile, [...chain, name]);
+  if (base === null)
+    throw refused(
+      `the profile "${name}" has no credentials with which to assume ${role}: check its source_profile or credential_source`,
+    );
+  return assumeRole(session, role, base, settings);
+}
+
+/** Returns the credentials with which a profile assumes its role. */
+async function roleSource(
+  env: Env,
+  sts: Sts,
+  profile: Profile,
+  chain: readonly string[],
+): Promise<Credentials | null> {
+  const { name, settings } = profile;
+  const [from, provider] = [settings?.get('source_profile'), settings?.get('credential_source')];
+  if (from !== undefined && provider !== undefined)
+    throw refused(
+      `the profile "${name}" has both source_profile and credential_source: remove one`,
+    );
+  if (provider === 'Environment') return ofEnvironment(env);
+  if (provider === 'EcsContainer') return ofContainer(env);
+  if (provider === 'Ec2InstanceMetadata') return ofInstance(env);
+  if (provider !== undefined)
+    throw refused(
+      `the profile "${name}" has credential_source ${JSON.stringify(provider)}: use Environment, EcsContainer or Ec2InstanceMetadata`,
+    );
+  if (from === undefined || from === name) return ownCredentials(env, profile);
+  const source = await readProfile(env, from);
+  if (source.settings === null)
+    throw refused(`the source_profile "${from}" of the profile "${name}" does not exist`);
+  if (chain.includes(from) && !source.settings.has('aws_access_key_id'))
+    throw refused(`source_profile forms a loop: ${[...chain, from].join(', ')}`);
+  return inProfile(env, sts, source, chain);
+}
+
+/** Returns the credentials of a profile without regard to its role. */
+async function ownCredentials(env: Env, { name, settings }: Profile): Promise<Credentials | null> {
+  const source = `the profile "${name}"`;
+  const given = keys(
+    `aws_access_key_id and aws_secret_access_key in ${source}`,
+    settings?.get('aws_access_key_id'),
+    settings?.get('aws_secret_access_key'),
+    settings?.get('aws_session_token'),
+  );
+  if (given !== null) return given;
+  const command = settings?.get('credential_process');
+  if (command !== undefined) return byCommand(env, command, source);
+  if (settings?.has('sso_session') || settings?.has('sso_start_url'))
+    throw needsLogin(name, 'logs in by SSO');
+  return null;
+}
+
+const needsLogin = (name: string, reason: string): ClusterError =>
+  refused(
+    `the profile "${name}" ${reason}; let AWS_PROFILE name a profile that has: credential_process = aws configure export-credentials --profile ${name} --format process`,
+  );
+
+async function byCommand(env: Env, command: string, source: string): Promise<Credentials> {
+  const what = `credential_process of ${source}`;
+  try {
+    const { stdout } = await promisify(exec)(command, {
+      env: { ...env },
+      timeout: limits.storeCredentialsMs,
+      maxBuffer: limits.storeAnswerBytesMax,
+    });
+    return fromJson(what, stdout);
+  } catch (error) {
+    if (error instanceof ClusterError) throw error;
+    // What it prints as output may hold the secret; what it complains of is for people.
+    const stderr = error instanceof Error && 'stderr' in error ? String(error.stderr) : '';
+    const why = trimmed(stderr).split('\n').at(-1)?.slice(0, 200) || 'it failed or took too long';
+    throw refused(`${what} gave no credentials: ${why}`);
+  }
+}
+
+async function ofContainer(env: Env): Promise<Credentials | null> {
+  const relative = env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI'];
+  const url =
+    env['AWS_CONTAINER_CREDENTIALS_FULL_URI'] || (relative ? places.container + relative : '');
+  if (url === '') return null;
+  const source = "the container's role";
+  if (!mayHaveToken(url))
+    throw refused(
+      'AWS_CONTAINER_CREDENTIALS_FULL_URI is neither https nor an address of this machine',
+    );
+  const file = env['AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE'];
+  // Read each time: it is exchanged while we run.
+  const token = file
+    ? trimmed(await readFile(file, 'utf8').catch(() => ''))
+    : env['AWS_CONTAINER_AUTHORIZATION_TOKEN'];
+  const headers: Record<string, string> = token ? { authorization: token } : {};
+  return fromJson(source, await ask(source, url, limits.storeCredentialsMs, { headers }));
+}
+
+/** As AWS's own clients have it: a token goes to no stranger in the clear. */
+function mayHaveToken(url: string): boolean {
+  if (!URL.canParse(url)) return false;
+  const { protocol, hostname } = new URL(url);
+  return (
+    protocol === 'https:' ||
+    /^(?:localhost|127\.\d+\.\d+\.\d+|\[::1\]|169\.254\.170\.(?:2|23)|\[fd00:ec2::23\])$/.test(
+      hostname,
+    )
+  );
+}
+
+async function ofInstance(env: Env): Promise<Credentials | null> {
+  if (env['AWS_EC2_METADATA_DISABLED']?.toLowerCase() === 'true') return null;
+  const is6 = env['AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE']?.toLowerCase() === 'ipv6';
+  const endpoint =
+    env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] || (is6 ? places.instance6 : places.instance);
+  const at = `${endpoint.replace(/\/+$/, '')}/latest`;
+  const source = "the instance's role";
+  const wait = limits.storeMetadataMs;
+  let token: string;
+  try {
+    token = await ask(source, `${at}/api/token`, wait, {
+      method: 'PUT',
+      headers: { 'x-aws-ec2-metadata-token-ttl-seconds': '21600' },
+    });
+  } catch {
+    // Most machines have no such place.
+    return null;
+  }
+  const headers = { 'x-aws-ec2-metadata-token': trimmed(token) };
+  const roles = `${at}/meta-data/iam/security-credentials/`;
+  const [role = ''] = trimmed(await ask(source, roles, wait, { headers })).split('\n');
+  return fromJson(source, await ask(source, roles + trimmed(role), wait, { headers }));
+}

@@ -1,0 +1,336 @@
+import { randomUUID } from 'node:crypto';
+import {
+  type FileHandle,
+  link,
+  mkdir,
+  open,
+  opendir,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  unlink,
+} from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { assert, ClusterError, compareText, limits, sameBytes } from '../../base/index.ts';
+import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
+import { callMs } from './failure.ts';
+import { codeOf, folderFailure } from './folder-failure.ts';
+import { isObjectName } from './names.ts';
+
+const draft = '.draft-';
+/** Sizes and times of so many files are asked for at once. */
+const looksTogether = 64;
+
+/**
+ * Backups in a folder, also one of a network file system. An object is written aside, made durable and put in its place
+ * whole. The folder itself is never made: it may be a place where nothing is mounted now.
+ */
+export class FolderStore implements ObjectStore {
+  readonly name: string;
+  readonly #root: string;
+  readonly #turns = new Turns();
+  readonly #boundMs: (bytes: number) => number;
+
+  /** `root` is absolute; `boundMs`: how long a call may take that moves so many bytes. */
+  constructor(root: string, boundMs = callMs) {
+    this.#root = root;
+    this.#boundMs = boundMs;
+    this.name = root;
+  }
+
+  create(name: string, bytes: Uint8Array): Promise<void> {
+    return this.#call(bytes.length, () => this.#put(name, bytes, rename));
+  }
+
+  async claim(name: string, bytes: Uint8Array): Promise<boolean> {
+    let begun = false;
+    let givenUp = false;
+    let isOurs = true;
+    // Of two links to one name the second fails, on network file systems too.
+    const put = async (from: string, to: string) => {
+      // What hung and was told as failed must not come true later.
+      if (givenUp) return;
+      begun = true;
+      try {
+        await link(from, to);
+      } catch (error) {
+        if (cannotLink.has(codeOf(error))) return rename(from, to);
+        if (codeOf(error) !== 'EEXIST') throw error;
+        // It may be our own, made before an answer was lost.
+        isOurs = sameBytes(await readAll(to), bytes);
+      }
+    };
+    try {
+      await this.#call(bytes.length, () => this.#put(name, bytes, put));
+    } catch (error) {
+      givenUp = true;
+      if (!begun || !(error instanceof ClusterError) || error.code !== 'ERR_STORE_UNREACHABLE')
+        throw error;
+      const message = `It is not known whether "${name}" was claimed: ${error.message}`;
+      throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause: error });
+    }
+    return isOurs;
+  }
+
+  async read(
+    name: string,
+    range?: { readonly from: number; readonly bytes: number },
+  ): Promise<Uint8Array | null> {
+    const path = this.#at(name);
+    // Its size says how long reading may take.
+    const found = await this.#call(0, () => unlessGone(stat(path)));
+    if (found === null) {
+      await this.#call(0, () => stat(this.#root));
+      return null;
+    }
+    return this.#call(range?.bytes ?? found.size, () => unlessGone(readAll(path, range)));
+  }
+
+  list(prefix: string, after = ''): AsyncIterable<StoredObject> {
+    return this.#listFolder('', prefix, after);
+  }
+
+  async folders(): Promise<string[]> {
+    const names = await this.#call(0, () => this.#namesIn('', (name) => name.endsWith('/')));
+    return names.map((name) => name.slice(0, -1));
+  }
+
+  /** One folder's names at a time; `folder` is empty or ends with a slash. */
+  async *#listFolder(folder: string, prefix: string, after: string): AsyncGenerator<StoredObject> {
+    const isWanted = (name: string) =>
+      name.endsWith('/')
+        ? (name.startsWith(prefix) || prefix.startsWith(name)) &&
+          (name > after || after.startsWith(name))
+        : name.startsWith(prefix) && name > after;
+    const names = await this.#call(0, () => this.#namesIn(folder, isWanted));
+    for (let at = 0; at < names.length; at += looksTogether) {
+      const some = names.slice(at, at + looksTogether);
+      const look = async (name: string) =>
+        name.endsWith('/') ? null : unlessGone(stat(join(this.#root, name)));
+      const found = await this.#call(0, () => Promise.all(some.map(look)));
+      for (const [i, name] of some.entries()) {
+        const file = found[i];
+        if (name.endsWith('/')) yield* this.#listFolder(name, prefix, after);
+        else if (file?.isFile())
+          yield { name, bytes: file.size, storedMs: Math.floor(file.mtimeMs) };
+      }
+    }
+  }
+
+  async #namesIn(folder: string, isWanted: (name: string) => boolean): Promise<readonly string[]> {
+    const path = join(this.#root, folder);
+    const entries = folder === '' ? await opendir(path) : await unlessGone(opendir(path));
+    const names: string[] = [];
+    for await (const entry of entries ?? []) {
+      if (entry.name.startsWith(draft)) await removeOldDraft(join(path, entry.name));
+      if (!isObjectName(entry.name)) continue;
+      const isFolder =
+        entry.isDirectory() ||
+        (entry.isSymbolicLink() &&
+          (await unlessGone(stat(join(path, entry.name))))?.isDirectory() === true);
+      // A folder stands where its files' names do: `a-b`, `a/b`, `a0`.
+      const name = `${folder}${entry.name}${isFolder ? '/' : ''}`;
+      if (isWanted(name)) names.push(name);
+    }
+    return names.sort(compareText);
+  }
+
+  remove(names: readonly string[]): Promise<void> {
+    const paths = names.map((name) => this.#at(name));
+    return this.#call(0, async () => {
+      await stat(this.#root);
+      for (const path of paths) await unlessGone(unlink(path));
+      for (const folder of new Set(paths.map(dirname))) await this.#removeEmpty(folder);
+    });
+  }
+
+  async #removeEmpty(folder: string): Promise<void> {
+    for (let at = folder; at !== this.#root; at = dirname(at)) {
+      try {
+        await rmdir(at);
+      } catch {
+        return;
+      }
+    }
+  }
+
+  /** The clock that dates the objects: a file server's, if there is one. */
+  nowMs(): Promise<number> {
+    return this.#call(0, async () => {
+      await stat(this.#root);
+      const path = join(this.#root, draft + randomUUID());
+      try {
+        const file = await open(path, 'wx');
+        return await closing(file, async () => Math.floor((await file.stat()).mtimeMs));
+      } catch (error) {
+        // Who may only read has no better clock than this machine's.
+        if (mayNotWrite.has(codeOf(error))) return Date.now();
+        throw error;
+      } finally {
+        await rm(path, { force: true }).catch(() => {});
+      }
+    });
+  }
+
+  #at(name: string): string {
+    assert(isObjectName(name), `"${name}" can be the name of an object`);
+    return join(this.#root, name);
+  }
+
+  async #put(
+    name: string,
+    bytes: Uint8Array,
+    put: (from: string, to: string) => Promise<void>,
+  ): Promise<void> {
+    const path = this.#at(name);
+    const folder = dirname(path);
+    for (let tries = 1; ; tries++) {
+      const aside = join(folder, draft + randomUUID());
+      try {
+        await writeDurably(aside, bytes);
+        await put(aside, path);
+        break;
+      } catch (error) {
+        // No such folder yet, or another process removed it as empty.
+        if (codeOf(error) !== 'ENOENT' || tries === 5) throw error;
+        await this.#makeFolders(dirname(name));
+      } finally {
+        await rm(aside, { force: true }).catch(() => {});
+      }
+    }
+    // Another process may have made the folders and not have synced them yet.
+    for (let at = folder; at !== this.#root; at = dirname(at)) await syncFolder(at);
+    await syncFolder(this.#root);
+  }
+
+  async #makeFolders(folder: string): Promise<void> {
+    if (folder === '.') return;
+    let path = this.#root;
+    for (const part of folder.split('/')) {
+      path = join(path, part);
+      try {
+        await mkdir(path);
+      } catch (error) {
+        if (codeOf(error) !== 'EEXIST') throw error;
+      }
+    }
+  }
+
+  async #call<T>(bytes: number, run: () => Promise<T>): Promise<T> {
+    try {
+      return await this.#turns.take(run, this.#boundMs(bytes));
+    } catch (error) {
+      throw folderFailure(this.#root, error);
+    }
+  }
+}
+
+/** Limits concurrent calls. A call that hangs keeps its slot until it ends. */
+class Turns {
+  #free = limits.storeFolderCallsMax;
+  /** Running calls that have not exceeded their timeout. */
+  #live = 0;
+  readonly #waiting: (() => void)[] = [];
+
+  take<T>(run: () => Promise<T>, boundMs: number): Promise<T> {
+    return new Promise((resolve, reject) => {
+      let isLive = false;
+      const endLive = () => {
+        if (isLive) this.#live--;
+        isLive = false;
+      };
+      const begin = () => {
+        this.#free--;
+        this.#live++;
+        isLive = true;
+        timer.refresh();
+        run()
+          .finally(() => {
+            clearTimeout(timer);
+            endLive();
+            this.#free++;
+            this.#waiting.shift()?.();
+          })
+          .then(resolve, reject);
+      };
+      const timer = setTimeout(() => {
+        const at = this.#waiting.indexOf(begin);
+        // Waiting behind a slow transfer is not a hang.
+        if (at !== -1 && this.#live > 0) return void timer.refresh();
+        if (at !== -1) this.#waiting.splice(at, 1);
+        endLive();
+        reject(Object.assign(new Error(`no answer within ${boundMs} ms`), { code: 'ETIMEDOUT' }));
+      }, boundMs);
+      if (this.#free > 0) begin();
+      else this.#waiting.push(begin);
+    });
+  }
+}
+
+const mayNotWrite: ReadonlySet<string> = new Set(['EACCES', 'EPERM', 'EROFS']);
+const cannotLink: ReadonlySet<string> = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS']);
+
+const isGone = (error: unknown): boolean => ['ENOENT', 'ENOTDIR'].includes(codeOf(error));
+
+async function unlessGone<T>(asked: Promise<T>): Promise<T | null> {
+  try {
+    return await asked;
+  } catch (error) {
+    if (isGone(error)) return null;
+    throw error;
+  }
+}
+
+async function closing<T>(file: FileHandle, run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } finally {
+    await file.close();
+  }
+}
+
+async function readAll(
+  path: string,
+  range?: { readonly from: number; readonly bytes: number },
+): Promise<Uint8Array> {
+  const file = await open(path, 'r');
+  return closing(file, async () => {
+    if (range === undefined) {
+      const all = await file.readFile();
+      return new Uint8Array(all.buffer, all.byteOffset, all.length);
+    }
+    const bytes = new Uint8Array(range.bytes);
+    let have = 0;
+    while (have < bytes.length) {
+      const got = await file.read(bytes, have, bytes.length - have, range.from + have);
+      if (got.bytesRead === 0) break;
+      have += got.bytesRead;
+    }
+    return bytes.subarray(0, have);
+  });
+}
+
+async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
+  const file = await open(path, 'wx');
+  await closing(file, async () => {
+    await file.writeFile(bytes);
+    await file.sync();
+  });
+}
+
+async function syncFolder(path: string): Promise<void> {
+  const folder = await open(path, 'r');
+  try {
+    await closing(folder, () => folder.sync());
+  } catch (error) {
+    // Some network file systems have no such call, and need none.
+    if (!['EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF'].includes(codeOf(error))) throw error;
+  }
+}
+
+async function removeOldDraft(path: string): Promise<void> {
+  const found = await unlessGone(stat(path));
+  if (found !== null && found.mtimeMs < Date.now() - limits.storeDraftMs)
+    await rm(path, { force: true }).catch(() => {});
+}

@@ -1,0 +1,53 @@
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { ClusterError, limits } from '../../base/index.ts';
+import type { ObjectStore } from '../interfaces/index.ts';
+import { findBucket } from './bucket.ts';
+import { createFetch } from './connection.ts';
+import type { Env } from './env.ts';
+import { FolderStore } from './folder.ts';
+
+/**
+ * The store at `url`: `s3://bucket/prefix`, or a folder as `file:///path` or a plain path. Nothing is read or written
+ * yet, so that a store that is out of reach can be opened and waited for.
+ *
+ * @throws ERR_BAD_ARGUMENT
+ */
+export async function openStore(url: string, env: Env): Promise<ObjectStore> {
+  if (url === '') throw bad('the name of a store of backups is empty');
+  const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(url)?.[1]?.toLowerCase();
+  if (scheme === undefined) return new FolderStore(resolve(url));
+  if (scheme === 'file') return new FolderStore(resolve(pathOf(url)));
+  if (scheme === 's3') return openBucket(url, env);
+  // The rest of it may hold a secret.
+  throw bad(`"${scheme}://" names no store of backups: take s3://BUCKET/PREFIX or a folder`);
+}
+
+/** `tryMs` and `pageNames`: for tests, which have less time and fewer objects. */
+export async function openBucket(
+  url: string,
+  env: Env,
+  tryMs: number = limits.storeTryMs,
+  pageNames: number = limits.storePageNames,
+): Promise<ObjectStore> {
+  // Only here: who keeps backups in a folder does not load it.
+  const [{ CredentialSource, findCredentials }, { S3Calls }, { S3Store }] = await Promise.all([
+    import('./credentials.ts'),
+    import('./s3-calls.ts'),
+    import('./s3.ts'),
+  ]);
+  const bucket = await findBucket(url, env);
+  const send = await createFetch(env);
+  const credentials = new CredentialSource(() => findCredentials(env, bucket.region, send));
+  return new S3Store(bucket, new S3Calls(bucket, credentials, tryMs, send), pageNames);
+}
+
+function pathOf(url: string): string {
+  try {
+    return fileURLToPath(url);
+  } catch {
+    throw bad(`"${url}" names no folder of this machine: write file:///PATH`);
+  }
+}
+
+const bad = (message: string): ClusterError => new ClusterError('ERR_BAD_ARGUMENT', message);

@@ -1,0 +1,255 @@
+import { createHash } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import { AwsV4Signer } from 'aws4fetch';
+import { backoffMs, ClusterError, limits, textOf } from '../../base/index.ts';
+import { type Bucket, encoded, encryptionHeader, placeOf, urlOf } from './bucket.ts';
+import type { Credentials } from './credential-values.ts';
+import type { CredentialSource } from './credentials.ts';
+import { refused } from './failure.ts';
+import {
+  answerFailure,
+  credentialCodes,
+  type Failure,
+  networkFailure,
+  type S3Answer,
+  unencrypted,
+} from './s3-failure.ts';
+import { redirectTarget } from './s3-redirect.ts';
+import { Download, ProgressWatchdog, uploadOptions } from './s3-transfer.ts';
+import { bodyOf, type Fetch } from './web.ts';
+import { parseXml, textIn } from './xml.ts';
+
+export type S3Call = {
+  readonly method: 'GET' | 'PUT' | 'DELETE';
+  /** Empty for the bucket itself. */
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+  /** What is wanted is an object, not words about it. */
+  readonly isObject?: boolean;
+  /** Errors that the caller knows what to do with. */
+  readonly expects?: readonly string[];
+};
+
+/** What can be put right at once, and only once in a call. */
+type Mended = Set<'region' | 'clock' | 'credentials'>;
+
+type Transfer = { readonly watchdog: ProgressWatchdog; readonly download: Download };
+
+/** AWS takes what was signed up to 15 minutes before or after. */
+const clockOffMs = 300_000;
+
+/** Signed calls to one bucket, repeated while that may help. */
+export class S3Calls {
+  readonly #bucket: Bucket;
+  readonly #credentials: CredentialSource;
+  readonly #tryMs: number;
+  readonly #fetch: Fetch;
+  readonly #keys = new Map<string, ArrayBuffer>();
+  #region: string;
+  /** How far the server's clock is ahead of ours. */
+  #aheadMs = 0;
+
+  constructor(bucket: Bucket, credentials: CredentialSource, tryMs: number, send: Fetch) {
+    this.#fetch = send;
+    this.#bucket = bucket;
+    this.#region = bucket.region;
+    this.#credentials = credentials;
+    this.#tryMs = tryMs;
+  }
+
+  /**
+   * A success or an expected error.
+   *
+   * @throws ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED; with effect `unknown` if it may be done all the same
+   */
+  async ask(call: S3Call): Promise<S3Answer> {
+    let until = performance.now() + limits.storeCallMs;
+    const download = new Download();
+    const mended: Mended = new Set();
+    let isSent = false;
+    for (let tries = 1; ; tries++) {
+      const { furthestBytes } = download;
+      const transfer = { watchdog: new ProgressWatchdog(this.#tryMs), download };
+      const tried = await this.#try(call, mended, transfer).finally(() => transfer.watchdog.stop());
+      // Only time and attempts without progress count towards the limits.
+      until += transfer.watchdog.activeMs;
+      if (download.furthestBytes > furthestBytes) {
+        tries = 1;
+        until = performance.now() + limits.storeCallMs;
+      }
+      if (tried === null) continue;
+      if ('status' in tried) return tried;
+      isSent ||= tried.isSent && call.method !== 'GET';
+      const pauseMs = backoffMs(tries - 1, limits.storePauseMsMin, limits.storePauseMsMax);
+      const waitMs = Math.random() * pauseMs;
+      if (!tried.isPassing || tries >= limits.storeTriesMax || performance.now() + waitMs > until)
+        throw this.#error(call, tried, tries, isSent);
+      await pause(waitMs);
+    }
+  }
+
+  #error(call: S3Call, failure: Failure, tries: number, isSent: boolean): ClusterError {
+    const often = tries > 1 ? ` (${tries} tries)` : '';
+    const object = failure.isAboutObject ? `"${call.key}" in ` : '';
+    const message = `Cannot use ${object}${placeOf(this.#bucket)}: ${failure.message}${often}`;
+    return new ClusterError(failure.code, message, {
+      cause: failure.cause,
+      effect: isSent ? 'unknown' : 'none',
+    });
+  }
+
+  /** `null`: something was put right, and the call may work now. */
+  async #try(call: S3Call, mended: Mended, transfer: Transfer): Promise<S3Answer | Failure | null> {
+    let credentials: Credentials;
+    try {
+      credentials = await this.#credentials.get();
+    } catch (error) {
+      return unsentFailure(error);
+    }
+    let answer: S3Answer;
+    const region = this.#region;
+    try {
+      answer = await this.#follow(call, credentials, transfer);
+    } catch (error) {
+      return error instanceof ClusterError ? unsentFailure(error) : networkFailure(error);
+    }
+    // A web server that is none of S3's may answer "200" to anything.
+    const isTagged = call.key === '' || call.method === 'DELETE' || answer.headers.has('etag');
+    const isGood = answer.status >= 200 && answer.status < 300 && answer.code === '' && isTagged;
+    const wantsEncryption =
+      call.method === 'PUT' && encryptionHeader in this.#bucket.encryptionHeaders;
+    if (isGood && wantsEncryption && !answer.headers.has(encryptionHeader)) return unencrypted;
+    if (isGood || call.expects?.includes(answer.code)) return answer;
+    try {
+      if (await this.#mend(answer, region, credentials, mended)) return null;
+    } catch (error) {
+      return unsentFailure(error);
+    }
+    return answerFailure(answer, region, credentials.source);
+  }
+
+  /** Whether the same call may work now. */
+  async #mend(
+    answer: S3Answer,
+    region: string,
+    credentials: Credentials,
+    mended: Mended,
+  ): Promise<boolean> {
+    const once = (what: 'region' | 'clock' | 'credentials') => {
+      const isFirst = !mended.has(what);
+      mended.add(what);
+      return isFirst;
+    };
+    if (answer.region !== null && answer.region !== region && answer.status < 500) {
+      if (!once('region')) return false;
+      this.#region = answer.region;
+      return true;
+    }
+    const dateMs = Date.parse(answer.headers.get('date') ?? '');
+    const isOff = Math.abs(dateMs - Date.now() - this.#aheadMs) > clockOffMs;
+    if ((answer.status === 403 || answer.status === 400) && isOff && once('clock')) {
+      this.#aheadMs = dateMs - Date.now();
+      return true;
+    }
+    return (
+      credentialCodes.has(answer.code) &&
+      once('credentials') &&
+      (await this.#credentials.renew(credentials))
+    );
+  }
+
+  /** Sends the request, and signs it again for each redirect. Redirects are temporary, so their target is not cached. */
+  async #follow(call: S3Call, credentials: Credentials, transfer: Transfer): Promise<S3Answer> {
+    transfer.watchdog.start();
+    let url = urlOf(this.#bucket, this.#region, call.key);
+    url.search = Object.entries(call.query ?? {})
+      .map(([name, value]) => `${name}=${encoded(value)}`)
+      .join('&');
+    for (let redirects = 0; redirects <= limits.storeRedirectsMax; redirects++) {
+      const region = this.#region;
+      const answer = await this.#send(url, call, credentials, transfer);
+      const location =
+        answer.status === 307 || answer.status === 308 ? answer.headers.get('location') : null;
+      // `#mend` handles a response that names another region.
+      if (location === null || (answer.region ?? region) !== region) return answer;
+      url = redirectTarget(url, location, call.key);
+    }
+    throw refused(
+      `it redirects more than ${limits.storeRedirectsMax} times: correct AWS_ENDPOINT_URL`,
+    );
+  }
+
+  async #send(
+    url: URL,
+    call: S3Call,
+    credentials: Credentials,
+    { watchdog, download }: Transfer,
+  ): Promise<S3Answer> {
+    const { method, body } = call;
+    const headers: Record<string, string> = {
+      ...call.headers,
+      ...(method === 'PUT' && this.#bucket.encryptionHeaders),
+    };
+    const { resumeRange } = download;
+    if (resumeRange !== null) headers['range'] = resumeRange;
+    // Signed too, so that a plain connection can change nothing unnoticed; not every server compares it.
+    headers['x-amz-content-sha256'] = createHash('sha256')
+      .update(body ?? '')
+      .digest('hex');
+    if (body !== undefined)
+      headers['content-md5'] = createHash('md5').update(body).digest('base64');
+    const signed = await new AwsV4Signer({
+      method,
+      url: url.href,
+      headers,
+      service: 's3',
+      region: this.#region,
+      accessKeyId: credentials.accessKeyId,
+      secretAccessKey: credentials.secretAccessKey,
+      ...(credentials.sessionToken !== undefined && { sessionToken: credentials.sessionToken }),
+      datetime: new Date(Date.now() + this.#aheadMs).toISOString().replace(/[:-]|\.\d{3}/g, ''),
+      cache: this.#keys,
+    }).sign();
+    // Not signed: proxies change it. Objects come as they were stored.
+    signed.headers.set('accept-encoding', 'identity');
+    // A streamed body would be sent in chunked encoding, which S3 rejects.
+    if (body !== undefined) signed.headers.set('content-length', String(body.length));
+    const response = await this.#fetch(signed.url, {
+      method,
+      headers: signed.headers,
+      ...(body !== undefined && uploadOptions(body, watchdog)),
+      redirect: 'manual',
+      signal: watchdog.signal,
+    });
+    watchdog.progressed();
+    const isObject = call.isObject === true && response.ok && response.headers.has('etag');
+    if (isObject || (resumeRange !== null && response.status === 416))
+      return { ...(await download.read(response, watchdog)), code: '', message: '', region: null };
+    return this.#read(response, watchdog);
+  }
+
+  async #read(response: Response, watchdog: ProgressWatchdog): Promise<S3Answer> {
+    const { status, headers } = response;
+    const body = await bodyOf(response, limits.storeAnswerBytesMax, () => watchdog.progressed());
+    const xml = body.length === 0 ? null : parseXml(textOf(body));
+    const error = xml?.name === 'Error' ? xml : null;
+    const region = headers.get('x-amz-bucket-region') ?? textIn(error, 'Region') ?? '';
+    return {
+      status,
+      headers,
+      body,
+      code: textIn(error, 'Code') ?? '',
+      message: textIn(error, 'Message') ?? '',
+      // It becomes part of a host's name.
+      region: /^[\w-]+$/.test(region) ? region : null,
+    };
+  }
+}
+
+function unsentFailure(error: unknown): Failure {
+  if (!(error instanceof ClusterError)) throw error;
+  const isPassing = error.code === 'ERR_STORE_UNREACHABLE';
+  return { code: error.code, message: error.message, cause: error, isPassing, isSent: false };
+}

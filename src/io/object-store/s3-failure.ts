@@ -1,0 +1,138 @@
+// What an S3 server's refusals mean, in words for people.
+import { type ErrorCode, trimmed } from '../../base/index.ts';
+import { ProxyFailure } from './connection.ts';
+
+export type S3Answer = {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly body: Uint8Array;
+  /** Of an error; empty where none is told. */
+  readonly code: string;
+  readonly message: string;
+  /** Where the bucket is, if the answer says so. */
+  readonly region: string | null;
+};
+
+/** Why a try failed. */
+export type Failure = {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly cause?: unknown;
+  /** Other objects of the bucket may be usable, so the error names this one. */
+  readonly isAboutObject?: boolean;
+  /** It may pass: worth another try. */
+  readonly isPassing: boolean;
+  /** The server may have done it, or may do it yet. */
+  readonly isSent: boolean;
+};
+
+/** Codes that pass by themselves, whatever their status. https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html */
+const passing =
+  /^(?:SlowDown|Throttling|RequestTimeout|InternalError|ServiceUnavailable|OperationAborted|ConditionalRequestConflict|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch|RequestLimitExceeded|TooManyRequests|BandwidthLimitExceeded)/;
+const passingStatus: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
+/** A CDN in front of the server, such as Cloudflare's for R2, reports trouble with its origin by these. */
+const isOriginStatus = (status: number): boolean => status >= 520 && status <= 530;
+
+export const unencrypted: Failure = {
+  code: 'ERR_STORE_REFUSED',
+  message:
+    'it stored an object without confirming server-side encryption: unset DOOZER_S3_SSE and DOOZER_S3_SSE_KMS_KEY_ID, and use -backup-key',
+  isPassing: false,
+  isSent: true,
+};
+
+export const credentialCodes: ReadonlySet<string> = new Set([
+  'ExpiredToken',
+  'ExpiredTokenException',
+  'InvalidToken',
+  'TokenRefreshRequired',
+  'InvalidAccessKeyId',
+  'SignatureDoesNotMatch',
+]);
+
+const advice = new Map([
+  ['NoSuchBucket', 'there is no such bucket: create it, or correct its name'],
+  [
+    'AccessDenied',
+    'this user has no right to that: s3:GetObject, s3:PutObject and s3:ListBucket are needed, and s3:DeleteObject to remove old backups; a bucket policy may also require DOOZER_S3_SSE',
+  ],
+  ['InvalidAccessKeyId', 'it does not know the access key: correct the credentials'],
+  ['SignatureDoesNotMatch', 'the secret key does not fit the access key: correct the credentials'],
+  ['ExpiredToken', 'the credentials have expired: log in again, or give this machine a role'],
+  [
+    'InvalidObjectState',
+    'the object is in cold storage: restore it there first (aws s3api restore-object), and exclude this prefix from lifecycle rules',
+  ],
+  ['RequestTimeTooSkewed', "this machine's clock is off: correct it"],
+]);
+
+/** What an answer that is no success means; `region` is what the request was signed for. */
+export function answerFailure(answer: S3Answer, region: string, source: string): Failure {
+  const { status, code, region: other } = answer;
+  const isPassing = passing.test(code) || passingStatus.has(status) || isOriginStatus(status);
+  let why = advice.get(code.replace(/Exception$/, ''));
+  if (code === 'AccessDenied') why += said(answer.message);
+  if (why !== undefined && credentialCodes.has(code)) why += ` (from ${source})`;
+  if (other !== null && other !== region && status < 500)
+    why = `the bucket is in the region ${other}, not ${region}: set AWS_REGION=${other}`;
+  if (/Quota|StorageFull|TooManyKeys/i.test(code) || status === 507)
+    why = 'it has no room left: make room there, or raise the quota';
+  if (code === '' && !isPassing)
+    why = `it answers with status ${status} as no S3 server does: correct AWS_ENDPOINT_URL`;
+  return {
+    code: isPassing ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
+    message: why ?? `it answers ${code || `status ${status}`}${said(answer.message)}`,
+    ...(code === 'InvalidObjectState' && { cause: { isArchived: true }, isAboutObject: true }),
+    isPassing,
+    isSent: isPassing && status !== 503 && status !== 429,
+  };
+}
+
+const said = (message: string): string => {
+  const words = trimmed(message.replace(/\s+/g, ' '));
+  return words === '' ? '' : `, "${words.slice(0, 200)}"`;
+};
+
+const notSent =
+  /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|UND_ERR_CONNECT_TIMEOUT)$/;
+const ofCertificates = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ERR_TLS|ERR_SSL|^EPROTO$/;
+
+/** What it means that there was no whole answer. */
+export function networkFailure(error: unknown): Failure {
+  const { code, message } = innermost(error);
+  const via = error instanceof ProxyFailure ? ` through the proxy ${error.proxyHost}` : '';
+  // undici reports the proxy's status only in the text.
+  const [, proxyStatus] = /^Proxy .*\((\d{3})\)/.exec(message) ?? [];
+  if (proxyStatus !== undefined) {
+    const isPassing = Number(proxyStatus) >= 500 || passingStatus.has(Number(proxyStatus));
+    return {
+      code: isPassing ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
+      message: `no connection${via}, which responded with status ${proxyStatus}: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY`,
+      cause: error,
+      isPassing,
+      isSent: false,
+    };
+  }
+  const isRefused = ofCertificates.test(code);
+  return {
+    code: isRefused ? 'ERR_STORE_REFUSED' : 'ERR_STORE_UNREACHABLE',
+    message: isRefused
+      ? `no safe connection${via}: ${code}; give its authority's certificate in AWS_CA_BUNDLE or NODE_EXTRA_CA_CERTS, or correct AWS_ENDPOINT_URL`
+      : `no answer${via}: ${code || message}; look at the server and the way to it`,
+    cause: error,
+    isPassing: !isRefused,
+    isSent: !isRefused && !notSent.test(code),
+  };
+}
+
+/** `fetch` tells what happened in the cause of its error, or in the errors for each address. */
+function innermost(error: unknown): { readonly code: string; readonly message: string } {
+  let inner = error;
+  while (inner instanceof Error && inner.cause instanceof Error) inner = inner.cause;
+  if (inner instanceof AggregateError && inner.errors[0] instanceof Error) inner = inner.errors[0];
+  if (!(inner instanceof Error)) return { code: '', message: 'unknown' };
+  return {
+    code: 'code' in inner && typeof inner.code === 'string' ? inner.code : '',
+    message: inner.message,
+  };
+}

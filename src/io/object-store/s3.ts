@@ -1,0 +1,183 @@
+import { ClusterError, compareText, limits, sameBytes, textOf } from '../../base/index.ts';
+import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
+import { type Bucket, nameOf } from './bucket.ts';
+import { refused, unreachable } from './failure.ts';
+import { isObjectName } from './names.ts';
+import type { S3Calls } from './s3-calls.ts';
+import type { S3Answer } from './s3-failure.ts';
+import { parseXml, textIn, type Xml } from './xml.ts';
+
+/** Backups in a bucket of S3, or of a server that speaks as it does. */
+export class S3Store implements ObjectStore {
+  readonly name: string;
+  readonly #prefix: string;
+  readonly #calls: S3Calls;
+  readonly #pageNames: number;
+
+  constructor(bucket: Bucket, calls: S3Calls, pageNames: number) {
+    this.name = nameOf(bucket);
+    this.#prefix = bucket.prefix;
+    this.#calls = calls;
+    this.#pageNames = pageNames;
+  }
+
+  async create(name: string, body: Uint8Array): Promise<void> {
+    await this.#calls.ask({ method: 'PUT', key: this.#prefix + name, body });
+  }
+
+  async claim(name: string, body: Uint8Array): Promise<boolean> {
+    let answer: S3Answer;
+    try {
+      answer = await this.#calls.ask({
+        method: 'PUT',
+        key: this.#prefix + name,
+        body,
+        headers: { 'if-none-match': '*' },
+        expects: ['PreconditionFailed', 'NotImplemented'],
+      });
+    } catch (error) {
+      if (!(error instanceof ClusterError) || error.effect === 'none') throw error;
+      return this.#settle(name, body, error);
+    }
+    if (answer.code === 'NotImplemented') await this.create(name, body);
+    if (answer.code !== 'PreconditionFailed') return true;
+    // The one that was first may be our own, whose answer was lost.
+    const found = await this.read(name);
+    return found !== null && sameBytes(found, body);
+  }
+
+  /** An answer was lost: whose the name is now. */
+  async #settle(name: string, body: Uint8Array, why: ClusterError): Promise<boolean> {
+    const found = await this.read(name).catch(() => null);
+    if (found !== null) return sameBytes(found, body);
+    // What is still on its way may arrive later.
+    const message = `It is not known whether "${name}" was claimed: ${why.message}`;
+    throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause: why });
+  }
+
+  async read(
+    name: string,
+    range?: { readonly from: number; readonly bytes: number },
+  ): Promise<Uint8Array | null> {
+    const last = range && range.from + Math.max(1, range.bytes) - 1;
+    const answer = await this.#calls.ask({
+      method: 'GET',
+      key: this.#prefix + name,
+      isObject: true,
+      ...(range && { headers: { range: `bytes=${range.from}-${last}` } }),
+      expects: ['NoSuchKey', 'InvalidRange'],
+    });
+    if (answer.code === 'NoSuchKey') return null;
+    if (answer.code === 'InvalidRange') return new Uint8Array(0);
+    if (range === undefined) return answer.body;
+    // Some servers give the whole object.
+    const skipped = answer.status === 206 ? 0 : range.from;
+    const part = answer.body.subarray(skipped, skipped + range.bytes);
+    const [, from, all] =
+      /^bytes (\d+)-\d+\/(\d+)$/.exec(answer.headers.get('content-range') ?? '') ?? [];
+    const isWhole =
+      answer.status !== 206 ||
+      (Number(from) === range.from &&
+        part.length === Math.min(range.bytes, Number(all) - range.from));
+    if (!isWhole) throw unreachable(`Cannot use ${this.name}: it gave another part of "${name}"`);
+    return part;
+  }
+
+  async *list(prefix: string, after = ''): AsyncGenerator<StoredObject> {
+    let last = after;
+    const start = after === '' ? {} : { 'start-after': this.#prefix + after };
+    for await (const page of this.#pages(prefix, start)) {
+      for (const object of namedIn(page, this.#prefix, prefix)) {
+        // Not every server knows `start-after`.
+        if (!isObjectName(object.name) || object.name <= after) continue;
+        if (object.name <= last)
+          throw refused(`${this.name} does not list names in order: take another kind of bucket`);
+        last = object.name;
+        yield object;
+      }
+    }
+  }
+
+  async folders(): Promise<string[]> {
+    const found = new Set<string>();
+    for await (const page of this.#pages('', { delimiter: '/' })) {
+      for (const element of page.children) {
+        if (element.name !== 'CommonPrefixes') continue;
+        const whole = keyIn(page, element, 'Prefix');
+        const name = whole.slice(this.#prefix.length, -1);
+        if (whole.startsWith(this.#prefix) && isObjectName(name)) found.add(name);
+      }
+    }
+    return [...found].sort(compareText);
+  }
+
+  async *#pages(prefix: string, more: Readonly<Record<string, string>>): AsyncGenerator<Xml> {
+    const query: Record<string, string> = {
+      'list-type': '2',
+      'encoding-type': 'url',
+      'max-keys': String(this.#pageNames),
+      prefix: this.#prefix + prefix,
+      ...more,
+    };
+    for (;;) {
+      const answer = await this.#calls.ask({ method: 'GET', key: '', query });
+      const page = parseXml(textOf(answer.body));
+      if (page?.name !== 'ListBucketResult')
+        throw unreachable(`Cannot use ${this.name}: it gave no list of objects`);
+      yield page;
+      if (textIn(page, 'IsTruncated') !== 'true') return;
+      const token = textIn(page, 'NextContinuationToken');
+      // The same one again would never end.
+      if (token === undefined || token === query['continuation-token'])
+        throw refused(`${this.name} does not list page by page: take another server`);
+      delete query['start-after'];
+      query['continuation-token'] = token;
+    }
+  }
+
+  async remove(names: readonly string[]): Promise<void> {
+    // One by one: not every server takes a list, and AWS charges for neither.
+    const all = [...names];
+    const worker = async () => {
+      for (let name = all.pop(); name !== undefined; name = all.pop())
+        await this.#calls.ask({
+          method: 'DELETE',
+          key: this.#prefix + name,
+          expects: ['NoSuchKey'],
+        });
+    };
+    await Promise.all(Array.from({ length: limits.storeRemovesMax }, worker));
+  }
+
+  async nowMs(): Promise<number> {
+    const query = { 'list-type': '2', 'max-keys': '1', prefix: this.#prefix };
+    const answer = await this.#calls.ask({ method: 'GET', key: '', query });
+    const dateMs = Date.parse(answer.headers.get('date') ?? '');
+    return Number.isNaN(dateMs) ? Date.now() : dateMs;
+  }
+}
+
+/** The objects of a page that are asked for, their names without `folder`: SeaweedFS 4.18 may give others too. */
+function* namedIn(page: Xml, folder: string, prefix: string): Generator<StoredObject> {
+  for (const object of page.children) {
+    if (object.name !== 'Contents') continue;
+    const whole = keyIn(page, object, 'Key');
+    if (!whole.startsWith(folder + prefix)) continue;
+    yield {
+      name: whole.slice(folder.length),
+      bytes: Number(textIn(object, 'Size')),
+      storedMs: Date.parse(textIn(object, 'LastModified') ?? ''),
+    };
+  }
+}
+
+function keyIn(page: Xml, element: Xml, name: string): string {
+  const key = textIn(element, name) ?? '';
+  if (textIn(page, 'EncodingType') !== 'url') return key;
+  try {
+    return decodeURIComponent(key.replaceAll('+', ' '));
+  } catch {
+    // Not in UTF-8, which Ceph allows: somebody else's, and no name with its percent signs.
+    return key;
+  }
+}

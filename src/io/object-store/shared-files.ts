@@ -1,0 +1,96 @@
+// The files that AWS's tools share: ~/.aws/config and ~/.aws/credentials.
+import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { decodeText, errorCodeOf, trimmed } from '../../base/index.ts';
+import type { Env } from './env.ts';
+
+type Settings = ReadonlyMap<string, string>;
+
+export type Profile = {
+  readonly name: string;
+  /** `null`: no file has such a profile. */
+  readonly settings: Settings | null;
+  /** The `services` section that it refers to. */
+  readonly services: Settings | undefined;
+  /** Files that are there and cannot be read, for people. */
+  readonly unreadable: readonly string[];
+};
+
+/** The profile that the environment names. A service often cannot read its home, and needs no such file then. */
+export async function readProfile(
+  env: Env,
+  name: string = env['AWS_PROFILE'] || env['AWS_DEFAULT_PROFILE'] || 'default',
+): Promise<Profile> {
+  const unreadable: string[] = [];
+  const read = async (variable: string, usual: string): Promise<ReadonlyMap<string, Settings>> => {
+    const path = expandHome(env, env[variable] || join('~', '.aws', usual));
+    try {
+      const text = decodeText(await readFile(path));
+      if (text !== null) return parseIni(text);
+      unreadable.push(`${path} is not in UTF-8`);
+    } catch (error) {
+      const code = errorCodeOf(error) || 'unknown';
+      if (code !== 'ENOENT' && code !== 'ENOTDIR') unreadable.push(`${path}: ${code}`);
+    }
+    return new Map();
+  };
+  const config = await read('AWS_CONFIG_FILE', 'config');
+  const secrets = await read('AWS_SHARED_CREDENTIALS_FILE', 'credentials');
+  const found = [
+    name === 'default' ? config.get(name) : undefined,
+    config.get(`profile ${name}`),
+    secrets.get(name),
+  ].filter((settings) => settings !== undefined);
+  const settings = new Map(found.flatMap((part) => [...part]));
+  const services = config.get(`services ${settings.get('services') ?? ''}`);
+  return {
+    name,
+    settings: found.length === 0 ? null : settings,
+    services,
+    unreadable,
+  };
+}
+
+export const expandHome = (env: Env, path: string): string =>
+  path.replace(/^~(?=\/|$)/, () => env['HOME'] || homedir());
+
+/** Returns the configured endpoint of a service, or `null` for AWS's own. */
+export function endpointOf(env: Env, profile: Profile, service: 's3' | 'sts'): string | null {
+  if (env['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS']?.toLowerCase() === 'true') return null;
+  return (
+    env[`AWS_ENDPOINT_URL_${service.toUpperCase()}`] ||
+    env['AWS_ENDPOINT_URL'] ||
+    profile.services?.get(`${service}.endpoint_url`) ||
+    profile.settings?.get('endpoint_url') ||
+    null
+  );
+}
+
+/** Sections, their names without quotes, and what stands in them. `s3 =` with indented lines below gives `s3.name`. */
+export function parseIni(text: string): ReadonlyMap<string, Settings> {
+  const sections = new Map<string, Map<string, string>>();
+  let section: Map<string, string> | null = null;
+  let group = '';
+  for (const line of text.split(/\r\n|\r|\n/)) {
+    const words = trimmed(line.replace(/(?:^|\s)[#;].*/, ''));
+    const [, header] = /^\[(.*)\]$/.exec(words) ?? [];
+    if (header !== undefined) {
+      const name = trimmed(header).replace(/["']/g, '').replace(/\s+/g, ' ');
+      section = sections.get(name) ?? new Map();
+      sections.set(name, section);
+      group = '';
+      continue;
+    }
+    const equals = words.indexOf('=');
+    if (section === null || equals < 1) continue;
+    const [key, value] = [words.slice(0, equals).trimEnd(), words.slice(equals + 1).trimStart()];
+    if (!/^\s/.test(line)) group = '';
+    if (value === '') group = `${key}.`;
+    // Quotes in a command are the shell's.
+    else section.set(group + key, key === 'credential_process' ? value : unquoted(value));
+  }
+  return sections;
+}
+
+const unquoted = (value: string): string => value.replace(/^(["'])(.*)\1$/, '$2');

@@ -1,0 +1,88 @@
+// Temporary credentials for a role, from AWS's Security Token Service.
+import { readFile } from 'node:fs/promises';
+import { AwsV4Signer } from 'aws4fetch';
+import { limits, trimmed } from '../../base/index.ts';
+import { ask, type Credentials, complete } from './credential-values.ts';
+import { refused } from './failure.ts';
+import type { Fetch } from './web.ts';
+import { parseXml, textIn } from './xml.ts';
+
+export type Sts = {
+  readonly endpoint: string;
+  readonly region: string;
+  readonly sessionName: string;
+  readonly send: Fetch;
+};
+
+const formHeaders = { 'content-type': 'application/x-www-form-urlencoded' };
+
+/** `settings` are those of the profile that names the role. */
+export async function assumeRole(
+  sts: Sts,
+  role: string,
+  base: Credentials,
+  settings: ReadonlyMap<string, string>,
+): Promise<Credentials> {
+  const [externalId, seconds] = [settings.get('external_id'), settings.get('duration_seconds')];
+  const body = formOf(sts, role, {
+    Action: 'AssumeRole',
+    ...(externalId !== undefined && { ExternalId: externalId }),
+    ...(seconds !== undefined && { DurationSeconds: seconds }),
+  });
+  if (!URL.canParse(sts.endpoint))
+    throw refused('the endpoint of STS is not a URL: correct AWS_ENDPOINT_URL_STS');
+  const { headers } = await new AwsV4Signer({
+    method: 'POST',
+    url: sts.endpoint,
+    headers: formHeaders,
+    body,
+    service: 'sts',
+    region: sts.region,
+    accessKeyId: base.accessKeyId,
+    secretAccessKey: base.secretAccessKey,
+    ...(base.sessionToken !== undefined && { sessionToken: base.sessionToken }),
+  }).sign();
+  return request(sts, role, { headers, body });
+}
+
+export async function assumeRoleWithWebIdentity(
+  sts: Sts,
+  role: string,
+  tokenFile: string,
+): Promise<Credentials> {
+  let token: string;
+  try {
+    token = trimmed(await readFile(tokenFile, 'utf8'));
+  } catch (error) {
+    throw refused(`cannot read the token for the role ${role} in "${tokenFile}"`, error);
+  }
+  const body = formOf(sts, role, { Action: 'AssumeRoleWithWebIdentity', WebIdentityToken: token });
+  return request(sts, role, { headers: formHeaders, body });
+}
+
+const formOf = (sts: Sts, role: string, fields: Readonly<Record<string, string>>): string =>
+  new URLSearchParams({
+    ...fields,
+    Version: '2011-06-15',
+    RoleArn: role,
+    RoleSessionName: sts.sessionName,
+  }).toString();
+
+async function request(sts: Sts, role: string, init: RequestInit): Promise<Credentials> {
+  const source = `the role ${role}`;
+  const found = parseXml(
+    await ask(
+      source,
+      sts.endpoint,
+      limits.storeCredentialsMs,
+      { method: 'POST', ...init },
+      sts.send,
+    ),
+  );
+  return complete(source, {
+    AccessKeyId: textIn(found, 'AccessKeyId'),
+    SecretAccessKey: textIn(found, 'SecretAccessKey'),
+    Token: textIn(found, 'SessionToken'),
+    Expiration: textIn(found, 'Expiration'),
+  });
+}

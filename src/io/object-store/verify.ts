@@ -1,0 +1,41 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { sameBytes, utf8 } from '../../base/index.ts';
+import type { ObjectStore } from '../interfaces/index.ts';
+import { refused } from './failure.ts';
+
+/** Some servers list a new object only after a moment. */
+const listAttempts = 5;
+
+/**
+ * Writes an object, reads it back and finds it by listing, as a restore would.
+ *
+ * @throws ERR_STORE_REFUSED, ERR_STORE_UNREACHABLE
+ */
+export async function verifyStore(store: ObjectStore, retryMs = 500): Promise<void> {
+  const name = `probe/${randomUUID()}`;
+  const body = utf8(name);
+  try {
+    await store.create(name, body);
+    const found = await store.read(name);
+    if (found === null || !sameBytes(found, body))
+      throw refused(`Cannot use ${store.name}: it did not return an object that was just written`);
+    for (let attempt = 1; !(await isListed(store, name)); attempt++) {
+      if (attempt === listAttempts)
+        throw refused(
+          `Cannot use ${store.name}: its listing omits an object that was just written, so a restore would not find the backup; check the endpoint and the addressing style`,
+        );
+      await sleep(retryMs);
+    }
+  } finally {
+    // Permission to delete is optional.
+    await store.remove([name]).catch(() => {});
+  }
+}
+
+async function isListed(store: ObjectStore, name: string): Promise<boolean> {
+  for await (const object of store.list('probe/')) {
+    if (object.name === name) return (await store.folders()).includes('probe');
+  }
+  return false;
+}

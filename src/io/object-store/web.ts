@@ -1,0 +1,35 @@
+import { joined, limits, textOf } from '../../base/index.ts';
+
+export type Fetch = (url: string | URL, init: RequestInit) => Promise<Response>;
+
+/** The body of an answer. @throws when it is cut, or longer than `bytesMax` */
+export async function bodyOf(
+  response: Response,
+  bytesMax: number,
+  onChunk?: () => void,
+): Promise<Uint8Array> {
+  const pieces: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const piece of response.body ?? []) {
+    onChunk?.();
+    pieces.push(piece);
+    bytes += piece.length;
+    if (bytes > bytesMax) throw new Error(`an answer of more than ${bytesMax} bytes`);
+  }
+  const [only] = pieces;
+  if (only !== undefined && pieces.length === 1) return only;
+  return joined(pieces);
+}
+
+/** @throws when there is no answer, or it is too long */
+export async function fetchText(
+  url: string,
+  init: RequestInit,
+  send: Fetch,
+): Promise<{ readonly status: number; readonly text: string }> {
+  const response = await send(url, { redirect: 'manual', ...init });
+  return {
+    status: response.status,
+    text: textOf(await bodyOf(response, limits.storeAnswerBytesMax)),
+  };
+}

@@ -1,0 +1,222 @@
+// An open file. Uses the callback API, because `node:fs/promises` costs a FileHandle and several
+// event loop iterations for every log write.
+import {
+  close,
+  constants,
+  fdatasync,
+  fdatasyncSync,
+  fstat,
+  fsync,
+  ftruncate,
+  open,
+  read,
+  writeSync,
+  writev,
+  writevSync,
+} from 'node:fs';
+import { assert } from '../../base/index.ts';
+import type { DiskFile } from '../interfaces/index.ts';
+import { codeOf, diskFailed } from './failure.ts';
+import { whenOneIsFree } from './open-files.ts';
+import { SyncPace } from './sync-pace.ts';
+
+/**
+ * Writes up to this size go to the page cache synchronously. That takes 2 microseconds, compared
+ * with 23 through the thread pool, or more under load. Durability still requires `sync`.
+ */
+const onTheSpotBytesMax = 64 * 1024;
+/**
+ * The same limit for writes into preallocated space, such as a log segment. It covers a batch from
+ * 256 concurrent clients.
+ */
+const inPlaceBytesMax = 256 * 1024;
+
+/** The most buffers that Linux accepts in one `writev` (IOV_MAX). */
+const partsMax = 1024;
+
+const flags = {
+  create: constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
+  write: constants.O_RDWR,
+  read: constants.O_RDONLY,
+} as const;
+
+type Done<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
+
+const openNow = (path: string, how: number): Promise<number> =>
+  new Promise((resolve, reject) => {
+    open(path, how, 0o644, (error, opened) => (error ? reject(error) : resolve(opened)));
+  });
+
+/**
+ * Opens `path`. Returns `null` if an existing file was requested and is missing. `assertWritable`
+ * is called before every modification and throws to prevent it.
+ */
+export async function openFile(
+  path: string,
+  how: 'create' | 'write' | 'read',
+  mayWrite: () => void,
+): Promise<DiskFile | null> {
+  if (how === 'create') mayWrite();
+  let fd: number;
+  try {
+    fd = await whenOneIsFree(() => openNow(path, flags[how]));
+  } catch (error) {
+    if (how !== 'create' && codeOf(error) === 'ENOENT') return null;
+    throw diskFailed(how === 'create' ? 'create' : 'open', path, error);
+  }
+  const file = new RealFile(fd, path, mayWrite);
+  await file.measure();
+  return file;
+}
+
+class RealFile implements DiskFile {
+  readonly #fd: number;
+  readonly #path: string;
+  readonly #mayWrite: () => void;
+  #size = 0;
+  /** True if the size changed since the last sync, in which case the inode must be synced too. */
+  #resized = true;
+  #unsynced = 0;
+  #open = true;
+  readonly #pace = new SyncPace();
+
+  constructor(fd: number, path: string, mayWrite: () => void) {
+    this.#fd = fd;
+    this.#path = path;
+    this.#mayWrite = mayWrite;
+  }
+
+  async measure(): Promise<void> {
+    this.#size = await this.size();
+    // A new file's inode has never been synced. An existing file's size either has been, or is not
+    // relied on.
+    this.#resized = this.#size === 0;
+  }
+
+  async read(position: number, length: number): Promise<Uint8Array> {
+    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+    let have = 0;
+    while (have < length) {
+      const got = await this.#call<number>('read', (done) =>
+        read(this.#fd, bytes, have, length - have, position + have, done),
+      );
+      if (got === 0) break;
+      have += got;
+    }
+    return have === length ? bytes : bytes.subarray(0, have);
+  }
+
+  async write(position: number, parts: readonly Uint8Array[]): Promise<void> {
+    let at = position;
+    let rest: readonly Uint8Array[] =
+      parts.length === 1 ? parts : parts.filter((p) => p.length > 0);
+    while (rest.length > 0) {
+      this.#mayWrite();
+      const now = rest.length > partsMax ? rest.slice(0, partsMax) : rest;
+      const bytes = bytesOf(now);
+      const max = at + bytes <= this.#size ? inPlaceBytesMax : onTheSpotBytesMax;
+      const written = bytes <= max ? this.#writeNow(now, at) : await this.#writeLater(now, at);
+      at += written;
+      this.#unsynced += written;
+      rest = withoutFirst(rest, written);
+    }
+    if (at > this.#size) {
+      this.#size = at;
+      this.#resized = true;
+    }
+  }
+
+  #writeNow(parts: readonly Uint8Array[], at: number): number {
+    assert(this.#open, 'a closed file must not be used');
+    const [first, second] = parts;
+    try {
+      return first !== undefined && second === undefined
+        ? writeSync(this.#fd, first, 0, first.length, at)
+        : writevSync(this.#fd, parts, at);
+    } catch (error) {
+      throw diskFailed('write', this.#path, error);
+    }
+  }
+
+  #writeLater(parts: readonly Uint8Array[], at: number): Promise<number> {
+    return this.#call<number>('write', (done) => writev(this.#fd, parts as Uint8Array[], at, done));
+  }
+
+  async sync(): Promise<void> {
+    this.#mayWrite();
+    const isSmall = !this.#resized && this.#unsynced <= inPlaceBytesMax;
+    if (isSmall && this.#pace.onTheSpot) this.#syncNow();
+    else await this.#syncLater();
+    this.#resized = false;
+    this.#unsynced = 0;
+  }
+
+  #syncNow(): void {
+    assert(this.#open, 'a closed file must not be used');
+    const began = performance.now();
+    try {
+      fdatasyncSync(this.#fd);
+      this.#pace.took(performance.now() - began);
+    } catch (error) {
+      throw diskFailed('sync', this.#path, error);
+    }
+  }
+
+  /** A preallocated file only needs its data synced, and `fdatasync` avoids a journal commit. */
+  async #syncLater(): Promise<void> {
+    const how = this.#resized ? fsync : fdatasync;
+    await this.#call('sync', (done: Done<undefined>) =>
+      how(this.#fd, (error) => done(error, undefined)),
+    );
+    this.#pace.pooled();
+  }
+
+  async truncate(size: number): Promise<void> {
+    this.#mayWrite();
+    await this.#call('truncate', (done: Done<undefined>) =>
+      ftruncate(this.#fd, size, (error) => done(error, undefined)),
+    );
+    this.#size = size;
+    this.#resized = true;
+  }
+
+  async size(): Promise<number> {
+    const stats = await this.#call<{ size: number }>('stat', (done) => fstat(this.#fd, done));
+    return stats.size;
+  }
+
+  async close(): Promise<void> {
+    if (!this.#open) return;
+    this.#open = false;
+    await new Promise<void>((resolve, reject) => {
+      close(this.#fd, (error) =>
+        error ? reject(diskFailed('close', this.#path, error)) : resolve(),
+      );
+    });
+  }
+
+  #call<T>(operation: string, run: (done: Done<T>) => void): Promise<T> {
+    assert(this.#open, 'a closed file must not be used');
+    return new Promise((resolve, reject) => {
+      run((error, value) =>
+        error ? reject(diskFailed(operation, this.#path, error)) : resolve(value),
+      );
+    });
+  }
+}
+
+function bytesOf(parts: readonly Uint8Array[]): number {
+  let bytes = 0;
+  for (const part of parts) bytes += part.length;
+  return bytes;
+}
+
+/** Returns the buffers that remain after the first `written` bytes. */
+function withoutFirst(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
+  let left = written;
+  for (const [i, part] of parts.entries()) {
+    if (left < part.length) return [part.subarray(left), ...parts.slice(i + 1)];
+    left -= part.length;
+  }
+  return [];
+}

@@ -1,0 +1,56 @@
+import { readFileSync } from 'node:fs';
+import { totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
+import { resourceLimits } from 'node:worker_threads';
+import type { MemoryLimits } from '../../base/index.ts';
+
+const mib = 1024 * 1024;
+
+/**
+ * Returns the memory limits of this process: V8's heap limit, and the lowest of the machine,
+ * container and `ulimit` limits.
+ */
+export function memoryLimits(): MemoryLimits {
+  const options = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ');
+  // Without a container limit this is 0, undefined or 2^64, depending on the version of Node.
+  const container = process.constrainedMemory() || Number.POSITIVE_INFINITY;
+  return {
+    heapBytes: oldSpaceBytes(options, getHeapStatistics().heap_size_limit),
+    processBytes: Math.min(totalmem(), container, ulimitBytes(proc('limits'), proc('status'))),
+  };
+}
+
+/**
+ * V8 reports only the sum of both generations, and the young one cannot hold data. By default it is
+ * at most a sixteenth of the sum, but it does not shrink with an explicit limit of the old one.
+ */
+export function oldSpaceBytes(options: string, heapLimit: number): number {
+  const given = (name: string): number => {
+    const pattern = new RegExp(`--max[-_]${name}[-_]space[-_]size="?([0-9]+)`, 'g');
+    return Number([...options.matchAll(pattern)].at(-1)?.[1] ?? 0) * mib;
+  };
+  const old = given('old') || (resourceLimits.maxOldGenerationSizeMb ?? 0) * mib;
+  if (old > 0) return Math.min(old, heapLimit);
+  const young = 3 * given('semi') || Math.min(192 * mib, heapLimit / 16);
+  return heapLimit - young;
+}
+
+/** `ulimit -d` and `-v` also count reserved pages, such as thread stacks, which hold no data. */
+export function ulimitBytes(limitsFile: string, statusFile: string): number {
+  const status = (name: string): number =>
+    Number(new RegExp(`^${name}:\\s+([0-9]+) kB`, 'm').exec(statusFile)?.[1] ?? 0) * 1024;
+  const usable = (limit: string, reserved: string): number => {
+    const most = new RegExp(`^Max ${limit} +([0-9]+)`, 'm').exec(limitsFile)?.[1];
+    if (most === undefined) return Number.POSITIVE_INFINITY;
+    return Number(most) - Math.max(0, status(reserved) - status('RssAnon'));
+  };
+  return Math.min(usable('data size', 'VmData'), usable('address space', 'VmSize'));
+}
+
+function proc(name: string): string {
+  try {
+    return readFileSync(`/proc/self/${name}`, 'latin1');
+  } catch {
+    return '';
+  }
+}

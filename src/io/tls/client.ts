@@ -1,0 +1,25 @@
+import type { TlsFiles, TlsTexts } from '../interfaces/index.ts';
+import { readTexts } from './files.ts';
+import { checkMaterial } from './material.ts';
+import { textsOf } from './options.ts';
+
+/**
+ * Returns a function that rereads the client's TLS files for each connection, so that replaced
+ * files apply to the next one. If the files become invalid, it returns the last valid contents.
+ *
+ * @throws ERR_BAD_ARGUMENT if the files are invalid on the first read.
+ */
+export function clientTls(files: TlsFiles): () => TlsTexts {
+  const read = () =>
+    textsOf(checkMaterial(readTexts(files), { address: null, mutual: false }, Date.now()));
+  let last = read();
+  return () => {
+    try {
+      last = read();
+    } catch {
+      // The files may be half written. Use the previous contents and let the server decide whether
+      // they are still valid.
+    }
+    return last;
+  };
+}

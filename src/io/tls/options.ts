@@ -1,0 +1,79 @@
+import type { ClientRequestArgs } from 'node:http';
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  type PeerCertificate,
+  type TlsOptions,
+} from 'node:tls';
+import { limits } from '../../base/index.ts';
+import type { TlsTexts } from '../interfaces/index.ts';
+import { publicAuthorities } from './authorities.ts';
+import { lookupInTurn } from './lookup.ts';
+import type { Material } from './material.ts';
+
+/** The minimum TLS version for both servers and clients. */
+const minVersion = 'TLSv1.2';
+
+/**
+ * Returns a node's TLS server options. With a CA, client certificates are requested but not
+ * required, because the requirement depends on the request that follows the handshake.
+ */
+export function serverOptions({ ca, cert, key }: Material): TlsOptions {
+  return {
+    minVersion,
+    ...(cert !== null && { cert }),
+    ...(key !== null && { key }),
+    ...(ca !== null && { ca }),
+    requestCert: ca !== null,
+    rejectUnauthorized: false,
+    handshakeTimeout: limits.tlsHandshakeMs,
+  };
+}
+
+/**
+ * Returns the certificate that a client presents and the CAs that it trusts. Without a CA, Node's
+ * defaults apply.
+ */
+export const textsOf = ({ ca, cert, key }: Material): TlsTexts => ({
+  ...(cert !== null && { cert }),
+  ...(key !== null && { key }),
+  ...(ca !== null && { ca }),
+});
+
+/**
+ * Returns the settings for a node's connections to other nodes. Without a CA, it trusts the public
+ * CAs and the contents of its own certificate file. All nodes can then share one self-signed
+ * certificate, or append the CA's certificate to their own.
+ */
+export function nodeTexts(material: Material): TlsTexts {
+  const texts = textsOf(material);
+  if (material.ca !== null || material.cert === null) return texts;
+  return { ...texts, ca: [...publicAuthorities(), material.cert] };
+}
+
+/** The delay before trying the next address of a host name. */
+const nextAddressMs = 250;
+
+/**
+ * Returns the options for connecting to a node. With TLS, the server's certificate is always
+ * verified.
+ */
+export function connectionOptions(texts: TlsTexts | null): ConnectionOptions & ClientRequestArgs {
+  const opened = {
+    lookup: lookupInTurn,
+    autoSelectFamily: true,
+    autoSelectFamilyAttemptTimeout: nextAddressMs,
+  };
+  if (texts === null) return opened;
+  const { ca, certifiedHost: host, ...shown } = texts;
+  return {
+    ...opened,
+    minVersion,
+    ...shown,
+    ...(host !== undefined && {
+      checkServerIdentity: (_: string, cert: PeerCertificate) => checkServerIdentity(host, cert),
+    }),
+    ...(ca !== undefined && { ca: typeof ca === 'string' ? ca : [...ca] }),
+    rejectUnauthorized: true,
+  };
+}

@@ -1,0 +1,69 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { limits } from '../../../base/index.ts';
+import type { HttpConnection } from './connection.ts';
+import { Problem } from './problem.ts';
+
+/**
+ * The whole body of a request. One that is cut off never comes: nothing is done of it.
+ *
+ * @throws Problem as soon as it is known to be larger than `bytesMax`, or is not the bytes themselves.
+ */
+export function bodyOf(
+  request: IncomingMessage,
+  response: ServerResponse,
+  connection: HttpConnection,
+  bytesMax: number,
+): Promise<Uint8Array> {
+  const { headers } = request;
+  const tooLarge = (bytes: string): Problem =>
+    new Problem(
+      'ERR_TOO_LARGE',
+      `A body has at most ${bytesMax} bytes here, this one has ${bytes}`,
+    );
+  const coding = headers['content-encoding'];
+  if (coding !== undefined && coding.toLowerCase() !== 'identity') {
+    const why = `The body is packed ("${coding.slice(0, 80)}"), and would be kept so: send it as it is`;
+    const told = { status: 415, headers: { 'accept-encoding': 'identity' } };
+    throw new Problem('ERR_BAD_ARGUMENT', why, told);
+  }
+  if (headers['content-range'] !== undefined) {
+    throw new Problem('ERR_BAD_ARGUMENT', 'A part of a file cannot be written, only all of it');
+  }
+  if (Number(headers['content-length'] ?? 0) > bytesMax) {
+    throw tooLarge(String(headers['content-length']));
+  }
+  if (headers.expect !== undefined) {
+    response.writeContinue();
+    response.shouldKeepAlive = !/\bclose\b/i.test(headers.connection ?? '');
+  }
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    request.on('data', (chunk: Buffer) => {
+      if (bytes > bytesMax) return;
+      bytes += chunk.length;
+      if (bytes > bytesMax) {
+        chunks.length = 0;
+        connection.holds(0);
+        return reject(tooLarge('more'));
+      }
+      chunks.push(chunk);
+      connection.holds(bytes);
+    });
+    request.once('end', () => {
+      connection.holds(0);
+      if (bytes <= bytesMax)
+        resolve(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks));
+    });
+  });
+}
+
+/** Nobody wants the rest of a body. Who sends it may finish, so that the answer is read; but not for ever. */
+export function discard(request: IncomingMessage): void {
+  if (request.complete) return;
+  let left: number = limits.frameBytesMax;
+  request.on('data', (chunk: Buffer) => {
+    left -= chunk.length;
+    if (left < 0) request.socket.destroy();
+  });
+}

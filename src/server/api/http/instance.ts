@@ -1,0 +1,35 @@
+import { parsePath } from '../../../core/paths/index.ts';
+import {
+  parseInstance,
+  parseWeight,
+  placeOf,
+  servicesFolder,
+  whyNoName,
+} from '../../../core/services/index.ts';
+import { Problem } from './problem.ts';
+
+/**
+ * A file below /service that goes by itself is an instance of a service: one that would not count is refused, or its
+ * service would look for the reason elsewhere.
+ *
+ * @throws Problem ERR_BAD_ARGUMENT
+ */
+export function checkInstance(path: string, body: Uint8Array): void {
+  const file = parsePath(path);
+  if (file === null || !path.startsWith(`${servicesFolder}/`)) return;
+  const why = whyNoInstance(placeOf(file), body);
+  if (why === null) return;
+  const detail = `"${path}" is no instance of a service: ${why}`;
+  throw new Problem('ERR_BAD_ARGUMENT', detail);
+}
+
+function whyNoInstance(place: ReturnType<typeof placeOf>, body: Uint8Array): string | null {
+  if (place === null) return `the path has to be ${servicesFolder}/NAME/INSTANCE`;
+  for (const name of [place.service, place.id]) {
+    const why = whyNoName(name);
+    if (why !== null) return `"${name}" is no name, ${why}`;
+  }
+  if (place.isWeight) return parseWeight(body) === null ? 'a weight is from 0 to 1000' : null;
+  const instance = parseInstance(body);
+  return typeof instance === 'string' ? instance : null;
+}

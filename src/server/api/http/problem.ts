@@ -1,0 +1,68 @@
+import { type OutgoingHttpHeaders, STATUS_CODES } from 'node:http';
+import { type Effect, type ErrorCode, errorCodes } from '../../../base/index.ts';
+
+/** What a problem says besides its code, where there is something to say. */
+export type Told = {
+  /** Of the answer, where it is not the code's usual one. */
+  readonly status?: number;
+  readonly headers?: OutgoingHttpHeaders;
+  readonly effect?: Effect;
+  /** The file's present one; 0: there is none. */
+  readonly revision?: number | undefined;
+  /** The oldest revision that can still be read. */
+  readonly oldest?: number | undefined;
+};
+
+/** Why a request was not done, or may not have been. It becomes the answer (RFC 9457). */
+export class Problem extends Error {
+  override readonly name = 'Problem';
+  readonly code: ErrorCode;
+  readonly status: number;
+  readonly #told: Told;
+
+  constructor(code: ErrorCode, detail: string, told: Told = {}) {
+    super(detail);
+    this.code = code;
+    this.#told = told;
+    this.status = told.status ?? statusOf(code, this.effect);
+  }
+
+  get effect(): Effect {
+    return this.#told.effect ?? errorCodes[this.code].effect;
+  }
+
+  get headers(): OutgoingHttpHeaders {
+    const mayPass = this.status === 503 || this.status === 429;
+    return { ...(mayPass && { 'retry-after': '1' }), ...this.#told.headers };
+  }
+
+  get json(): string {
+    const { code, effect, message: detail, status } = this;
+    const { oldest, revision } = this.#told;
+    const title = STATUS_CODES[status];
+    return `${JSON.stringify({ status, title, code, detail, effect, revision, oldest })}\n`;
+  }
+}
+
+const statuses: { readonly [Code in ErrorCode]?: number } = {
+  ERR_ACCESS_DENIED: 403,
+  ERR_NO_ENTRY: 404,
+  ERR_BAD_SLOT: 409,
+  ERR_IS_DIRECTORY: 409,
+  ERR_NO_LEASE: 409,
+  ERR_NOT_DIRECTORY: 409,
+  ERR_COMPACTED: 410,
+  ERR_REV_MISMATCH: 412,
+  ERR_TOO_LARGE: 413,
+  ERR_INTERNAL: 500,
+  ERR_UNKNOWN_VERB: 501,
+  ERR_SUPERSEDED: 503,
+  ERR_DISK_FULL: 507,
+  ERR_QUOTA_EXCEEDED: 507,
+};
+
+/** 504 alone means that a write may have been done. */
+function statusOf(code: ErrorCode, effect: Effect): number {
+  if (effect === 'unknown') return 504;
+  return statuses[code] ?? (errorCodes[code].retry === 'never' ? 400 : 503);
+}

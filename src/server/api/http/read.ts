@@ -1,0 +1,137 @@
+import { limits } from '../../../base/index.ts';
+import { type NativeFile, writtenByText } from '../../../protocol/native/index.ts';
+import { common, mediaTypes, Parts, send } from './answer.ts';
+import { Conditions } from './conditions.ts';
+import type { Exchange } from './exchange.ts';
+import { fileJson } from './fields.ts';
+import { Problem } from './problem.ts';
+import type { Reply } from './session.ts';
+
+type Freshness = { readonly rev: number | null; readonly least: number | null };
+
+/** GET and HEAD: a file as it is, the names in a directory, or all files below it. */
+export async function read(exchange: Exchange, path: string): Promise<void> {
+  const { parameters } = exchange;
+  const rev = parameters.revision('revision');
+  const of: Freshness = { rev, least: parameters.isOn('local') ? 0 : null };
+  const directory = path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path;
+  if (parameters.isOn('recursive')) return walk(exchange, directory, of);
+  const found = directory === path ? await fileAt(exchange, path, of) : null;
+  if (found === null) await list(exchange, directory, of);
+  else showFile(exchange, path, found);
+}
+
+/** `null`: a directory is there. */
+async function fileAt(
+  { session }: Exchange,
+  path: string,
+  { rev, least }: Freshness,
+): Promise<Reply<'get'> | null> {
+  try {
+    return await session.read({ kind: 'get', tag: session.tag(), path, rev, least });
+  } catch (error) {
+    if (error instanceof Problem && error.code === 'ERR_IS_DIRECTORY') return null;
+    throw error;
+  }
+}
+
+function showFile(
+  { request, response, session }: Exchange,
+  path: string,
+  { ageMs, at, body, by, revision }: Reply<'get'>,
+): void {
+  const headers = {
+    'doozer-id': session.placeOf(at),
+    ...(ageMs !== null && { 'doozer-age-ms': ageMs }),
+  };
+  if (revision === 0) throw missing(path, headers);
+  const tagged = {
+    etag: `"${revision}"`,
+    ...(by && { 'doozer-by': writtenByText(by) }),
+    ...headers,
+  };
+  const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
+  if (match !== undefined || noneMatch !== undefined) {
+    const verdict = new Conditions(request.headers).judge(revision);
+    if (verdict === 'failed') throw mismatch(path, revision);
+    if (verdict === 'known') {
+      response.writeHead(304, { ...common, ...tagged });
+      response.end();
+      return;
+    }
+  }
+  send(response, 200, mediaTypes.bytes, body, tagged);
+}
+
+/** `revision`: where the file is; 0: there is none. */
+export function mismatch(path: string, revision: number): Problem {
+  const is = revision === 0 ? 'is not there' : `is at revision ${revision}`;
+  const words = `The condition does not hold: "${path}" ${is}`;
+  return new Problem('ERR_REV_MISMATCH', words, { revision });
+}
+
+const missing = (path: string, headers: Record<string, string | number>): Problem =>
+  new Problem('ERR_NO_ENTRY', `Nothing is at "${path}"`, { headers });
+
+/** The names in a directory, as one value, however many they are. */
+async function list(exchange: Exchange, path: string, of: Freshness): Promise<void> {
+  const { request, response, session } = exchange;
+  const ask = (after: string | null, { rev, least }: Freshness): Promise<Reply<'list'>> => {
+    const part = { path, offset: 0, limit: limits.pageEntriesMax, after };
+    return session.read({ kind: 'list', tag: session.tag(), ...part, rev, least });
+  };
+  let { at, more, names } = await ask(null, of);
+  const next = (after: string | null) => ask(after, { rev: at, least: null });
+  // Until the first name is found, the directory may turn out not to exist for this client.
+  while (more && names.length === 0) ({ more, names } = await next(null));
+  const parts = new Parts(response, mediaTypes.json, { 'doozer-id': session.placeOf(at) });
+  let text = `{"path":"${path}","revision":${at},"names":[${quoted(names)}`;
+  for (let last: string | null = null; more; ) {
+    await parts.write(text);
+    text = '';
+    if (request.method === 'HEAD') break;
+    last = names.at(-1) ?? last;
+    ({ more, names } = await next(last));
+    if (names.length > 0) text = `,${quoted(names)}`;
+  }
+  parts.end(`${text}]}\n`);
+}
+
+const quoted = (names: readonly string[]): string => names.map((name) => `"${name}"`).join();
+
+/** Every file at and below `path`, a line each, all as of one revision. */
+async function walk(exchange: Exchange, path: string, { rev, least }: Freshness): Promise<void> {
+  const { request, response, session } = exchange;
+  const found = await session.read({ kind: 'stat', tag: session.tag(), path, rev, least });
+  const { at, what } = found;
+  const headers = { 'doozer-id': session.placeOf(at) };
+  if (what === 'missing') throw missing(path, headers);
+  const parts = new Parts(response, mediaTypes.lines, headers);
+  if (request.method === 'HEAD') {
+    // Only GET finds out how long it is.
+    await parts.write('');
+    return parts.end('');
+  }
+  const glob = what === 'file' ? path : `${path === '/' ? '' : path}/**`;
+  const line = (file: NativeFile) => `${fileJson(file)}\n`;
+  await eachPage(exchange, glob, at, line, (lines) => parts.write(lines));
+  parts.end('');
+}
+
+/** Writes the files that match as they were at revision `at`, each as `textOf` makes it, many at a time. */
+export async function eachPage(
+  { session }: Exchange,
+  glob: string,
+  at: number,
+  textOf: (file: NativeFile) => string,
+  write: (lines: string) => Promise<void> | null,
+): Promise<void> {
+  let after: string | null = null;
+  for (let more = true; more; ) {
+    const part = { glob, offset: 0, after, limit: limits.pageEntriesMax, rev: at, least: null };
+    const page: Reply<'walk'> = await session.ask({ kind: 'walk', tag: session.tag(), ...part });
+    after = page.files.at(-1)?.path ?? after;
+    more = page.more;
+    if (page.files.length > 0) await write(page.files.map(textOf).join(''));
+  }
+}

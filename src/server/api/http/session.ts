@@ -1,0 +1,190 @@
+import { limits } from '../../../base/index.ts';
+import type { Clock } from '../../../io/interfaces/index.ts';
+import {
+  type NativeReply,
+  type NativeRequest,
+  nativeProtocol,
+} from '../../../protocol/native/index.ts';
+import type { NativeSession, Server } from '../rpc/index.ts';
+import { Problem } from './problem.ts';
+
+/** What is asked here, and what answers it. */
+type Answers = {
+  readonly get: 'value';
+  readonly stat: 'stat';
+  readonly list: 'names';
+  readonly walk: 'files';
+  readonly rev: 'revision';
+  readonly set: 'revision';
+  readonly delete: 'revision';
+  readonly transact: 'decided';
+  readonly grant: 'lease';
+  readonly revoke: 'revision';
+  readonly keys: 'keys';
+  readonly keepAlive: 'leases';
+  readonly lease: 'leaseFiles';
+};
+
+type OfKind<Kind> = Extract<NativeRequest, { readonly kind: Kind }>;
+type Question = OfKind<keyof Answers>;
+export type Reply<Kind extends keyof Answers> = Extract<
+  NativeReply,
+  { readonly kind: Answers[Kind] }
+>;
+type ErrorReply = Extract<NativeReply, { readonly kind: 'error' }>;
+
+export type SessionParts = {
+  readonly server: Pick<Server, 'openNative' | 'node'>;
+  readonly clock: Clock;
+};
+
+type Heard = Map<number, (reply: NativeReply) => void>;
+
+/** Asks for a secret, as the web view does. */
+export const challenge = { 'www-authenticate': 'Basic realm="doozer", charset="UTF-8"' } as const;
+
+/**
+ * `room`: whether watches may send more.
+ *
+ * @throws Problem when the secret does not count; as late as it may be told.
+ */
+export async function openSession(
+  { server, clock }: SessionParts,
+  secret: string,
+  { address, program }: { readonly address: string; readonly program: string },
+  room: () => boolean,
+): Promise<Session> {
+  const heard: Heard = new Map();
+  const sink = {
+    answer: (reply: NativeReply) => heard.get(reply.tag)?.(reply),
+    room,
+  };
+  const { newest: version } = nativeProtocol;
+  const hello = { version, clusterName: null, secret, client: program || 'http' };
+  const opened = server.openNative(hello, sink, () => {}, address);
+  const session =
+    opened.session === null ? null : new Session(clock, secret, opened.session, heard, server.node);
+  if (session !== null) return session;
+  const { afterMs = 0, hello: refused } = opened as Extract<typeof opened, { session: null }>;
+  if (afterMs > 0) await new Promise<void>((resolve) => void clock.after(afterMs, resolve));
+  const { code, detail } = refused;
+  // Too many wrong ones; anything else may be well at another node.
+  if (code === 'ERR_OVERLOADED') throw new Problem(code, detail, { status: 429 });
+  if (code !== 'ERR_ACCESS_DENIED') throw new Problem(code, detail);
+  throw new Problem(code, detail, { status: 401, headers: challenge });
+}
+
+/** What a client may do who shows `secret`: a session of the native protocol, whose answers are promises. */
+export class Session {
+  readonly secret: string;
+  readonly #clock: Clock;
+  readonly #native: NativeSession;
+  readonly #heard: Heard;
+  readonly #node: Server['node'];
+  #cluster = '';
+  #tag = 0;
+  /** Writes sent so far. After one, an exception leaves the outcome of an HTTP request unknown. */
+  writes = 0;
+
+  constructor(
+    clock: Clock,
+    secret: string,
+    native: NativeSession,
+    heard: Heard,
+    node: Server['node'],
+  ) {
+    this.secret = secret;
+    this.#clock = clock;
+    this.#native = native;
+    this.#heard = heard;
+    this.#node = node;
+  }
+
+  /** The cluster in its epoch, in one word; empty while the node belongs to none, as when it joins one. */
+  get cluster(): string {
+    if (this.#cluster === '') {
+      const { lineage } = this.#node.status();
+      if (lineage !== null) {
+        this.#cluster = `${lineage.clusterId}-${lineage.epoch}${lineage.epochId}`;
+      }
+    }
+    return this.#cluster;
+  }
+
+  get client(): NativeSession['client'] {
+    return this.#native.client;
+  }
+
+  /** The place of a state in the cluster's history: a watch goes on from there. */
+  placeOf(revision: number): string {
+    return `${this.cluster}-${revision}`;
+  }
+
+  /** For the next request. */
+  tag(): number {
+    this.#tag += 1;
+    return this.#tag;
+  }
+
+  /** @throws Problem for whatever is refused, or not known. */
+  ask<Q extends Question>(request: Q): Promise<Reply<Q['kind']>> {
+    if ('session' in request) this.writes += 1;
+    return new Promise((resolve, reject) => {
+      this.#heard.set(request.tag, (reply) => {
+        this.#heard.delete(request.tag);
+        if (reply.kind === 'error') reject(problemOf(reply));
+        else resolve(reply as Reply<Q['kind']>);
+      });
+      this.#native.handle(request);
+    });
+  }
+
+  /** The same of a read, which may name a revision that never comes. */
+  async read<Q extends OfKind<'get' | 'stat' | 'list' | 'walk'>>(
+    request: Q,
+  ): Promise<Reply<Q['kind']>> {
+    const { rev, tag } = request;
+    if (rev === null) return this.ask(request);
+    const { requestTimeoutMs } = limits;
+    const end = this.#clock.after(requestTimeoutMs, () => this.cancel(tag));
+    try {
+      return await this.ask(request);
+    } catch (error) {
+      if (!(error instanceof Problem) || error.code !== 'ERR_CANCELLED') throw error;
+      const late = `Revision ${rev} is still to come, and did not within ${requestTimeoutMs} ms`;
+      throw new Problem('ERR_TIMEOUT', late);
+    } finally {
+      end.cancel();
+    }
+  }
+
+  /** Every reply goes to `hear`. */
+  watch(request: OfKind<'watch'>, hear: (reply: NativeReply) => void): void {
+    this.#heard.set(request.tag, hear);
+    this.#native.handle(request);
+  }
+
+  /** Nothing of it is heard any more. Not to be called by who hears it. */
+  unwatch(tag: number): void {
+    this.#heard.delete(tag);
+    this.cancel(tag);
+  }
+
+  /** Ends a wait or a watch. */
+  cancel(tag: number): void {
+    this.#native.handle({ kind: 'cancel', tag });
+  }
+
+  /** The client has read: watches go on. */
+  roomAgain(): void {
+    this.#native.roomAgain();
+  }
+
+  close(): void {
+    this.#heard.clear();
+    this.#native.close();
+  }
+}
+
+export const problemOf = ({ code, detail, effect, oldest }: ErrorReply): Problem =>
+  new Problem(code, detail, { effect, ...(oldest !== null && { oldest }) });

@@ -1,0 +1,136 @@
+import type { IncomingMessage } from 'node:http';
+import { limits, parseDuration } from '../../../base/index.ts';
+import { Problem } from './problem.ts';
+
+/** What a request is for. */
+export type Target = {
+  /** As it came, escaped. */
+  readonly path: string;
+  readonly query: string;
+  /** Whom the request names, with a port perhaps; empty: nobody. */
+  readonly host: string;
+};
+
+/** Proxies may name the whole URL; then it counts, and not `Host` (RFC 9112, 3.2.2). */
+export function targetOf({ headers, url = '/' }: Pick<IncomingMessage, 'headers' | 'url'>): Target {
+  const whole = url.startsWith('/') ? null : /^https?:\/\/([^/?#]*)/i.exec(url);
+  const rest = whole === null ? url : url.slice(whole[0].length);
+  const at = rest.indexOf('?');
+  return {
+    path: at === -1 ? rest : rest.slice(0, at),
+    query: at === -1 ? '' : rest.slice(at + 1),
+    host: whole?.[1] ?? headers.host ?? '',
+  };
+}
+
+/**
+ * The path in the tree that is named after `/v1/tree`. An escaped slash is one. What else is no path is for others to say.
+ *
+ * @throws Problem for what no client can mean alike, or name at all.
+ */
+export function treePath(escaped: string): string {
+  const path = unescaped(escaped) || '/';
+  if (path.length > limits.pathBytesMax + (path.endsWith('/') ? 1 : 0)) {
+    const most = `a path has at most ${limits.pathBytesMax} bytes, this one ${path.length}`;
+    throw new Problem('ERR_TOO_LARGE', `Cannot take "${path.slice(0, 80)}...": ${most}`, {
+      status: 414,
+    });
+  }
+  if (/\/\.\.?(?:\/|$)/.test(path)) {
+    const why = 'clients and proxies take "." and ".." out of a URL: reach this name another way';
+    throw new Problem('ERR_BAD_PATH', `Cannot take "${path}": ${why}`);
+  }
+  return path;
+}
+
+/** @throws Problem when a `%` begins nothing. */
+function unescaped(text: string): string {
+  if (!text.includes('%')) return text;
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    const why = 'a % is followed by two hexadecimal digits, and all of them are UTF-8';
+    throw new Problem('ERR_BAD_ARGUMENT', `Cannot read "${text.slice(0, 80)}": ${why}`);
+  }
+}
+
+/** What stands behind the question mark. */
+export class Parameters {
+  readonly #values = new Map<string, string>();
+
+  /**
+   * A plus is a plus here, as in paths: `+` for a blank is the custom of forms.
+   *
+   * @throws Problem for a name that is not among `known`: `?lenght=10s` would make a file for good.
+   */
+  constructor(query: string, known: readonly string[]) {
+    for (const pair of query.split('&')) {
+      if (pair === '') continue;
+      const [escaped = '', ...value] = pair.split('=');
+      const name = unescaped(escaped);
+      if (!known.includes(name)) {
+        const there = known.length === 0 ? 'there is none here' : `there are ${known.join(', ')}`;
+        throw new Problem('ERR_BAD_ARGUMENT', `Unknown parameter "${name.slice(0, 80)}": ${there}`);
+      }
+      if (this.#values.has(name)) {
+        throw new Problem('ERR_BAD_ARGUMENT', `The parameter "${name}" is given twice`);
+      }
+      this.#values.set(name, unescaped(value.join('=')));
+    }
+  }
+
+  /** `null`: it is not given. */
+  text(name: string): string | null {
+    return this.#values.get(name) ?? null;
+  }
+
+  isOn(name: string): boolean {
+    const value = this.text(name);
+    if (value === null || value === 'false') return false;
+    if (value === '' || value === 'true') return true;
+    throw new Problem('ERR_BAD_ARGUMENT', `"${name}" is true or false, not "${value}"`);
+  }
+
+  /** A length of time in ms, within these bounds; `null`: none is given. */
+  duration(name: string, msMin: number, msMax: number): number | null {
+    const value = this.text(name);
+    if (value === null) return null;
+    const ms = parseDuration(value);
+    if (ms !== null && ms >= msMin && ms <= msMax) return Math.ceil(ms);
+    const what = `a length of time from ${msMin / 1000}s to ${msMax / 1000}s, such as 30s`;
+    throw new Problem('ERR_BAD_ARGUMENT', `"${name}" is ${what}, not "${value.slice(0, 80)}"`);
+  }
+
+  /** `null`: none is given. */
+  whole(name: string): number | null {
+    const value = this.text(name);
+    if (value === null) return null;
+    const n = /^[0-9]+$/.test(value) ? Number(value) : Number.NaN;
+    if (Number.isSafeInteger(n)) return n;
+    throw new Problem(
+      'ERR_BAD_ARGUMENT',
+      `"${name}" is a whole number, not "${value.slice(0, 80)}"`,
+    );
+  }
+
+  /** One of `words`; `null`: none is given. */
+  word<Word extends string>(name: string, words: readonly Word[]): Word | null {
+    const value = this.text(name);
+    const found = words.find((word) => word === value);
+    if (value === null || found !== undefined) return found ?? null;
+    const there = `one of ${words.join(', ')}`;
+    throw new Problem('ERR_BAD_ARGUMENT', `"${name}" is ${there}, not "${value.slice(0, 80)}"`);
+  }
+
+  /** A revision; `null`: none is given. */
+  revision(name: string): number | null {
+    const value = this.text(name);
+    if (value === null) return null;
+    const revision = /^[0-9]+$/.test(value) ? Number(value) : 0;
+    if (revision > 0 && Number.isSafeInteger(revision)) return revision;
+    throw new Problem(
+      'ERR_BAD_ARGUMENT',
+      `"${name}" is a revision, a number above 0, not "${value}"`,
+    );
+  }
+}

@@ -1,0 +1,216 @@
+import {
+  decodeText,
+  isRecord,
+  isTooDeep,
+  leaseId,
+  limits,
+  noLease,
+  tooDeep,
+} from '../../../base/index.ts';
+import { sequencePath } from '../../../core/paths/index.ts';
+import {
+  type NativeCompare,
+  type NativeOperation,
+  type NativeResult,
+  relations,
+} from '../../../protocol/native/index.ts';
+import { mediaTypes, send } from './answer.ts';
+import { bodyOf } from './body.ts';
+import type { Exchange } from './exchange.ts';
+import { bodyField } from './fields.ts';
+import { Problem } from './problem.ts';
+import { alone } from './write.ts';
+
+/** POST /v1/transaction: several files at one moment. The words are those of `doozer txn`. */
+export async function transact(exchange: Exchange): Promise<void> {
+  const { connection, request, response, session } = exchange;
+  const bytes = await bodyOf(request, response, connection, limits.httpJsonBytesMax);
+  const fields = new Fields(parsed(bytes), 'the transaction');
+  const compares = fields.list('compares', compareOf);
+  const [ifTrue, ifFalse] = [
+    fields.list('ifTrue', operationOf),
+    fields.list('ifFalse', operationOf),
+  ];
+  fields.end();
+  const branches = { compares, ifTrue, ifFalse };
+  const decided = await session.ask({
+    kind: 'transact',
+    tag: session.tag(),
+    ...branches,
+    ...alone,
+  });
+  const { revision, succeeded } = decided;
+  const results = (succeeded ? ifTrue : ifFalse).map((operation, i) =>
+    resultJson(operation, decided.results[i]),
+  );
+  const text = `{"succeeded":${succeeded},"revision":${revision},"results":[${results.join()}]}\n`;
+  send(response, 200, mediaTypes.json, text);
+}
+
+/** Counts the commas outside strings. Parsing takes far longer for many small values than for a few large ones. */
+function countSeparators(text: string): number {
+  let count = 0;
+  let isInString = false;
+  for (let i = 0; i < text.length; i++) {
+    const char = text[i];
+    if (char === '"') isInString = !isInString;
+    else if (char === '\\') i++;
+    else if (char === ',' && !isInString) count++;
+  }
+  return count;
+}
+
+function parsed(bytes: Uint8Array): unknown {
+  const text = decodeText(bytes);
+  if (text !== null && countSeparators(text) >= limits.httpJsonValuesMax) {
+    throw new Problem(
+      'ERR_TOO_LARGE',
+      `The transaction has more than ${limits.httpJsonValuesMax} JSON values: split it into transactions of at most ${limits.transactionOperationsMax} compares and operations`,
+    );
+  }
+  try {
+    if (text === null) throw new Error('it is not in UTF-8');
+    if (isTooDeep(text)) throw new Error(tooDeep);
+    return JSON.parse(text);
+  } catch (error) {
+    const why = error instanceof Error ? error.message : 'it is none';
+    throw new Problem('ERR_BAD_ARGUMENT', `The transaction is no JSON: ${why.slice(0, 200)}`);
+  }
+}
+
+const signs = ['=', '!=', '<', '>'] as const;
+
+function compareOf(fields: Fields): NativeCompare {
+  const kind = fields.word('compare', ['exists', 'absent', 'created', 'changed', 'value', 'lease']);
+  const path = fields.text('path');
+  if (kind === 'exists' || kind === 'absent')
+    return { kind: 'exists', path, exists: kind === 'exists' };
+  const sign = fields.word('relation', kind === 'lease' ? ['=', '!='] : signs, '=');
+  const relation = relations[sign];
+  if (kind === 'value') return { kind, path, relation, body: fields.body() };
+  if (kind === 'lease') return { kind, path, lease: fields.lease(), equal: sign === '=' };
+  return { kind, path, relation, revision: fields.whole('revision') };
+}
+
+function operationOf(fields: Fields): NativeOperation {
+  const kind = fields.word('operation', ['set', 'del', 'get', 'create', 'count']);
+  const path = fields.text('path');
+  switch (kind) {
+    case 'get':
+      return { kind, path };
+    case 'set':
+      return {
+        kind,
+        path,
+        body: fields.body(),
+        rev: fields.whole('guard', -1),
+        lease: fields.lease(),
+      };
+    case 'del':
+      return { kind: 'delete', path, rev: fields.whole('guard', -1) };
+    case 'create':
+      return { kind, prefix: path, body: fields.body(), lease: fields.lease() };
+    default:
+      return { kind: 'count', path, delta: fields.whole('delta'), rev: fields.whole('guard', -1) };
+  }
+}
+
+/** As `doozer -json txn` prints it. */
+function resultJson(operation: NativeOperation, result: NativeResult | undefined): string {
+  const word = operation.kind === 'delete' ? 'del' : operation.kind;
+  const file = result?.kind === 'read' ? result.file : null;
+  const revision = result?.kind === 'read' ? (file?.revision ?? 0) : (result?.revision ?? 0);
+  const path =
+    operation.kind === 'create' ? sequencePath(operation.prefix, revision) : operation.path;
+  const head = `{"operation":"${word}","path":"${path}","revision":${revision}`;
+  if (result?.kind === 'counted') return `${head},"sum":${result.value}}`;
+  return file === null ? `${head}}` : `${head},${bodyField(file.body)}}`;
+}
+
+/** A pattern that ends in `+$` would take quadratic time. */
+function unpadded(base64: string): string {
+  let end = base64.length;
+  while (base64[end - 1] === '=') end--;
+  return base64.slice(0, end);
+}
+
+/** An object of JSON that somebody sent, read field by field. What is wrong is told with its place. */
+class Fields {
+  readonly #values: Map<string, unknown>;
+  readonly #where: string;
+
+  constructor(value: unknown, where: string) {
+    this.#where = where;
+    if (!isRecord(value)) {
+      throw this.#wrong('it is an object');
+    }
+    this.#values = new Map(Object.entries(value));
+  }
+
+  #wrong(why: string): Problem {
+    return new Problem('ERR_BAD_ARGUMENT', `Cannot read ${this.#where}: ${why}`);
+  }
+
+  #take(name: string): unknown {
+    const value = this.#values.get(name);
+    this.#values.delete(name);
+    return value;
+  }
+
+  text(name: string): string {
+    const value = this.#take(name);
+    if (typeof value === 'string') return value;
+    throw this.#wrong(`"${name}" is a text`);
+  }
+
+  word<const Word extends string>(name: string, words: readonly Word[], usual?: Word): Word {
+    const value = this.#take(name) ?? usual;
+    const word = words.find((one) => one === value);
+    if (word !== undefined) return word;
+    throw this.#wrong(`"${name}" is one of ${words.join(', ')}`);
+  }
+
+  whole(name: string, usual?: number): number {
+    const value = this.#take(name) ?? usual;
+    if (typeof value === 'number' && Number.isSafeInteger(value)) return value;
+    throw this.#wrong(`"${name}" is a whole number`);
+  }
+
+  /** 0: none. */
+  lease() {
+    const id = this.whole('lease', noLease);
+    if (id >= 0) return leaseId(id);
+    throw this.#wrong('"lease" is the id of a lease, or 0 for none');
+  }
+
+  /** As text, or as base64 under another name. */
+  body(): Uint8Array {
+    if (!this.#values.has('bodyBase64')) {
+      const text = this.text('body');
+      // Half a pair has no bytes, and another character would be kept in its place.
+      if (!/\p{Surrogate}/u.test(text)) return Buffer.from(text);
+      throw this.#wrong('"body" has half a character: send bytes as "bodyBase64"');
+    }
+    const text = this.text('bodyBase64');
+    const bytes = Buffer.from(text, 'base64');
+    if (unpadded(bytes.toString('base64')) === unpadded(text)) return bytes;
+    throw this.#wrong('"bodyBase64" is base64 (RFC 4648)');
+  }
+
+  list<T>(name: string, read: (fields: Fields) => T): readonly T[] {
+    const value = this.#take(name) ?? [];
+    if (!Array.isArray(value)) throw this.#wrong(`"${name}" is a list`);
+    return value.map((item: unknown, i) => {
+      const fields = new Fields(item, `${name}[${i}]`);
+      const one = read(fields);
+      fields.end();
+      return one;
+    });
+  }
+
+  /** A field that nobody knows is a mistake, not something to pass over. */
+  end(): void {
+    const [name] = this.#values.keys();
+    if (name !== undefined) throw this.#wrong(`"${name.slice(0, 80)}" has no meaning there`);
+  }
+}

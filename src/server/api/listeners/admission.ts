@@ -1,0 +1,49 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Clock } from '../../../io/interfaces/index.ts';
+import { plain } from '../../../io/system/index.ts';
+import type { Rights, Server } from '../rpc/index.ts';
+
+export type AdmissionParts = { readonly server: Server; readonly clock: Clock };
+
+/**
+ * Calls `then` at once for whoever shows a secret, where the cluster has one; the answer to a wrong one waits.
+ * It is the password of HTTP's basic access (RFC 7617, any user name) or a bearer's token (RFC 6750).
+ */
+export function admit(
+  { server, clock }: AdmissionParts,
+  request: IncomingMessage,
+  response: ServerResponse,
+  then: (rights: Rights) => void,
+): void {
+  if (!server.guarded) return then(server.anonymous);
+  const secret = secretIn(request);
+  if (secret === '') return ask(response);
+  const { headers, socket } = request;
+  const verdict = server.judge(secret, socket.remoteAddress ?? '', headers['user-agent']);
+  if (verdict.kind === 'right') {
+    then(verdict.rights);
+  } else if (verdict.kind === 'unheard') {
+    plain(response, 429, 'Too many wrong secrets from this address: try again later.\n');
+  } else if (verdict.kind === 'unknown') {
+    plain(response, 503, `${verdict.why.message}\n`);
+  } else {
+    const timer = clock.after(verdict.afterMs, () => ask(response));
+    response.once('close', () => timer.cancel());
+  }
+}
+
+/** Empty when there is none. */
+export function secretIn({ headers }: IncomingMessage): string {
+  const { authorization = '' } = headers;
+  const bearer = /^Bearer +(.+)$/i.exec(authorization)?.[1];
+  // Node reads each byte of a header as a letter; a secret may hold any, and blanks.
+  if (bearer !== undefined) return Buffer.from(bearer, 'latin1').toString('utf8');
+  const basic = /^Basic +([A-Za-z0-9+/=]+) *$/i.exec(authorization);
+  const pair = Buffer.from(basic?.[1] ?? '', 'base64').toString('utf8');
+  return pair.includes(':') ? pair.slice(pair.indexOf(':') + 1) : '';
+}
+
+function ask(response: ServerResponse): void {
+  response.setHeader('www-authenticate', 'Basic realm="doozer", charset="UTF-8"');
+  plain(response, 401, 'This cluster has a secret: give it as the password, with any user name.\n');
+}

@@ -1,0 +1,100 @@
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { createRequire } from 'node:module';
+import { dirname, extname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { gzipSync } from 'node:zlib';
+import { errorMessage } from '../../../base/index.ts';
+import { plain } from '../../../io/system/index.ts';
+import { uiDirectory } from '../web/index.ts';
+
+/** A file that the page is made of, as it travels. */
+export type Asset = {
+  readonly type: string;
+  readonly text: Buffer;
+  readonly gzip: Buffer;
+  readonly etag: string;
+};
+
+const types: Readonly<Record<string, string>> = {
+  '.js': 'text/javascript; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.svg': 'image/svg+xml',
+};
+
+/** Where the files of the page are asked for: no path of the tree holds a `$`. */
+export const assetsPath = '/$web/';
+
+const folder = fileURLToPath(uiDirectory);
+const require = createRequire(import.meta.url);
+
+/** The packages of the page, under the names by which its files import them. */
+const packages: Readonly<Record<string, () => string>> = {
+  'vendor/preact.js': () => require.resolve('preact'),
+  'vendor/htm.js': () => join(dirname(require.resolve('htm')), 'htm.module.js'),
+};
+
+/** What the page is made of. Read and packed when it is first asked for, and kept: some tens of kilobytes. */
+export class Assets {
+  readonly #kept = new Map<string, Asset>();
+  readonly names: readonly string[];
+
+  constructor() {
+    const own = readdirSync(folder).filter((name) => extname(name) in types);
+    this.names = [...own, ...Object.keys(packages)].sort();
+  }
+
+  /** The modules, for the page to ask for them all at once. */
+  get scripts(): readonly string[] {
+    return this.names.filter((name) => name.endsWith('.js'));
+  }
+
+  get(name: string): Asset | null {
+    if (!this.names.includes(name)) return null;
+    const kept = this.#kept.get(name);
+    if (kept !== undefined) return kept;
+    const text = readFileSync(packages[name]?.() ?? join(folder, name));
+    const asset = {
+      type: types[extname(name)] ?? 'application/octet-stream',
+      text,
+      gzip: gzipSync(text, { level: 9 }),
+      etag: `"${createHash('sha256').update(text).digest('base64url').slice(0, 22)}"`,
+    };
+    this.#kept.set(name, asset);
+    return asset;
+  }
+
+  /** Answers a request for one of them; 404 for any other name. */
+  answer(request: IncomingMessage, response: ServerResponse, name: string): void {
+    let asset: Asset | null;
+    try {
+      asset = this.get(name);
+    } catch (error) {
+      // No file descriptor left, perhaps: it can be asked for again.
+      return plain(response, 503, `${errorMessage(error)}\n`);
+    }
+    if (asset === null) return plain(response, 404, '');
+    const { type, etag } = asset;
+    const headers = {
+      etag,
+      'cache-control': 'no-cache',
+      'x-content-type-options': 'nosniff',
+      vary: 'accept-encoding',
+    };
+    if (request.headers['if-none-match'] === etag) {
+      response.writeHead(304, headers);
+      response.end();
+      return;
+    }
+    const packed = /\bgzip\b/.test(String(request.headers['accept-encoding'] ?? ''));
+    const body = packed ? asset.gzip : asset.text;
+    response.writeHead(200, {
+      ...headers,
+      'content-type': type,
+      'content-length': body.length,
+      ...(packed && { 'content-encoding': 'gzip' }),
+    });
+    response.end(request.method === 'HEAD' ? undefined : body);
+  }
+}

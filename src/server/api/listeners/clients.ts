@@ -1,0 +1,181 @@
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { type WebSocket, WebSocketServer } from 'ws';
+import { limits, observeProgress } from '../../../base/index.ts';
+import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import {
+  DoozerFramer,
+  decodeDoozerRequest,
+  doozerErrors,
+  emptyDoozerResponse,
+  encodeDoozerResponse,
+} from '../../../protocol/legacy/index.ts';
+import {
+  type Connection,
+  closeCodes,
+  DoozerConnection,
+  HalfFrame,
+  NativeConnection,
+  type Server,
+  Unfinished,
+  Unsent,
+  type Wire,
+} from '../rpc/index.ts';
+import { hangUp } from './http.ts';
+
+export type ClientsParts = {
+  readonly server: Server;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Other than the usual, for tests. */
+  readonly unsentBytesMax?: number | undefined;
+  readonly unsentTogetherBytesMax?: number | undefined;
+  readonly unfinishedBytesMax?: number | undefined;
+  readonly unfinishedMs?: number | undefined;
+};
+
+/** The clients of one port, of either protocol. */
+export class Clients {
+  readonly #parts: ClientsParts;
+  readonly connections = new Map<Duplex, Connection>();
+  /** Shared with whoever speaks HTTP. */
+  readonly unsent: Unsent;
+  readonly unfinished: Unfinished;
+  readonly #webSockets = new WebSocketServer({
+    noServer: true,
+    // Compression costs more than it saves on small messages, and keeps a window a connection.
+    perMessageDeflate: false,
+    maxPayload: limits.frameBytesMax,
+    clientTracking: false,
+  });
+
+  constructor(parts: ClientsParts) {
+    this.#parts = parts;
+    this.unsent = new Unsent(parts.unsentTogetherBytesMax);
+    this.unfinished = new Unfinished({
+      clock: parts.clock,
+      bytesMax: parts.unfinishedBytesMax,
+      lengthMs: parts.unfinishedMs,
+    });
+  }
+
+  /** Takes an upgrade request for the native protocol. */
+  readonly upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
+    this.#webSockets.handleUpgrade(request, socket, head, (webSocket) => {
+      const wire = overWebSocket(webSocket, socket, request.socket.remoteAddress);
+      const connection = new NativeConnection({ ...this.#parts, unsent: this.unsent }, wire);
+      this.#keep(connection, socket, webSocket);
+      this.#observeSlowMessages(connection, webSocket, socket);
+      webSocket.on('message', (data, isBinary) => {
+        // With the usual binary type a message is one Buffer.
+        if (isBinary) connection.received(data as Buffer);
+        else connection.drop(closeCodes.unsupported, 'messages are binary');
+      });
+      // ws closes the connection itself; the reason is only for people.
+      webSocket.on('error', (error) => {
+        this.#parts.logger.debug({ reason: error.message }, 'native connection failed');
+      });
+    });
+  };
+
+  /** Takes over the socket of a client of 2011, whose first bytes were read already. */
+  accept(socket: Socket, first: Uint8Array): void {
+    const shared = { unsent: this.unsent, unfinished: this.unfinished };
+    const connection = new DoozerConnection({ ...this.#parts, ...shared }, overTcp(socket));
+    this.#keep(connection, socket, socket);
+    socket.allowHalfOpen = true;
+    socket.once('end', () => connection.finished());
+    socket.on('data', (chunk: Buffer) => connection.received(chunk));
+    connection.received(first);
+  }
+
+  /** Reports the progress of a slow request to its client, and bounds incomplete messages. */
+  #observeSlowMessages(connection: NativeConnection, webSocket: WebSocket, socket: Duplex): void {
+    const half = new HalfFrame(this.unfinished, {
+      paused: () => webSocket.isPaused,
+      drop: (reason) => {
+        half.close();
+        connection.drop(closeCodes.refused, reason);
+        // The client's close frame would be queued behind the rest of its message.
+        webSocket.terminate();
+      },
+    });
+    observeProgress(webSocket, socket, {
+      now: () => this.#parts.clock.now(),
+      pending: (bytes) => half.holds(bytes, false),
+    });
+    webSocket.once('close', () => half.close());
+  }
+
+  #keep(connection: Connection, socket: Duplex, closes: WebSocket | Socket): void {
+    this.connections.set(socket, connection);
+    socket.on('drain', () => connection.drained());
+    closes.once('close', () => {
+      this.connections.delete(socket);
+      connection.closed();
+    });
+  }
+}
+
+/** What a socket says of its bytes, whatever is spoken over it. */
+class SocketState implements Pick<Wire, 'unsentBytes' | 'isFull' | 'isClosed'> {
+  readonly #socket: Duplex;
+
+  constructor(socket: Duplex) {
+    this.#socket = socket;
+  }
+
+  get unsentBytes(): number {
+    return this.#socket.writableLength;
+  }
+
+  get isFull(): boolean {
+    return this.#socket.writableNeedDrain;
+  }
+
+  get isClosed(): boolean {
+    return this.#socket.destroyed;
+  }
+}
+
+const overWebSocket = (webSocket: WebSocket, socket: Duplex, address: string | undefined): Wire =>
+  Object.assign(new SocketState(socket), {
+    address,
+    isPaused: () => webSocket.isPaused,
+    send: (bytes: Uint8Array) => webSocket.send(bytes),
+    pause: () => webSocket.pause(),
+    resume: () => webSocket.resume(),
+    close: (code: number, reason: string) => webSocket.close(code, shortened(reason)),
+    cut: () => webSocket.terminate(),
+  });
+
+const overTcp = (socket: Socket): Wire =>
+  Object.assign(new SocketState(socket), {
+    address: socket.remoteAddress,
+    isPaused: () => socket.isPaused(),
+    send: (bytes: Uint8Array) => void socket.write(bytes),
+    pause: () => void socket.pause(),
+    resume: () => void socket.resume(),
+    close: () => void socket.end(),
+    cut: () => void socket.destroy(),
+  });
+
+/** A closing reason has at most 123 bytes (RFC 6455, 5.5). */
+const shortened = (reason: string): string =>
+  Buffer.from(reason)
+    .subarray(0, 120)
+    .toString('latin1')
+    .replace(/[^ -~]/g, '?');
+
+/** Closes a connection whose first request, if it is whole, is answered with the reason. */
+export function refuseDoozer(socket: Socket, first: Uint8Array, errDetail: string): void {
+  const [frame] = new DoozerFramer().push(first);
+  const tag = frame === undefined ? null : (decodeDoozerRequest(frame)?.tag ?? null);
+  if (tag === null) {
+    socket.destroy();
+    return;
+  }
+  const errCode = doozerErrors.OTHER;
+  hangUp(socket, encodeDoozerResponse({ ...emptyDoozerResponse, tag, errCode, errDetail }));
+}

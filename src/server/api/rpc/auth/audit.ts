@@ -1,0 +1,119 @@
+import type { ErrorBoundary } from '../../../../base/index.ts';
+import {
+  accessFolder,
+  controlFolder,
+  type Glob,
+  keySpaceFile,
+  type Path,
+  seenFolder,
+} from '../../../../core/paths/index.ts';
+import type { Author, Command, Operation, Reply } from '../../../../core/tree/index.ts';
+import type { Logger } from '../../../../io/interfaces/index.ts';
+import type { ProposalWaiter } from '../../../node/index.ts';
+
+const inControl = `${controlFolder}/`;
+const ofNames = [`${accessFolder}/`, `${seenFolder}/`];
+/** Keeps an audit line short enough to read. */
+const changesMax = 8;
+
+type Change = Command | Operation;
+
+/** Logs an administrative action with its author and outcome. */
+export function audit(logger: Logger, author: Author, what: string, outcome: string): void {
+  logger.info({ client: author.name, from: author.address, what, outcome }, 'audit');
+}
+
+/** Returns true if `command` may write below `/ctl`. */
+export const changesControl = (command: Command): boolean => writes(command, isInControl);
+
+/** Returns true if `command` may change client accounts or their last-seen records. */
+export const changesNames = (command: Command): boolean =>
+  writes(command, (path) => ofNames.some((folder) => path.startsWith(folder)));
+
+/** Returns true if `command` may change a file that matches one of `globs`. */
+export const changesAny = (command: Command, globs: readonly Glob[]): boolean =>
+  globs.length > 0 && writes(command, isIn(globs));
+
+/** If `isPrefix` is true, `path` is only the start of the file's path. */
+type IsMeant = (path: string, isPrefix: boolean) => boolean;
+
+const isInControl: IsMeant = (path) => path.startsWith(inControl);
+
+const isIn =
+  (globs: readonly Glob[]): IsMeant =>
+  (path, isPrefix) =>
+    globs.some((glob) => (isPrefix ? glob.mayBegin(path) : glob.matches(path as Path)));
+
+function writes(change: Change, isMeant: IsMeant): boolean {
+  if (change.kind === 'transaction') {
+    const { ifTrue, ifFalse } = change;
+    return [ifTrue, ifFalse].some((branch) => branch.some((each) => writes(each, isMeant)));
+  }
+  const path = writtenIn(change);
+  return path !== null && isMeant(path, change.kind === 'create');
+}
+
+/** Returns the path or path prefix that `change` writes, or `null` if there is none. */
+function writtenIn(change: Change): string | null {
+  switch (change.kind) {
+    case 'set':
+    case 'delete':
+    case 'count':
+      return change.path;
+    case 'create':
+      return change.prefix;
+    case 'takeKeys':
+      // Taking keys is routine; only setting the counter is audited.
+      return change.begin === null ? null : keySpaceFile(change.space);
+    default:
+      return null;
+  }
+}
+
+/**
+ * Wraps `waiter` so that the command's changes below `/ctl` or matching `globs` are logged with
+ * their outcome.
+ */
+export const audited = (
+  logger: Logger,
+  author: Author,
+  command: Command,
+  waiter: ProposalWaiter & Required<ErrorBoundary>,
+  globs: readonly Glob[],
+): ProposalWaiter & ErrorBoundary => ({
+  applied: (reply) => {
+    try {
+      const outcome = reply.kind === 'refused' ? reply.code : `revision ${reply.revision}`;
+      const what = textOf(doneOf(command, reply), globs);
+      // The branch that the transaction took may not touch any audited path.
+      if (what !== '') audit(logger, author, what, outcome);
+    } catch (error) {
+      return waiter.threw(error);
+    }
+    waiter.applied(reply);
+  },
+  failed: (error) => {
+    try {
+      audit(logger, author, textOf(doneOf(command, null), globs), error.code);
+    } catch (thrown) {
+      return waiter.threw(thrown);
+    }
+    waiter.failed(error);
+  },
+  threw: (error) => waiter.threw(error),
+});
+
+function doneOf(command: Command, reply: Reply | null): readonly Change[] {
+  if (command.kind !== 'transaction') return [command];
+  if (reply?.kind !== 'decided') return [...command.ifTrue, ...command.ifFalse];
+  return reply.succeeded ? command.ifTrue : command.ifFalse;
+}
+
+function textOf(changes: readonly Change[], globs: readonly Glob[]): string {
+  const isAsked = isIn(globs);
+  const texts = changes
+    .filter((change) => writes(change, isInControl) || writes(change, isAsked))
+    .map((change) => `${change.kind} ${writtenIn(change)}`);
+  const more = texts.length > changesMax ? [`${texts.length - changesMax} more`] : [];
+  return [...texts.slice(0, changesMax), ...more].join(', ');
+}

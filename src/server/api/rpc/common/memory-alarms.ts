@@ -1,0 +1,51 @@
+import { bytesText, limits } from '../../../../base/index.ts';
+import type { Alarm } from '../../../../core/health/index.ts';
+import type { NodeStatus } from '../../../node/index.ts';
+
+export const memoryAlarmNames = ['memory-full', 'memory-low', 'memory-too-small'] as const;
+
+/** At the quota, usage moves slightly as sessions come and go. The alarm must not flap with it. */
+const fullPercent = 99;
+
+const enlarge =
+  'restart this node with more memory (`NODE_OPTIONS=--max-old-space-size=MIB`) or a larger -quota';
+
+/** Causes omit the current usage, because every change of a cause is logged. */
+export function memoryAlarms({
+  isSnapshotTooLarge,
+  members,
+  memory,
+  replica,
+}: NodeStatus): Alarm[] {
+  const alarm = (name: (typeof memoryAlarmNames)[number], cause: string, next: string): Alarm[] => [
+    { name, cause, next },
+  ];
+  const tooSmall = (cause: string) =>
+    alarm('memory-too-small', cause, `${enlarge}, or delete files`);
+  if (isSnapshotTooLarge) {
+    return tooSmall('this node cannot catch up: the snapshot does not fit into its memory');
+  }
+  if (memory === null) return [];
+  const percent = (100 * memory.usedBytes) / memory.quotaBytes;
+  if (percent < limits.quotaAlarmPercent) return [];
+  const size = bytesText(memory.quotaBytes);
+  const over = `the data uses over ${limits.quotaAlarmPercent} % of`;
+  if (replica !== null) {
+    return percent >= 100
+      ? tooSmall(
+          `this replica has stopped reading the log: the data exceeds the ${size} that it can hold`,
+        )
+      : alarm(
+          'memory-low',
+          `${over} the ${size} that this replica can hold`,
+          `${enlarge}, or delete files`,
+        );
+  }
+  const address = members.addresses.get(memory.limitedBy) ?? memory.limitedBy;
+  const quota = `the memory quota of ${size}, set by the node at ${address}`;
+  const next =
+    'delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger -quota (docs/memory.md)';
+  return percent >= fullPercent
+    ? alarm('memory-full', `the data has reached ${quota}: writes that add data are rejected`, next)
+    : alarm('memory-low', `${over} ${quota}`, next);
+}

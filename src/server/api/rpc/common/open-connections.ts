@@ -1,0 +1,43 @@
+import { plainAddress } from '../../../../base/index.ts';
+import type { ConnectionReport } from '../../../../protocol/native/index.ts';
+import type { ClientConnection } from './client-connection.ts';
+
+/** An open client connection on a listener, in any protocol or state. */
+export type OpenConnection = {
+  readonly report: ConnectionReport;
+  /** `null` until the client has identified itself. */
+  readonly client: ClientConnection | null;
+  /**
+   * Closes immediately without a reason, which a client that is not reading would never receive.
+   */
+  readonly cut: () => void;
+};
+
+/** A listener that can enumerate its client connections. */
+export type ClientPort = { readonly open: () => Iterable<OpenConnection> };
+
+const othersThan = (asker: ClientConnection, ports: Iterable<ClientPort>): OpenConnection[] =>
+  [...ports].flatMap((port) => [...port.open()].filter(({ client }) => client !== asker));
+
+export const reportsFor = (
+  asker: ClientConnection,
+  ports: Iterable<ClientPort>,
+): ConnectionReport[] => othersThan(asker, ports).map(({ report }) => report);
+
+/**
+ * Closes the connections from `address`, or only the one from `port` if given, and returns their
+ * reports. The requester's own connection is never closed.
+ */
+export function disconnect(
+  asker: ClientConnection,
+  ports: Iterable<ClientPort>,
+  address: string,
+  port: number | null,
+): ConnectionReport[] {
+  const from = plainAddress(address);
+  const meant = othersThan(asker, ports).filter(
+    ({ report }) => report.address === from && (port === null || report.port === port),
+  );
+  for (const { cut } of meant) cut();
+  return meant.map(({ report }) => report);
+}

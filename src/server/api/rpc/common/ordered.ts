@@ -1,0 +1,49 @@
+import { assert } from '../../../../base/index.ts';
+
+/** A request's position in the response order. `answer` is `null` until the response is ready. */
+export type Place<A> = { answer: A | null };
+
+/**
+ * Releases responses in request order. The original doozerd responds to REV, SELF, ACCESS and
+ * invalid arguments immediately and in order. Here REV waits for a read barrier, so later responses
+ * of these kinds on the same connection must queue behind it.
+ *
+ * The owner bounds the queue by counting each slot as a request in flight.
+ */
+export class Ordered<A> {
+  readonly #release: (answer: A) => void;
+  #places: Place<A>[] = [];
+  #first = 0;
+
+  constructor(release: (answer: A) => void) {
+    this.#release = release;
+  }
+
+  /** True if nothing is queued, so a new response can be sent immediately. */
+  get empty(): boolean {
+    return this.#first === this.#places.length;
+  }
+
+  /** Reserves the next slot. Pass the response if it is already known. */
+  take(answer: A | null): Place<A> {
+    const place = { answer };
+    this.#places.push(place);
+    return place;
+  }
+
+  /** Fills a slot and releases all responses up to the next unfilled one. */
+  fill(place: Place<A>, answer: A): void {
+    assert(place.answer === null, 'a place in the order is filled once');
+    place.answer = answer;
+    while (this.#first < this.#places.length) {
+      const next = this.#places[this.#first]?.answer ?? null;
+      if (next === null) break;
+      this.#first += 1;
+      this.#release(next);
+    }
+    if (this.empty) {
+      this.#places = [];
+      this.#first = 0;
+    }
+  }
+}

@@ -1,0 +1,214 @@
+import { ClusterError, type Revision } from '../../../../base/index.ts';
+import { type Cursors, type Scan, scanIndex, type View } from '../../../../core/tree/index.ts';
+import type { Clock } from '../../../../io/interfaces/index.ts';
+import type { Slice, Task } from '../../../node/index.ts';
+import type { Scope } from '../auth/scope.ts';
+import type { Answerer } from './client-connection.ts';
+import { compacted, revisionAsked } from './pending.ts';
+
+export type ReadContext = {
+  readonly view: View;
+  readonly scope: Scope | null;
+  readonly cursors: Cursors;
+  /** True once the request has taken so long that it should return what it has. */
+  readonly isLate: () => boolean;
+};
+
+/** The protocol-specific handling of a read request `R` with the outcome `A`. */
+export type ReadHandler<R, A> = {
+  /** Returns why the client may not make this request now, or `null`. */
+  readonly check: (request: R) => ClusterError | null;
+  readonly scan: (request: R, context: ReadContext) => Scan<A>;
+  /** Returns `null` if the request is not a page of a listing. */
+  readonly pageOf: (request: R, outcome: A) => PageOfListing | null;
+  readonly respond: (request: R, outcome: A) => void;
+};
+
+export type PageOfListing = {
+  /** The revision at which the client will request the next page. */
+  readonly revision: Revision;
+  readonly isFirst: boolean;
+  readonly isLast: boolean;
+};
+
+export type ReadQueueParts<R, A> = {
+  readonly answerer: Answerer<R>;
+  readonly handler: ReadHandler<R, A>;
+  readonly cursors: Cursors;
+  readonly clock: Clock;
+  /** How many reads run at once. With 1, responses are in the order of their requests. */
+  readonly concurrency: number;
+};
+
+/**
+ * The reads of one connection that have passed their barrier. They run in the connection's lane and
+ * count as requests in flight, which bounds their number. The connection is still read meanwhile,
+ * so pings get a response.
+ */
+export class ReadQueue<R, A> {
+  readonly #parts: ReadQueueParts<R, A>;
+  readonly #running = new Set<Read<R, A>>();
+  readonly #waiting = new Set<Read<R, A>>();
+
+  constructor(parts: ReadQueueParts<R, A>) {
+    this.#parts = parts;
+  }
+
+  get isEmpty(): boolean {
+    return this.#running.size === 0;
+  }
+
+  /**
+   * @param rev A readable revision, or `null` for the latest revision at the time the read starts.
+   */
+  add(request: R, rev: number | null): void {
+    const read = new Read(this.#parts, request, rev, (done) => this.#remove(done));
+    if (this.#running.size < this.#parts.concurrency) this.#start(read);
+    else this.#waiting.add(read);
+    read.pin();
+  }
+
+  /** Ends the reads that `matches` selects, without a response, and returns their requests. */
+  cancel(matches: (request: R) => boolean = () => true): R[] {
+    const reads = [...this.#waiting, ...this.#running].filter(({ request }) => matches(request));
+    for (const read of reads) read.end();
+    return reads.map(({ request }) => request);
+  }
+
+  #start(read: Read<R, A>): void {
+    this.#running.add(read);
+    this.#parts.answerer.client.lane.start(read);
+  }
+
+  #remove(read: Read<R, A>): void {
+    if (this.#waiting.delete(read)) return;
+    this.#running.delete(read);
+    const { lane } = this.#parts.answerer.client;
+    lane.cancel(read);
+    const [next] = this.#waiting;
+    if (next === undefined) return;
+    this.#waiting.delete(next);
+    this.#running.add(next);
+    // Enqueue rather than start, because its response must follow that of `read`.
+    lane.enqueue(next);
+  }
+}
+
+class Read<R, A> implements Task {
+  readonly request: R;
+  readonly #parts: ReadQueueParts<R, A>;
+  readonly #ended: (read: Read<R, A>) => void;
+  readonly #startMs: number;
+  readonly #wantsLatest: boolean;
+  /** `null` until a read of the latest state starts. */
+  #revision: Revision | null;
+  #scan: Scan<A> | null = null;
+  #scope: Scope | null = null;
+  #isPinned = false;
+  #isLate = false;
+  #isOver = false;
+
+  constructor(
+    parts: ReadQueueParts<R, A>,
+    request: R,
+    rev: number | null,
+    ended: (read: Read<R, A>) => void,
+  ) {
+    this.request = request;
+    this.#parts = parts;
+    this.#ended = ended;
+    this.#wantsLatest = rev === null;
+    this.#revision = rev === null ? null : revisionAsked(rev);
+    this.#startMs = parts.clock.now();
+    parts.answerer.client.begin();
+  }
+
+  /** Keeps the revision readable while this read waits. The pin also accounts for what its view retains. */
+  pin(): void {
+    if (this.#isOver || this.#revision === null) return;
+    this.#parts.answerer.client.node.pin(this.#revision, this.#isPinned ? 'continue' : 'begin');
+    this.#isPinned = true;
+  }
+
+  end(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    const { client } = this.#parts.answerer;
+    this.#ended(this);
+    client.end();
+    this.#stopScan();
+    if (this.#isPinned && this.#revision !== null) client.node.pin(this.#revision, 'end');
+  }
+
+  slice(slice: Slice): boolean {
+    const { answerer, clock } = this.#parts;
+    try {
+      const scan = this.#resume();
+      if (scan instanceof ClusterError) {
+        this.end();
+        answerer.refuse(this.request, scan);
+        return false;
+      }
+      const step = slice.run(scan);
+      if (step.done === true) {
+        this.#respond(step.value);
+        return false;
+      }
+      this.pin();
+      this.#isLate = clock.now() - this.#startMs >= answerer.client.limits.pageMs;
+      return true;
+    } catch (error) {
+      this.end();
+      answerer.threw(this.request, error, 'none');
+      return false;
+    }
+  }
+
+  /** The node's state and the client's permissions may have changed since the last slice. */
+  #resume(): Scan<A> | ClusterError {
+    const { answerer, cursors, handler } = this.#parts;
+    const { node, scope } = answerer.client;
+    const why = handler.check(this.request);
+    if (why !== null) return why;
+    const view = this.#revision === null ? node.view() : node.viewAt(this.#revision);
+    if (typeof view === 'string' && this.#wantsLatest) {
+      // A snapshot or the memory limit dropped the pin. Any later state also satisfies this read.
+      this.#stopScan();
+      this.#revision = null;
+      this.#isPinned = false;
+      return this.#resume();
+    }
+    if (typeof view === 'string') return compacted(this.#revision ?? 0, node.oldestRevision());
+    // Before the first write there is no revision to pin.
+    if (view.revision > 0) this.#revision ??= view.revision;
+    if (this.#scan !== null && scope === this.#scope) return this.#scan;
+    this.#stopScan();
+    this.#scope = scope;
+    const context = { view, scope, cursors, isLate: () => this.#isLate };
+    this.#scan = prepared(view, handler.scan(this.request, context));
+    return this.#scan;
+  }
+
+  #respond(outcome: A): void {
+    const { answerer, handler } = this.#parts;
+    const { node } = answerer.client;
+    const page = handler.pageOf(this.request, outcome);
+    if (page?.isFirst === true && !page.isLast) node.pin(page.revision, 'begin');
+    this.end();
+    // This must follow `end`; otherwise releasing this read's pin would also release a listing that
+    // started on another node.
+    if (page?.isFirst === false) node.pin(page.revision, page.isLast ? 'end' : 'continue');
+    handler.respond(this.request, outcome);
+  }
+
+  /** Lets the scan save its position. */
+  #stopScan(): void {
+    this.#scan?.return(undefined as A);
+    this.#scan = null;
+  }
+}
+
+function* prepared<A>(view: View, scan: Scan<A>): Scan<A> {
+  yield* scanIndex(view);
+  return yield* scan;
+}

@@ -1,0 +1,199 @@
+import { appended, assert, limits } from '../../../../base/index.ts';
+import type { Wire } from '../connections.ts';
+
+/** The shared limit on response bytes that clients have not read yet. */
+export class Unsent {
+  readonly bytesMax: number;
+  bytes = 0;
+
+  constructor(bytesMax: number = limits.unsentTogetherBytesMax) {
+    this.bytesMax = bytesMax;
+  }
+}
+
+/** Schedules microtasks without the async context that `queueMicrotask` creates for each call. */
+const settled = Promise.resolve();
+
+export type ResponseQueueParts<A> = {
+  readonly wire: Wire;
+  /**
+   * Writes whole responses from index `first` on, in as few writes as possible, until `room` bytes
+   * are exceeded or none are left. Returns how many it wrote, which must be at least one.
+   */
+  readonly write: (answers: readonly A[], first: number, room: number) => number;
+  /**
+   * The limit on encoded bytes in the transport's buffer. The connection may retain twice this in
+   * total.
+   */
+  readonly unsentBytesMax: number;
+  /** The budget shared by all connections. */
+  readonly all: Unsent;
+  /** Called when the client has read enough for the queue to accept more. */
+  readonly drained: () => void;
+  /**
+   * Called when the client is not reading and its backlog, or the total of all clients, exceeds
+   * twice the limit.
+   */
+  readonly overrun: () => void;
+  /** Called if a write throws. Responses may have been lost, and the queue is closed. */
+  readonly threw: (error: unknown) => void;
+};
+
+/**
+ * Queues a connection's responses and sends those of one event loop iteration together.
+ *
+ * Responses are encoded only when the transport has space for them. Until then they share their
+ * data with the tree, so a client that requests a lot and reads slowly costs only about
+ * `unsentBytesMax` of extra memory.
+ */
+export class ResponseQueue<A> {
+  readonly #parts: ResponseQueueParts<A>;
+  #answers: A[] | null = null;
+  /** For each queued response, the bytes that only it retains. */
+  #pins: number[] | null = null;
+  #pinned = 0;
+  #first = 0;
+  /** This queue's current share of the shared budget. */
+  #counted = 0;
+  #scheduled = false;
+  #stuck = false;
+  #closed = false;
+
+  constructor(parts: ResponseQueueParts<A>) {
+    this.#parts = parts;
+  }
+
+  /** Call when the transport's buffer has drained. */
+  drained(): void {
+    this.#count();
+    this.#flush();
+    if (!this.#closed && this.room) this.#parts.drained();
+  }
+
+  /**
+   * Queues a response. `pinBytes` is the memory that only this response may retain: the tree holds
+   * a file's value anyway, but an event may be evicted from the history while it is queued.
+   */
+  put(answer: A, pinBytes: number): void {
+    if (this.#closed) return;
+    this.#answers = appended(this.#answers, answer);
+    this.#pins = appended(this.#pins, pinBytes);
+    this.#pinned += pinBytes;
+    if (this.#stuck) {
+      this.#checkOverrun();
+    } else if (!this.#scheduled) {
+      this.#scheduled = true;
+      // A microtask runs after all responses of this iteration are queued, and before the event
+      // loop serves another socket.
+      void settled.then(this.#turnEnds);
+    }
+  }
+
+  /**
+   * False while the client is behind. Unwritten events count too: one write seen by many watches could
+   * otherwise overrun a client that has had no chance to read.
+   */
+  get room(): boolean {
+    return !this.#stuck && this.unsentBytes < this.#parts.unsentBytesMax;
+  }
+
+  /** The number of responses not yet passed to the transport. */
+  get waiting(): number {
+    return (this.#answers?.length ?? 0) - this.#first;
+  }
+
+  /** True if neither this queue nor the transport has anything left to send. */
+  get empty(): boolean {
+    return this.waiting === 0 && this.#unsent === 0;
+  }
+
+  /** The bytes retained for the client until it reads them. */
+  get unsentBytes(): number {
+    return this.#pinned + this.#unsent;
+  }
+
+  /** Discards queued responses and ignores further ones. */
+  close(): void {
+    this.#closed = true;
+    this.#forget();
+    this.#parts.all.bytes -= this.#counted;
+    this.#counted = 0;
+  }
+
+  get #unsent(): number {
+    return this.#parts.wire.unsentBytes;
+  }
+
+  readonly #turnEnds = (): void => {
+    this.#scheduled = false;
+    const hadRoom = this.room;
+    this.#flush();
+    if (this.#stuck) this.#checkOverrun();
+    // A transport that accepted everything at once emits no drain event.
+    else if (!hadRoom && !this.#closed && this.room) this.#parts.drained();
+  };
+
+  #flush(): void {
+    try {
+      this.#write();
+    } catch (error) {
+      this.close();
+      this.#parts.threw(error);
+    }
+  }
+
+  #write(): void {
+    const { wire, write } = this.#parts;
+    if (this.#closed || wire.isClosed) return;
+    while (this.#answers !== null && this.waiting > 0) {
+      const room = this.#roomForBytes();
+      if (room <= 0) break;
+      const count = write(this.#answers, this.#first, room);
+      assert(count > 0, 'every write takes an answer with it');
+      for (let i = 0; i < count; i++) this.#pinned -= this.#pins?.[this.#first + i] ?? 0;
+      this.#first += count;
+      this.#count();
+    }
+    // Responses remain only if the transport is full, so a call to `drained` will follow.
+    this.#stuck = this.waiting > 0;
+    if (!this.#stuck) this.#forget();
+  }
+
+  /**
+   * Returns the space left by this connection's limit and the shared budget. Unless the transport
+   * is full, one response is always allowed, because no drain event would trigger a retry.
+   */
+  #roomForBytes(): number {
+    const { all, wire, unsentBytesMax } = this.#parts;
+    const least = wire.isFull ? 0 : 1;
+    return Math.min(unsentBytesMax - this.#unsent, Math.max(all.bytesMax - all.bytes, least));
+  }
+
+  /**
+   * Updates the shared budget. A transport that is not full counts as zero, because no event
+   * reports when its remaining bytes are sent.
+   */
+  #count(): void {
+    const { all, wire } = this.#parts;
+    const held = wire.isFull ? this.#pinned + this.#unsent : 0;
+    all.bytes += held - this.#counted;
+    this.#counted = held;
+    assert(all.bytes >= 0, 'N3: what clients do not read is counted once');
+  }
+
+  #checkOverrun(): void {
+    this.#count();
+    const { all, unsentBytesMax } = this.#parts;
+    const isWithin = this.#pinned + this.#unsent <= 2 * unsentBytesMax;
+    if (isWithin && all.bytes <= 2 * all.bytesMax) return;
+    this.close();
+    this.#parts.overrun();
+  }
+
+  #forget(): void {
+    this.#answers = null;
+    this.#pins = null;
+    this.#pinned = 0;
+    this.#first = 0;
+  }
+}

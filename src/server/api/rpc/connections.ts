@@ -1,0 +1,85 @@
+import { limits } from '../../../base/index.ts';
+import type { Clock } from '../../../io/interfaces/index.ts';
+import type { ClientConnection } from './common/client-connection.ts';
+
+/** A client's transport: a WebSocket, a TCP socket or a simulated connection. */
+export type Wire = {
+  /** The remote address. */
+  readonly address: string | undefined;
+  /** The number of bytes in the send buffer. */
+  readonly unsentBytes: number;
+  /**
+   * True while the send buffer is full. The transport's owner calls `drained` once it has space
+   * again.
+   */
+  readonly isFull: boolean;
+  readonly isClosed: boolean;
+  readonly isPaused: () => boolean;
+  readonly send: (bytes: Uint8Array) => void;
+  readonly pause: () => void;
+  readonly resume: () => void;
+  /**
+   * Closes after flushing the send buffer. The code and reason follow RFC 6455, if the transport
+   * supports them.
+   */
+  readonly close: (code: number, reason: string) => void;
+  /** Closes immediately and discards the send buffer. */
+  readonly cut: () => void;
+};
+
+/** The details of a connection that are shown to operators. */
+export type Use = {
+  readonly protocol: 'doozer' | 'native' | 'http';
+  /** `null` until the client has identified itself. */
+  readonly client: ClientConnection | null;
+  /** The name that the client reports for itself, or an empty string. */
+  readonly program: string;
+  readonly requests: number;
+  readonly unsentBytes: number;
+};
+
+/**
+ * A client connection of either protocol. The transport's owner forwards its events to these
+ * methods.
+ */
+export type Connection = {
+  readonly use: Use;
+  readonly received: (bytes: Uint8Array) => void;
+  readonly drained: () => void;
+  readonly closed: () => void;
+  /** True if every accepted request has a response and all responses have been sent. */
+  readonly idle: boolean;
+  /** Stops reading requests. */
+  readonly quiesce: () => void;
+  /** Ends all waits and closes after flushing buffered output. */
+  readonly end: () => void;
+};
+
+/** The polling interval while connections drain. */
+const lookMs = 5;
+
+/**
+ * Gives in-flight requests up to `limits.drainMs` to complete, then closes the connections. Open
+ * waits do not delay this. Resolves when `isClosed` returns true or `limits.farewellMs` has passed.
+ */
+export async function endAll(
+  open: () => Iterable<Pick<Connection, 'idle' | 'quiesce' | 'end'>>,
+  clock: Clock,
+  isOver: () => boolean,
+): Promise<void> {
+  for (const connection of open()) connection.quiesce();
+  await until(clock, () => [...open()].every(({ idle }) => idle), limits.drainMs);
+  for (const connection of open()) connection.end();
+  await until(clock, isOver, limits.farewellMs);
+}
+
+function until(clock: Clock, reached: () => boolean, withinMs: number): Promise<void> {
+  const endMs = clock.now() + withinMs;
+  return new Promise((resolve) => {
+    const look = () => {
+      if (reached() || clock.now() >= endMs) resolve();
+      else clock.after(lookMs, look);
+    };
+    look();
+  });
+}

@@ -1,0 +1,107 @@
+import { type ClusterError, noBytes } from '../../../../base/index.ts';
+import type { Event, File, Stat } from '../../../../core/tree/index.ts';
+import {
+  type DoozerError,
+  type DoozerResponse,
+  doozerErrors,
+  doozerFlags,
+  emptyDoozerResponse,
+} from '../../../../protocol/legacy/index.ts';
+import { type DoozerRefusal, doozerErrorOf } from './errors.ts';
+
+/*
+ * Constructors for legacy protocol responses. Each echoes the request's tag, or omits it if the
+ * request had none. Zero and empty fields are included wherever the original doozerd sends them.
+ */
+
+type Tag = number | null;
+
+export const done = (tag: Tag): DoozerResponse => ({ ...emptyDoozerResponse, tag });
+
+export const revIs = (tag: Tag, rev: number): DoozerResponse => ({
+  ...emptyDoozerResponse,
+  tag,
+  rev,
+});
+
+export const valueIs = (tag: Tag, value: Uint8Array): DoozerResponse => ({
+  ...emptyDoozerResponse,
+  tag,
+  value,
+});
+
+/** The response to GET. A missing file is not an error: it has revision 0 and an empty value. */
+export const fileIs = (tag: Tag, file: File | null): DoozerResponse => ({
+  ...emptyDoozerResponse,
+  tag,
+  rev: file === null ? 0 : file.changed,
+  value: file === null ? noBytes : file.body,
+});
+
+/**
+ * The response to STAT. A directory has revision -2. A missing path is not an error: its length and
+ * revision are 0.
+ */
+export function statIs(tag: Tag, stat: Stat): DoozerResponse {
+  switch (stat.kind) {
+    case 'file':
+      return { ...emptyDoozerResponse, tag, rev: stat.revision, len: stat.length };
+    case 'directory':
+      return { ...emptyDoozerResponse, tag, rev: directoryRev, len: stat.count };
+    case 'missing':
+      return { ...emptyDoozerResponse, tag, rev: 0, len: 0 };
+  }
+}
+
+const directoryRev = -2;
+
+/** The response to GETDIR. */
+export const nameIs = (tag: Tag, name: string): DoozerResponse => ({
+  ...emptyDoozerResponse,
+  tag,
+  path: name,
+});
+
+/** The response to WALK. */
+export const matchIs = (tag: Tag, path: string, file: File): DoozerResponse => ({
+  ...emptyDoozerResponse,
+  tag,
+  flags: doozerFlags.set,
+  rev: file.changed,
+  path,
+  value: file.body,
+});
+
+/** The response to WAIT. */
+export const eventIs = (tag: Tag, event: Event): DoozerResponse => ({
+  ...emptyDoozerResponse,
+  tag,
+  flags: flagsOf(event),
+  rev: event.revision,
+  path: event.path,
+  value: event.body,
+});
+
+export const refused = (tag: Tag, refusal: DoozerRefusal): DoozerResponse => ({
+  ...emptyDoozerResponse,
+  tag,
+  errCode: refusal.code,
+  errDetail: refusal.detail,
+});
+
+export const refusedWith = (tag: Tag, name: Exclude<DoozerError, 'OTHER'>): DoozerResponse =>
+  refused(tag, { code: doozerErrors[name], detail: null });
+
+export const failed = (tag: Tag, error: ClusterError): DoozerResponse =>
+  refused(tag, doozerErrorOf(error));
+
+function flagsOf(event: Event): number {
+  switch (event.kind) {
+    case 'set':
+      return doozerFlags.set;
+    case 'delete':
+      return doozerFlags.deleted;
+    case 'nop':
+      return 0;
+  }
+}

@@ -1,0 +1,210 @@
+import {
+  ClusterError,
+  type ErrorCode,
+  errorCodes,
+  type NodeId,
+  type Revision,
+} from '../../../../base/index.ts';
+import { sequencePath } from '../../../../core/paths/index.ts';
+import type { Authorship, Event, OperationResult, Reply } from '../../../../core/tree/index.ts';
+import type { Host } from '../../../../io/interfaces/index.ts';
+import type {
+  NativeEvent,
+  NativeReply,
+  NativeRequest,
+  NativeResult,
+  NodeReport,
+  WrittenBy,
+} from '../../../../protocol/native/index.ts';
+import type { ClientNode, NodeStatus } from '../../../node/index.ts';
+import type { WriteRequest } from './writes.ts';
+
+/** Information about a node that its `NodeHandle` does not have. */
+export type About = {
+  readonly address: () => string;
+  readonly version: string;
+  /** The process that hosts the node, if there is one. */
+  readonly host?: Host;
+  /** Returns the connected peers that have only the old secret. */
+  readonly oldSecretPeers?: () => readonly { readonly id: string; readonly address: string }[];
+  /**
+   * Returns whether the node belongs to a cluster, and the seeds with which it would bootstrap one.
+   * If absent, the node belongs to a cluster.
+   */
+  readonly home?: () => { readonly belongs: boolean; readonly seeds: readonly string[] };
+};
+
+/** The tag of unsolicited messages. */
+export const unasked = 0;
+
+type ErrorReply = Extract<NativeReply, { readonly kind: 'error' }>;
+
+/** Builds the reply to a committed write. */
+export function wroteReply(request: WriteRequest, reply: Reply): NativeReply {
+  const { tag } = request;
+  const { revision } = reply;
+  if (reply.kind === 'refused') return refusedReply(tag, reply.code, reply.detail, revision);
+  if (reply.kind !== kindOfReply[request.kind]) {
+    const { session, seq } = request;
+    const why = `Session ${session} used request number ${seq} for something else than this ${request.kind}`;
+    return refusedReply(tag, 'ERR_REQUEST_NUMBER', why, revision);
+  }
+  switch (reply.kind) {
+    case 'applied':
+      if (request.kind !== 'create') return { kind: 'revision', tag, revision };
+      return { kind: 'created', tag, path: sequencePath(request.prefix, revision), revision };
+    case 'counted':
+      return { kind: 'counted', tag, value: reply.value, revision };
+    case 'granted': {
+      const lengthMs = request.kind === 'grant' ? request.lengthMs : 0;
+      return { kind: 'lease', tag, lease: reply.lease, lengthMs, leftMs: lengthMs };
+    }
+    case 'keys': {
+      const { count, first, form, random } = reply;
+      return { kind: 'keys', tag, revision, form, first, random, count };
+    }
+    case 'decided': {
+      const { succeeded, results } = reply;
+      return { kind: 'decided', tag, succeeded, revision, results: results.map(resultOf) };
+    }
+  }
+}
+
+/**
+ * The kind of reply that the tree returns for each successful request. Any other kind is the cached
+ * reply to an earlier request, which means that the client reused a request number.
+ */
+const kindOfReply = {
+  set: 'applied',
+  delete: 'applied',
+  nop: 'applied',
+  create: 'applied',
+  revoke: 'applied',
+  count: 'counted',
+  transact: 'decided',
+  grant: 'granted',
+  keys: 'keys',
+} as const satisfies Record<WriteRequest['kind'], Reply['kind']>;
+
+/**
+ * The effect depends on the code: a rejected write changes nothing, but after a lost session the
+ * outcome of an earlier attempt is unknown.
+ */
+const refusedReply = (
+  tag: number,
+  code: ErrorCode,
+  detail: string,
+  revision: Revision,
+): ErrorReply => ({
+  kind: 'error',
+  tag,
+  code,
+  detail,
+  effect: errorCodes[code].effect,
+  leaderAddress: null,
+  oldest: null,
+  revision,
+});
+
+function resultOf(result: OperationResult): NativeResult {
+  if (result.kind !== 'read') return result;
+  if (result.file === null) return { kind: 'read', file: null };
+  const { body, created, changed, lease } = result.file;
+  return { kind: 'read', file: { body, created, revision: changed, lease } };
+}
+
+/**
+ * Builds an error reply with the hints that a client needs to recover: the leader's address or the
+ * oldest retained revision.
+ */
+export const errorReply = (node: ClientNode, tag: number, error: ClusterError): ErrorReply => ({
+  kind: 'error',
+  tag,
+  code: error.code,
+  detail: error.message,
+  effect: error.effect,
+  leaderAddress: error.code === 'ERR_NOT_LEADER' ? leaderAddressOf(node.status()) : null,
+  oldest: error.code === 'ERR_COMPACTED' ? node.oldestRevision() : null,
+  revision: null,
+});
+
+export const compactedReply = (tag: number, asked: Revision, oldest: Revision): NativeReply => ({
+  kind: 'error',
+  tag,
+  code: 'ERR_COMPACTED',
+  detail: `Cannot go on from revision ${asked}: the oldest this node remembers is ${oldest}`,
+  effect: 'none',
+  leaderAddress: null,
+  oldest,
+  revision: null,
+});
+
+/** Reports the applied membership, because an uncommitted one may still be overwritten. */
+export const membersReply = (tag: number, status: NodeStatus): NativeReply => ({
+  kind: 'members',
+  tag,
+  clusterName: status.clusterName,
+  lineage: status.lineage,
+  membership: status.members,
+  membershipAt: status.membersAt,
+});
+
+/** Converts an event for the wire. The previous value is included only if `previous` is true. */
+export function eventFor(event: Event, previous: boolean): NativeEvent {
+  if (last?.of === event && last.previous === previous) return last.made;
+  const { kind, path, body, revision, lease } = event;
+  const before = previous ? event.previous : null;
+  const made = { kind, path, body, revision, previous: before, by: writtenBy(event), lease };
+  last = { of: event, previous, made };
+  return made;
+}
+
+/** Caches the last conversion, because an event is sent to all its watchers in a row. */
+let last: {
+  readonly of: Event;
+  readonly previous: boolean;
+  readonly made: NativeEvent;
+} | null = null;
+
+export const writtenBy = ({ by, wallSeconds }: Authorship): WrittenBy | null =>
+  by && { name: by.name, address: by.address, time: wallSeconds * 1000 };
+
+const untouched: ReadonlySet<NativeRequest['kind']> = new Set([
+  ...(['status', 'home', 'health', 'logLevel', 'transfer'] as const),
+  ...(['self', 'ping', 'credit', 'cancel', 'connections', 'disconnect'] as const),
+]);
+
+/**
+ * Returns false for requests that do not depend on the tree, which a diverged node still serves.
+ */
+export const asksTheTree = ({ kind }: NativeRequest): boolean => !untouched.has(kind);
+
+export const diverged = (): ClusterError =>
+  new ClusterError('ERR_CONDEMNED', 'The state of this node is condemned; ask another node');
+
+export const homeReply = (tag: number, node: ClientNode, { home }: About): NativeReply => ({
+  kind: 'home',
+  tag,
+  nodeId: node.id,
+  ...(home?.() ?? { belongs: true, seeds: [] }),
+});
+
+export const reportOf = (status: NodeStatus, about: About): NodeReport => ({
+  nodeId: status.id,
+  boot: status.boot,
+  address: about.address(),
+  version: about.version,
+  life: status.life,
+  role: status.raft.role,
+  leader: status.raft.leader,
+  term: status.raft.term,
+  commitIndex: status.raft.commitIndex,
+  appliedIndex: status.appliedIndex,
+  revision: status.revision,
+});
+
+/** Returns `null` if the leader or its address is unknown. */
+export function leaderAddressOf(status: NodeStatus): string | null {
+  const leader: NodeId | null = status.raft.leader;
+  return leader === null ? null : (status.raft.membership.addresses.get(leader) ?? null);
+}

@@ -1,0 +1,260 @@
+import { ClusterError, internalError, limits, programName } from '../../../../base/index.ts';
+import type { Clock, Logger, Timer } from '../../../../io/interfaces/index.ts';
+import {
+  decodeClientHello,
+  decodeRequests,
+  decodeRequestsLazily,
+  encodeReplies,
+  encodeServerHello,
+  type NativeReply,
+  type NativeRequest,
+  nativeProtocol,
+  type ServerHello,
+  sizeHint,
+} from '../../../../protocol/native/index.ts';
+import { RequestQueue } from '../common/request-queue.ts';
+import { ResponseQueue, type Unsent } from '../common/response-queue.ts';
+import type { Connection, Use, Wire } from '../connections.ts';
+import type { Server } from '../server.ts';
+import type { NativeSession } from './session.ts';
+
+export type NativeConnectionParts = {
+  readonly server: Pick<Server, 'openNative' | 'errors'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Overrides the default limit in tests. */
+  readonly unsentBytesMax?: number | undefined;
+  /** Shared with all other connections. */
+  readonly unsent: Unsent;
+};
+
+/** WebSocket close codes from RFC 6455. */
+export const closeCodes = {
+  goingAway: 1001,
+  protocolError: 1002,
+  unsupported: 1003,
+  refused: 1008,
+  internalError: 1011,
+} as const;
+
+/** A request, or a function that decodes it: a large message is decoded as its requests are handled. */
+type Received = NativeRequest | (() => NativeRequest);
+
+/**
+ * Handles the handshake, encoding and flow control for a native client's connection. One transport
+ * message is one protocol message.
+ */
+export class NativeConnection implements Connection {
+  readonly #parts: NativeConnectionParts;
+  readonly #wire: Wire;
+  /** First the timeout for the client's hello, then the timer that delays a rejection. */
+  #patience: Timer;
+  readonly #responses: ResponseQueue<NativeReply>;
+  readonly #requests: RequestQueue<Received>;
+  /** `null` until the handshake has succeeded. */
+  #session: NativeSession | null = null;
+  /** The protocol version negotiated in the handshake. */
+  #version: number = nativeProtocol.oldest;
+  #program = '';
+
+  constructor(parts: NativeConnectionParts, wire: Wire) {
+    this.#parts = parts;
+    this.#wire = wire;
+    this.#patience = parts.clock.after(limits.requestTimeoutMs, () => wire.cut());
+    this.#responses = new ResponseQueue<NativeReply>({
+      wire,
+      write: (replies, first, room) => writeMessage(wire, this.#encode, replies, first, room),
+      unsentBytesMax: parts.unsentBytesMax ?? limits.unsentBytesMax,
+      all: parts.unsent,
+      drained: () => {
+        this.#requests.goOn();
+        this.#session?.roomAgain();
+      },
+      overrun: () => this.drop(closeCodes.refused, 'it does not read its answers'),
+      threw: (error) => this.#threw(error),
+    });
+    this.#requests = new RequestQueue<Received>({
+      clock: parts.clock,
+      handle: (request) => this.#handle(request),
+      mayTake: () => this.#session?.client.full !== true && this.#responses.room,
+      pause: () => wire.pause(),
+      resume: () => wire.resume(),
+    });
+  }
+
+  get use(): Use {
+    const client = this.#session?.client ?? null;
+    const { unsentBytes } = this.#responses;
+    const requests = client?.asked ?? 0;
+    return { protocol: 'native', client, program: this.#program, requests, unsentBytes };
+  }
+
+  get idle(): boolean {
+    return (this.#session?.client.requests ?? 0) === 0 && this.#responses.empty;
+  }
+
+  quiesce(): void {
+    this.#requests.close();
+    this.#wire.pause();
+  }
+
+  /** Ends all waits and closes after flushing buffered output. */
+  end(): void {
+    // Every accepted request has its response, so the client can safely retry the rest on another
+    // node.
+    if (this.#session !== null && this.idle)
+      this.#wire.send(encodeReplies([farewell], this.#version));
+    this.closed();
+    // A paused transport would never read the client's half of the closing handshake.
+    this.#wire.resume();
+    this.#wire.close(closeCodes.goingAway, 'the node stops');
+  }
+
+  drained(): void {
+    this.#responses.drained();
+  }
+
+  closed(): void {
+    this.#patience.cancel();
+    this.#requests.close();
+    this.#responses.close();
+    this.#session?.close();
+  }
+
+  received(bytes: Uint8Array): void {
+    try {
+      if (this.#requests.closed) return;
+      if (this.#session === null) this.#greet(bytes);
+      else if (bytes.length <= limits.batchBytesMax) this.#requests.offer(decodeRequests(bytes));
+      else this.#requests.offer(decodeRequestsLazily(bytes));
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  #handle(request: Received): void {
+    try {
+      this.#session?.handle(typeof request === 'function' ? request() : request);
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  #failed(error: unknown): void {
+    if (error instanceof ClusterError) this.drop(closeCodes.protocolError, error.message);
+    else this.#threw(error);
+  }
+
+  /** No tag is known to respond to, so the connection is closed. */
+  #threw(error: unknown): void {
+    this.#parts.server.errors.report('native', error, 'connection');
+    this.drop(closeCodes.internalError, 'internal error');
+  }
+
+  /** A reply that cannot be encoded fails its own request, not the others of its batch. */
+  readonly #encode = (replies: readonly NativeReply[]): Uint8Array => {
+    try {
+      return encodeReplies(replies, this.#version);
+    } catch {
+      return encodeReplies(replies.map(this.#encodable), this.#version);
+    }
+  };
+
+  readonly #encodable = (reply: NativeReply): NativeReply => {
+    try {
+      encodeReplies([reply], this.#version);
+      return reply;
+    } catch (error) {
+      this.#parts.server.errors.report('native', error, `${reply.kind} reply`);
+      this.#session?.abandon(reply.tag);
+      const { code, effect, message } = internalError(
+        readOnly.has(reply.kind) ? 'none' : 'unknown',
+      );
+      return { ...farewell, tag: reply.tag, code, effect, detail: message };
+    }
+  };
+
+  #greet(bytes: Uint8Array): void {
+    const hello = decodeClientHello(bytes);
+    this.#program = programName(hello.client);
+    const opened = this.#parts.server.openNative(
+      hello,
+      {
+        answer: (reply, pinBytes) => this.#responses.put(reply, pinBytes),
+        room: () => this.#responses.room,
+      },
+      () => this.#requests.goOn(),
+      this.#wire.address,
+    );
+    this.#patience.cancel();
+    if (opened.session === null) {
+      this.#refuse(opened.hello, opened.afterMs);
+      return;
+    }
+    this.#wire.send(encodeServerHello(opened.hello));
+    this.#session = opened.session;
+    this.#version = opened.hello.version;
+  }
+
+  /** Stops reading and sends the rejection after `afterMs`, unless the client disconnects first. */
+  #refuse(hello: Extract<ServerHello, { kind: 'refused' }>, afterMs: number): void {
+    this.#requests.close();
+    const answer = () => {
+      this.#wire.send(encodeServerHello(hello));
+      this.drop(closeCodes.refused, hello.detail);
+    };
+    if (afterMs === 0) answer();
+    else this.#patience = this.#parts.clock.after(afterMs, answer);
+  }
+
+  /** Closes the connection and discards queued requests and replies. */
+  drop(code: number, reason: string): void {
+    this.#parts.logger.debug({ reason }, 'native connection closed');
+    this.#patience.cancel();
+    this.#requests.close();
+    this.#responses.close();
+    // A paused transport would never read the client's half of the closing handshake.
+    this.#wire.resume();
+    this.#wire.close(code, reason);
+  }
+}
+
+/** The reply kinds that never belong to a write. */
+const readOnly: ReadonlySet<NativeReply['kind']> = new Set([
+  ...(['value', 'stat', 'names', 'files', 'leaseFiles', 'event', 'events'] as const),
+  ...(['status', 'health', 'entries', 'piece'] as const),
+]);
+
+/**
+ * Sent on shutdown with a tag that no request uses. It tells the client that requests without a
+ * response were not accepted.
+ */
+const farewell: Extract<NativeReply, { kind: 'error' }> = {
+  kind: 'error',
+  tag: 0,
+  code: 'ERR_STOPPED',
+  detail: 'the node stops',
+  effect: 'none',
+  leaderAddress: null,
+  oldest: null,
+  revision: null,
+};
+
+/** Sends one message with as many replies as the batch limits allow, and returns their number. */
+function writeMessage(
+  wire: Wire,
+  encode: (replies: readonly NativeReply[]) => Uint8Array,
+  replies: readonly NativeReply[],
+  first: number,
+  room: number,
+): number {
+  const bytesMax = Math.min(room, limits.batchBytesMax);
+  let upto = first;
+  for (let bytes = 0; upto < replies.length && bytes < bytesMax; upto++) {
+    if (upto - first === limits.batchRepliesMax) break;
+    bytes += sizeHint(replies[upto] as NativeReply);
+  }
+  const whole = first === 0 && upto === replies.length;
+  wire.send(encode(whole ? replies : replies.slice(first, upto)));
+  return upto - first;
+}

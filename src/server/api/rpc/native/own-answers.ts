@@ -1,0 +1,60 @@
+import { shown } from '../../../../base/index.ts';
+import type { NativeReply, NativeRequest, NodeHealth } from '../../../../protocol/native/index.ts';
+import type { ClientConnection } from '../common/client-connection.ts';
+import { type ClientPort, disconnect, reportsFor } from '../common/open-connections.ts';
+import { type About, homeReply, reportOf } from './answers.ts';
+
+/** A request about this node itself, which is served synchronously. */
+export type OwnRequest = Extract<
+  NativeRequest,
+  { readonly kind: 'status' | 'health' | 'logLevel' | 'home' | 'connections' | 'disconnect' }
+>;
+
+export type NodeParts = {
+  readonly about: About;
+  readonly health: () => NodeHealth;
+  /** The listeners that accept clients. */
+  readonly ports: Iterable<ClientPort>;
+};
+
+/** Returns the permission that the request needs. */
+export function rightTo(request: OwnRequest): 'know' | 'read' | 'operate' {
+  if (request.kind === 'status') return 'know';
+  const onlyReads =
+    request.kind === 'health' || (request.kind === 'logLevel' && request.level === null);
+  return onlyReads ? 'read' : 'operate';
+}
+
+export function answerOfNode(
+  request: OwnRequest,
+  client: ClientConnection,
+  { about, health, ports }: NodeParts,
+): NativeReply {
+  const { kind, tag } = request;
+  const { node } = client;
+  switch (kind) {
+    case 'status':
+      return { kind, tag, report: reportOf(node.status(), about) };
+    case 'health':
+      return { kind, tag, report: reportOf(node.status(), about), health: health() };
+    case 'logLevel': {
+      const { level } = request;
+      if (level !== null) {
+        about.host?.setLogLevel(level);
+        client.audit(`log level ${level}`);
+      }
+      return { kind, tag, level: about.host?.logLevel() ?? 'info' };
+    }
+    case 'home':
+      return homeReply(tag, node, about);
+    case 'connections':
+      return { kind, tag, connections: reportsFor(client, ports) };
+    case 'disconnect': {
+      const { address, port } = request;
+      const connections = disconnect(client, ports, address, port);
+      const where = port === null ? shown(address) : `${shown(address)}, port ${port}`;
+      client.audit(`disconnect ${where}`, `${connections.length} closed`);
+      return { kind: 'connections', tag, connections };
+    }
+  }
+}

@@ -1,0 +1,95 @@
+import { ClusterError, limits } from '../../../../base/index.ts';
+import { parsePath } from '../../../../core/paths/index.ts';
+import type { Cursors, View } from '../../../../core/tree/index.ts';
+import type { Clock } from '../../../../io/interfaces/index.ts';
+import {
+  type NativeReply,
+  type NativeRequest,
+  resumablePagesVersion,
+} from '../../../../protocol/native/index.ts';
+import type { Answerer } from '../common/client-connection.ts';
+import { isLatest } from '../common/pending.ts';
+import { ReadQueue } from '../common/read-queue.ts';
+import { diverged } from './answers.ts';
+import { nativePageOf, readReply, toSee, valueReply } from './reads.ts';
+
+type Parts = {
+  /** The latest protocol version that the client supports. */
+  readonly version: number;
+  readonly cursors: Cursors;
+  readonly clock: Clock;
+};
+
+/** Serves the reads of one native connection once their revision is available. */
+export class NativeReadQueue {
+  readonly #session: Answerer<NativeRequest>;
+  readonly #clock: Clock;
+  readonly #answer: (reply: NativeReply) => void;
+  readonly #queue: ReadQueue<NativeRequest, NativeReply | ClusterError>;
+
+  constructor(
+    session: Answerer<NativeRequest>,
+    { clock, cursors, version }: Parts,
+    answer: (reply: NativeReply) => void,
+  ) {
+    this.#session = session;
+    this.#clock = clock;
+    this.#answer = answer;
+    const { client } = session;
+    const acceptsEmptyPages = version >= resumablePagesVersion;
+    const entriesMax = client.limits.pageEntriesMax;
+    this.#queue = new ReadQueue<NativeRequest, NativeReply | ClusterError>({
+      answerer: session,
+      cursors,
+      clock,
+      concurrency: limits.scansPerConnectionMax,
+      handler: {
+        check: (request) =>
+          client.node.serves()
+            ? (client.refusalTo('read') ?? toSee(client.scope, request))
+            : diverged(),
+        scan: (request, context) =>
+          readReply(request, {
+            ageMs: this.#ageFrom(request),
+            acceptsEmptyPages,
+            entriesMax,
+            ...context,
+          }),
+        pageOf: nativePageOf,
+        respond: (request, outcome) =>
+          outcome instanceof ClusterError ? session.refuse(request, outcome) : answer(outcome),
+      },
+    });
+  }
+
+  add(request: NativeRequest, view: View): void {
+    const { tag } = request;
+    if (request.kind === 'rev')
+      return this.#answer({ kind: 'revision', tag, revision: view.revision });
+    const { node } = this.#session.client;
+    // The common case needs no scan: a file in the latest state.
+    if (request.kind === 'get' && isLatest(node, request.rev)) {
+      const path = parsePath(request.path);
+      const file = path === null ? undefined : view.files.get(path);
+      if (file !== undefined) {
+        const ageMs = request.least === null ? null : node.ageMs();
+        return this.#answer(valueReply(tag, view, file, ageMs === null ? null : Math.ceil(ageMs)));
+      }
+    }
+    this.#queue.add(request, 'rev' in request ? request.rev : null);
+  }
+
+  /** See `ReadQueue.cancel`. */
+  cancel(matches?: (request: NativeRequest) => boolean): NativeRequest[] {
+    return this.#queue.cancel(matches);
+  }
+
+  /** Returns a function for the age of the current state. It includes the time that the scan takes. */
+  #ageFrom(request: NativeRequest): () => number | null {
+    const isLocal = 'least' in request && request.least !== null;
+    const ageMs = isLocal ? this.#session.client.node.ageMs() : null;
+    if (ageMs === null) return () => null;
+    const startMs = this.#clock.now();
+    return () => Math.ceil(ageMs + this.#clock.now() - startMs);
+  }
+}

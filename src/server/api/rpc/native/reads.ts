@@ -1,0 +1,269 @@
+import {
+  AssertionError,
+  ClusterError,
+  limits,
+  must,
+  noBytes,
+  noLease,
+  noRevision,
+  shown,
+} from '../../../../base/index.ts';
+import {
+  childOf,
+  compileGlob,
+  endOfSubtree,
+  type Path,
+  parsePath,
+  rootPath,
+} from '../../../../core/paths/index.ts';
+import {
+  type File,
+  type Found,
+  fileAt,
+  leaseKey,
+  lengthOf,
+  matchesOf,
+  namesOf,
+  type Scan,
+  type Source,
+  type Stat,
+  scanIsDirectory,
+  scanPage,
+  scanStat,
+  type View,
+} from '../../../../core/tree/index.ts';
+import type { NativeFile, NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
+import type { Scope } from '../auth/scope.ts';
+import type { PageOfListing, ReadContext } from '../common/read-queue.ts';
+import { writtenBy } from './answers.ts';
+
+type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
+type Outcome = NativeReply | ClusterError;
+
+export type NativeRead = ReadContext & {
+  /** Returns how old the view may be, for a read that accepts a stale one. */
+  readonly ageMs: () => number | null;
+  readonly entriesMax: number;
+  /** Older clients treat an empty page as the end of the listing. */
+  readonly acceptsEmptyPages: boolean;
+};
+
+/** Encoding this many bytes of a response costs about one scan step. */
+const bytesPerStep = 256;
+/** A client that asks for fewer entries usually wants only those, so its first page pins nothing. */
+const pagedEntriesMin = 100;
+
+/** Returns the error if `scope` does not allow this read, otherwise `null`. */
+export function toSee(scope: Scope | null, request: NativeRequest): ClusterError | null {
+  switch (request.kind) {
+    case 'get':
+    case 'stat':
+    case 'list':
+      return scope?.toSee('place', request.path) ?? null;
+    case 'walk':
+    case 'wait':
+    case 'watch':
+      return scope?.toSee('matches', request.glob) ?? null;
+    default:
+      return null;
+  }
+}
+
+/** Computes the response to a read. An invalid path is treated as missing. */
+export function* readReply(request: NativeRequest, read: NativeRead): Scan<Outcome> {
+  switch (request.kind) {
+    case 'get':
+      return yield* value(request, read);
+    case 'stat':
+      return yield* statReply(request, read);
+    case 'list':
+      return wrongPage(request) ?? (yield* names(request, read));
+    case 'walk':
+      return wrongPage(request) ?? (yield* files(request, read));
+    case 'lease': {
+      const reply = wrongPage(request) ?? leaseFiles(request, read.view);
+      yield 'paths' in reply
+        ? Math.min(request.offset + reply.paths.length, limits.leaseFilesMax)
+        : 1;
+      return reply;
+    }
+    default:
+      throw new AssertionError(`only reads are answered from a view, not ${request.kind}`);
+  }
+}
+
+/** Returns the response's position in a paged listing, or `null` if it is not part of one. */
+export function nativePageOf(request: NativeRequest, outcome: Outcome): PageOfListing | null {
+  if (request.kind !== 'list' && request.kind !== 'walk') return null;
+  if (outcome instanceof ClusterError || (outcome.kind !== 'names' && outcome.kind !== 'files'))
+    return null;
+  const isFirst = request.rev === null || (request.offset === 0 && request.after === null);
+  if (isFirst && request.limit < pagedEntriesMin) return null;
+  return { revision: outcome.at, isFirst, isLast: !outcome.more };
+}
+
+export const valueReply = (
+  tag: number,
+  view: View,
+  file: File | null,
+  ageMs: number | null,
+): NativeReply => ({
+  kind: 'value',
+  tag,
+  at: view.revision,
+  revision: file?.changed ?? noRevision,
+  body: file?.body ?? noBytes,
+  created: file?.created ?? noRevision,
+  lease: file?.lease ?? noLease,
+  ageMs,
+  by: file && writtenBy(file),
+});
+
+function* value(request: OfKind<'get'>, { ageMs, scope, view }: NativeRead): Scan<Outcome> {
+  const path = parsePath(request.path);
+  const file = path === null ? null : fileAt(view, path);
+  if (path === null || file !== null) return valueReply(request.tag, view, file, ageMs());
+  if (yield* scanIsDirectory(view, path)) {
+    return new ClusterError('ERR_IS_DIRECTORY', `Cannot get "${path}": it is a directory`);
+  }
+  return scope?.toRead(path) ?? valueReply(request.tag, view, null, ageMs());
+}
+
+function* statReply(request: OfKind<'stat'>, { ageMs, cursors, view }: NativeRead): Scan<Outcome> {
+  const path = parsePath(request.path);
+  const found: Stat = path === null ? { kind: 'missing' } : yield* scanStat(view, path, cursors);
+  const file = path === null || found.kind !== 'file' ? null : fileAt(view, path);
+  return {
+    kind: 'stat',
+    tag: request.tag,
+    at: view.revision,
+    what: found.kind,
+    revision: file?.changed ?? noRevision,
+    count: countOf(found),
+    created: file?.created ?? noRevision,
+    lease: file?.lease ?? noLease,
+    ageMs: ageMs(),
+    by: file && writtenBy(file),
+  };
+}
+
+function countOf(found: Stat): number {
+  switch (found.kind) {
+    case 'file':
+      return found.length;
+    case 'directory':
+      return found.count;
+    case 'missing':
+      return 0;
+  }
+}
+
+function* names(request: OfKind<'list'>, read: NativeRead): Scan<Outcome> {
+  const { view } = read;
+  const path = parsePath(request.path);
+  if (path !== null && view.files.has(path)) {
+    return new ClusterError('ERR_NOT_DIRECTORY', `Cannot list "${path}": it is a file`);
+  }
+  if (path === null) return noDirectory(request);
+  const last = request.after === null ? null : parsePath(childOf(path, request.after));
+  if (request.after !== null && (last === null || request.after.includes('/')))
+    return badAfter(request);
+  if (view.directories.get(path) === undefined) return noDirectory(request);
+  const after = last === null ? null : endOfSubtree(last);
+  const { items, more } = yield* page(
+    namesOf(view, path),
+    request,
+    after,
+    read,
+    (name) => name.length,
+  );
+  // A directory without a readable name must look like a missing one.
+  if (items.length === 0 && !more) {
+    const isFromStart = request.offset === 0 && after === null;
+    const isEmpty = isFromStart ? path !== rootPath : !(yield* scanIsDirectory(view, path));
+    if (isEmpty) return noDirectory(request);
+  }
+  const { tag } = request;
+  return { kind: 'names', tag, at: view.revision, names: items, more, ageMs: read.ageMs() };
+}
+
+function* files(request: OfKind<'walk'>, read: NativeRead): Scan<Outcome> {
+  const { view } = read;
+  const glob = must(compileGlob(request.glob), 'the glob of a walk was checked');
+  const after = request.after === null ? null : parsePath(request.after);
+  if (request.after !== null && after === null) return badAfter(request);
+  const sizeOf = ({ path, file }: Found): number => path.length + lengthOf(file);
+  const { items, more } = yield* page(matchesOf(view, glob), request, after, read, sizeOf);
+  const list = items.map(({ path, file }): NativeFile => {
+    const { body, changed, created, lease } = file;
+    return { path, body, revision: changed, created, lease, by: writtenBy(file) };
+  });
+  const { tag } = request;
+  return { kind: 'files', tag, at: view.revision, files: list, more, ageMs: read.ageMs() };
+}
+
+/** Reads one page. A slow scan ends it early, so that the client's request does not time out. */
+function* page<T>(
+  source: Source<T>,
+  { offset, limit }: OfKind<'list' | 'walk'>,
+  after: Path | null,
+  { acceptsEmptyPages, cursors, entriesMax, isLate }: NativeRead,
+  sizeOf: (item: T) => number,
+): Scan<{ readonly items: T[]; readonly more: boolean }> {
+  const itemsMax = Math.min(limit, entriesMax);
+  const items: T[] = [];
+  let bytes = 0;
+  const take = (item: T): boolean => {
+    // The first item always fits, however large: a frame has room for any value.
+    if (items.length === itemsMax || bytes >= limits.batchBytesMax) return false;
+    items.push(item);
+    bytes += sizeOf(item);
+    return true;
+  };
+  const isComplete = (): boolean => isLate() && (acceptsEmptyPages || items.length > 0);
+  const more = yield* scanPage(source, { offset, after, take, isComplete }, cursors);
+  if (bytes >= bytesPerStep) yield bytes / bytesPerStep;
+  return { items, more };
+}
+
+const noDirectory = ({ path }: OfKind<'list'>): ClusterError =>
+  new ClusterError('ERR_NO_ENTRY', `Cannot list "${shown(path)}": there is no such directory`);
+
+const badAfter = ({ after, kind }: OfKind<'list' | 'walk'>): ClusterError =>
+  new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `Cannot continue after "${shown(after ?? '')}": it is not a valid ${kind === 'list' ? 'name' : 'path'}`,
+  );
+
+/**
+ * Returns a page of a lease's files in walk order. A linear skip to the offset is fine, because a
+ * lease has a bounded number of files.
+ */
+function leaseFiles(request: OfKind<'lease'>, view: View): NativeReply | ClusterError {
+  const { tag, offset } = request;
+  const lease = view.leases.get(leaseKey(request.lease));
+  if (lease === undefined) {
+    return new ClusterError(
+      'ERR_NO_LEASE',
+      `Lease ${request.lease} is not there: it ended, or never was`,
+    );
+  }
+  const most = Math.min(request.limit, limits.pageEntriesMax);
+  const paths: string[] = [];
+  let bytes = 0;
+  let at = 0;
+  for (const [path] of lease.files.entries()) {
+    if (at++ < offset) continue;
+    if (paths.length === most || bytes >= limits.batchBytesMax) break;
+    paths.push(path);
+    bytes += path.length;
+  }
+  const more = offset + paths.length < lease.files.size;
+  return { kind: 'leaseFiles', tag, at: view.revision, lengthMs: lease.lengthMs, paths, more };
+}
+
+function wrongPage({ offset, limit }: { offset: number; limit: number }): ClusterError | null {
+  if (offset < 0) return new ClusterError('ERR_RANGE', `Cannot begin at offset ${offset}`);
+  if (limit < 1) return new ClusterError('ERR_BAD_ARGUMENT', `A page of ${limit} entries is empty`);
+  return null;
+}

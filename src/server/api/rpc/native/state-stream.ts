@@ -1,0 +1,110 @@
+import { ClusterError, limits } from '../../../../base/index.ts';
+import type { Clock, SnapshotSource } from '../../../../io/interfaces/index.ts';
+import { encodeSnapshotMeta } from '../../../../protocol/index.ts';
+import type { NativeReply } from '../../../../protocol/native/index.ts';
+import type { NodeHandle } from '../../../node/index.ts';
+import type { Abandonable } from '../common/client-connection.ts';
+
+export type StateStreamParts = {
+  readonly node: NodeHandle;
+  readonly clock: Clock;
+  readonly tag: number;
+  /** The number of chunks that may be sent before the reader grants more credits. */
+  readonly credits: number;
+  readonly answer: (reply: NativeReply, pinBytes: number) => void;
+  /** Ends the stream with an error. */
+  readonly refuse: (error: ClusterError) => void;
+  /** Returns false while the connection's send buffer is full. */
+  readonly room: () => boolean;
+  /** Called exactly once when the stream ends, before the final response. */
+  readonly ended: () => void;
+};
+
+/**
+ * Streams a snapshot to a reader. The file stays open until the last chunk is sent, the reader
+ * disconnects, or it times out. At most one chunk is read per event loop iteration, and only if
+ * there is a credit and buffer space for it.
+ */
+export class StateStream implements Abandonable {
+  readonly #parts: StateStreamParts;
+  #credits: number;
+  #isOver = false;
+  /** Rechecks whether a chunk can be sent. */
+  #look: (() => void) | null = null;
+
+  constructor(parts: StateStreamParts) {
+    this.#parts = parts;
+    this.#credits = parts.credits;
+  }
+
+  async start(): Promise<void> {
+    const { node, refuse } = this.#parts;
+    let source: SnapshotSource | null = null;
+    try {
+      source = await node.openStates.open(() => !this.#isOver);
+      await this.#send(source);
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      if (this.#isOver) return;
+      this.abandon();
+      refuse(error);
+    } finally {
+      await source?.close();
+    }
+  }
+
+  credit(more: number): void {
+    this.#credits = Math.min(this.#credits + more, Number.MAX_SAFE_INTEGER);
+    this.resume();
+  }
+
+  /** Called when the send buffer may have space again. */
+  resume(): void {
+    this.#look?.();
+  }
+
+  abandon(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#look?.();
+    this.#parts.ended();
+  }
+
+  async #send({ meta, bytes: size, read }: SnapshotSource): Promise<void> {
+    const { answer, clock, tag } = this.#parts;
+    for (let position = 0; position < size; ) {
+      await this.#reader();
+      if (this.#isOver) return;
+      const bytes = await read(position, limits.snapshotPieceBytesMax);
+      if (this.#isOver) return;
+      this.#credits -= 1;
+      const about = position === 0 ? encodeSnapshotMeta(meta) : null;
+      if (position + bytes.length >= size) this.abandon();
+      answer({ kind: 'piece', tag, position, size, meta: about, bytes }, bytes.length);
+      position += bytes.length;
+      await new Promise<void>((resolve) => clock.soon(resolve));
+    }
+  }
+
+  /**
+   * Resolves when a chunk can be sent or the stream has ended.
+   *
+   * @throws ERR_TIMEOUT after `limits.feedQuietMs`.
+   */
+  #reader(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const { clock, room } = this.#parts;
+      const { feedQuietMs } = limits;
+      const timer = clock.after(feedQuietMs, () => {
+        reject(new ClusterError('ERR_TIMEOUT', `The reader took no piece for ${feedQuietMs} ms`));
+      });
+      this.#look = () => {
+        if (!this.#isOver && (this.#credits === 0 || !room())) return;
+        this.#look = null;
+        timer.cancel();
+        resolve();
+      };
+      this.#look();
+    });
+  }
+}

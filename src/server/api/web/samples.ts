@@ -1,0 +1,76 @@
+import { type HistogramView, limits } from '../../../base/index.ts';
+import type { Sample } from './messages.ts';
+
+/** What a sample is the difference of. Counts only grow. */
+export type Meters = {
+  readonly revision: number;
+  readonly commitSeconds: HistogramView;
+  /** `null`: nobody measures it. */
+  readonly saveSeconds: HistogramView | null;
+};
+
+type Kept = { readonly counts: readonly number[]; readonly sum: number; readonly count: number };
+
+const kept = (view: HistogramView | null): Kept =>
+  view === null
+    ? { counts: [], sum: 0, count: 0 }
+    : { counts: [...view.counts], sum: view.sum, count: view.count };
+
+/** The last two minutes, second by second. */
+export class SampleRing {
+  readonly #samples: Sample[] = [];
+  #revision: number | null = null;
+  #commit = kept(null);
+  #save = kept(null);
+  #atMs = 0;
+
+  get all(): readonly Sample[] {
+    return this.#samples;
+  }
+
+  /** One more, of the time since the last call; `null`: it was the first. */
+  take({ revision, commitSeconds, saveSeconds }: Meters, nowMs: number): Sample | null {
+    const [before, commit, save] = [this.#revision, this.#commit, this.#save];
+    const seconds = Math.max(0.001, (nowMs - this.#atMs) / 1000);
+    this.#revision = revision;
+    this.#commit = kept(commitSeconds);
+    this.#save = kept(saveSeconds);
+    this.#atMs = nowMs;
+    if (before === null) return null;
+    const commitNow = between(commitSeconds, commit);
+    const saveNow = saveSeconds === null ? nothing : between(saveSeconds, save);
+    const sample: Sample = {
+      writes: Math.round(Math.max(0, revision - before) / seconds),
+      commitMs: commitNow.meanMs,
+      commitP99Ms: commitNow.p99Ms,
+      saveMs: saveNow.meanMs,
+      saveP99Ms: saveNow.p99Ms,
+    };
+    this.#samples.push(sample);
+    if (this.#samples.length > limits.webSamplesMax) this.#samples.shift();
+    return sample;
+  }
+}
+
+type Spread = { readonly meanMs: number | null; readonly p99Ms: number | null };
+
+const nothing: Spread = { meanMs: null, p99Ms: null };
+
+const toHundredths = (ms: number): number => Math.round(ms * 100) / 100;
+
+/** What a histogram gained. 99 in 100 were no greater than `p99Ms`, the upper bound of their row. */
+function between(now: HistogramView, before: Kept): Spread {
+  const count = now.count - before.count;
+  if (count <= 0) return nothing;
+  const meanMs = toHundredths(((now.sum - before.sum) / count) * 1000);
+  let seen = 0;
+  for (const [i, total] of now.counts.entries()) {
+    seen += total - (before.counts[i] ?? 0);
+    const bound = now.bounds[i];
+    if (seen >= count * 0.99) {
+      const highest = now.bounds.at(-1) ?? 0;
+      return { meanMs, p99Ms: toHundredths((bound ?? highest) * 1000) };
+    }
+  }
+  return { meanMs, p99Ms: null };
+}

@@ -1,0 +1,69 @@
+import { compareText, limits } from '../../../base/index.ts';
+import type { Scan, View } from '../../../core/tree/index.ts';
+import { Rows } from './list.ts';
+import type { Changes, Listing, More } from './messages.ts';
+import type { Services } from './services.ts';
+
+/** The first services, or the first instances of one, kept up to date for all pages that have them open. */
+export class ServiceList {
+  readonly id: string;
+  /** `null`: all services. */
+  readonly #service: string | null;
+  readonly #services: Services;
+  readonly #max: number;
+  readonly #rows: Rows;
+  /** Of `#services`, when these rows were made; `null`: they are not to be relied on. */
+  #version: number | null = null;
+  #count = 0;
+
+  constructor(id: string, service: string | null, pages: number, services: Services) {
+    this.id = id;
+    this.#service = service;
+    this.#services = services;
+    this.#max = pages * limits.webRows;
+    this.#rows = new Rows(this.#max, compareText);
+  }
+
+  get dirty(): boolean {
+    return this.#services.isRead && this.#version !== this.#services.versionOf(this.#service);
+  }
+
+  forget(): void {
+    this.#version = null;
+  }
+
+  /** What pages have to hear of; `null`: nothing. */
+  *update(view: View): Scan<Changes | Listing | null> {
+    const isFirst = this.#version === null;
+    this.#version = this.#services.versionOf(this.#service);
+    const { rows, count } =
+      this.#service === null
+        ? this.#services.services(this.#max)
+        : this.#services.instances(view, this.#service, this.#max);
+    yield rows.length;
+    const isNews = count !== this.#count;
+    this.#count = count;
+    const names = new Set(rows.map(({ name }) => name));
+    const last = count > rows.length ? rows.at(-1)?.name : undefined;
+    for (const { name } of this.#rows.all) {
+      const isBeyond = last !== undefined && name > last;
+      if (!names.has(name) && !isBeyond) this.#rows.remove(name);
+    }
+    for (const row of rows) {
+      const before = this.#rows.get(row.name);
+      if (before !== row && JSON.stringify(before) !== JSON.stringify(row)) this.#rows.put(row);
+    }
+    this.#rows.trim();
+    const changes = this.#rows.changes(this.id, view.revision, this.#more, isNews);
+    return isFirst ? this.listing(view.revision) : changes;
+  }
+
+  /** All of it, as it was at the last update. */
+  listing(revision: number): Listing {
+    return this.#rows.listing(this.id, revision, this.#more);
+  }
+
+  get #more(): More {
+    return this.#services.isRead ? this.#count - this.#rows.size : 'looking';
+  }
+}

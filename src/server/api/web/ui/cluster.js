@@ -1,0 +1,211 @@
+/** @import { ClusterFacts, MemberFacts, TimelineEntry } from '../messages.ts' */
+/** @import { Model } from './model.js' */
+import { Chart } from './chart.js';
+import { clockTime, counted, grouped, millis, size, span } from './format.js';
+import { html } from './html.js';
+
+/** A member that says nothing fades from the first to the second; so does one whose pulse is late by as much. */
+const quietMs = 800;
+const silentMs = 4500;
+const faintest = 0.45;
+/** Copies are made every second; something is wrong when they are so late. */
+const backupLateMs = 10_000;
+/** A leader that was seen so soon after this node began to look led before. */
+const beganMs = 3000;
+
+/** How the cluster is, as this node knows it. @param {{ model: Model, nowMs: number }} props */
+export function ClusterView({ model, nowMs }) {
+  const { cluster, now, samples } = model;
+  if (cluster === null || now === null)
+    return html`<main class="cluster"><p class="dim">reading</p></main>`;
+  const column = (/** @type {'commitMs' | 'commitP99Ms' | 'saveMs' | 'saveP99Ms'} */ name) =>
+    samples.map((each) => each[name]);
+  return html`
+    <main class="cluster">
+      <${Alarms} model=${model} />
+      <section class="members" aria-label="Members">
+        <h2>Members</h2>
+        <p>${leaderLine(model, nowMs)}${judgementText(cluster.judgement)}${cluster.changePending ? ' A change of members is under way.' : ''}${cluster.alarms.length === 0 ? ' No alarms on this node.' : ''}</p>
+        <${Members} model=${model} nowMs=${nowMs} />
+      </section>
+      <section class="charts" aria-label="Charts">
+        <h2>The last two minutes</h2>
+        <div class="row">
+          <${Chart} title="Changes a second" unit="" values=${samples.map(({ writes }) => writes)} show=${(/** @type {number | null} */ value) => grouped(value ?? 0)} />
+          <${Chart} title="Time to commit" unit="ms" values=${column('commitMs')} upper=${column('commitP99Ms')} upperName="99 % under" show=${millis} />
+          <${Chart} title="Time to sync" unit="ms" values=${column('saveMs')} upper=${column('saveP99Ms')} upperName="99 % under" show=${millis} />
+        </div>
+        <p class="dim">Changes of the whole cluster. Commit: commands of this node's own clients. Sync: batches of this node's log made durable.</p>
+      </section>
+      <${Events} model=${model} nowMs=${nowMs} />
+      <p class="dim foot">${footOf(model)}</p>
+    </main>
+  `;
+}
+
+/** @param {Model} model */
+function footOf({ cluster, welcome, now }) {
+  if (cluster === null) return '';
+  const words = [
+    `This node: ${welcome?.node ?? ''} at ${welcome?.address ?? ''}, doozerd ${welcome?.version ?? ''}, up ${span(cluster.uptimeMs)}.`,
+    `${counted(now?.files ?? 0, 'file')}.`,
+  ];
+  if (cluster.memory !== null) {
+    const { usedBytes, quotaBytes } = cluster.memory;
+    words.push(`The data uses ${size(usedBytes)} of the memory quota of ${size(quotaBytes)}.`);
+  }
+  if (cluster.dataBytes !== null) words.push(`Its folder takes ${size(cluster.dataBytes)}.`);
+  if (cluster.diskFreeBytes !== null)
+    words.push(`${size(cluster.diskFreeBytes)} of its disk are free.`);
+  if (cluster.backup !== null) {
+    const { ageMs, behindMs } = cluster.backup;
+    const isWhole = behindMs < backupLateMs;
+    words.push(
+      `The newest copy in the backup is ${span(ageMs)} old; ${isWhole ? 'nothing is missing' : `what was written in the last ${span(behindMs)} is missing`}.`,
+    );
+  }
+  return words.join(' ');
+}
+
+/** @param {Model} model @param {number} nowMs */
+function leaderLine({ now, cluster, timeline, timelineAtMs, sinceMs }, nowMs) {
+  if (now === null || now.leader === null) return 'Nobody leads.';
+  const who = cluster?.members.find(({ id }) => id === now.leader)?.address ?? now.leader;
+  const event = timeline.findLast(({ what }) => what === 'leader');
+  if (event === undefined) return `${who} leads in term ${now.term}.`;
+  const agoMs = event.agoMs + nowMs - timelineAtMs;
+  // Who led before this node began to look has led for longer, and this node itself has not.
+  const isOlder = now.role !== 'leader' && event.agoMs > sinceMs - beganMs;
+  const since = `since ${clockTime(agoMs)}${isOlder ? ' or longer' : ''}, ${span(agoMs)}`;
+  return `${who} leads in term ${now.term} ${since}.`;
+}
+
+/** @param {ClusterFacts['judgement']} judgement */
+function judgementText(judgement) {
+  if (judgement === null) return '';
+  if (!judgement.writes) return ' New data is not accepted.';
+  const { failureTolerance: count } = judgement;
+  return ` Writes are committed; ${count === 0 ? 'no voter' : counted(count, 'more voter')} may be lost now.`;
+}
+
+/** Commands stand between backquotes. @param {string} next */
+const steps = (next) =>
+  next.split('`').map((part, i) => (i % 2 === 1 ? html`<code>${part}</code>` : part));
+
+/** @param {{ model: Model, nowMs: number }} props */
+function Members({ model, nowMs }) {
+  const { cluster, ghosts, welcome } = model;
+  const empty = (cluster?.emptySlots ?? []).map((slot) => ({ slot, id: '' }));
+  const rows = [...(cluster?.members ?? []), ...empty].sort(bySlot);
+  return html`
+    <div class="scroll" tabindex="0" role="region" aria-label="Table of members">
+    <table>
+      <thead><tr>
+        <th scope="col">slot</th><th scope="col">role</th><th scope="col">address</th><th scope="col">id</th>
+        <th scope="col">version</th><th scope="col" class="n">lag</th><th scope="col" class="n">last contact</th>
+      </tr></thead>
+      <tbody>
+        ${rows.map((row) => ('address' in row ? memberRow(row, row.id === welcome?.node) : emptyRow(row.slot)))}
+        ${[...ghosts.values()].map(
+          ({ member, atMs }) => html`
+          <tr key=${`ghost ${member.id}`} class="ghost"><td>-</td><td>removed</td><td class="mono">${member.address}</td><td class="mono">${member.id}</td>
+            <td>${member.version ?? '-'}</td><td class="n">-</td><td class="n">removed ${span(nowMs - atMs)} ago</td></tr>`,
+        )}
+      </tbody>
+    </table>
+    </div>
+  `;
+}
+
+/** @param {string} slot */
+const emptyRow = (slot) => html`
+  <tr key=${`slot ${slot}`} class="empty" data-slot=${slot}><td><b>${slot}</b></td><td colspan="6">empty: the next spare takes it by itself</td></tr>`;
+
+/** In the order of their slots, who has none last. @param {{ slot: string | null, id: string }} a @param {{ slot: string | null, id: string }} b */
+function bySlot(a, b) {
+  const [x, y] = [a, b].map(({ slot, id }) => (slot === null ? `~${id}` : slot.padStart(9, '0')));
+  return x === y ? 0 : (x ?? '') < (y ?? '') ? -1 : 1;
+}
+
+/** @param {MemberFacts} member @param {boolean} isThis */
+function memberRow(member, isThis) {
+  const { id, address, hostname, version, part, slot } = member;
+  const { quiet } = contactOf(member, isThis);
+  const fading = Math.min(1, Math.max(0, (quiet - quietMs) / (silentMs - quietMs)));
+  return html`
+    <tr key=${id} data-member=${id} class=${fading > 0 ? 'silent' : ''} style=${{ opacity: 1 - fading * (1 - faintest) }}>
+      <td><b>${slot ?? '-'}</b></td>
+      <td><span class=${`part ${part}`}>${part}</span>${isThis ? html` <span class="dim">this node</span>` : ''}</td>
+      <td class="mono">${address}${hostname === null ? '' : html` <span class="dim">${hostname}</span>`}</td>
+      <td class="mono id">${id}</td>
+      <td>${version ?? '-'}</td>
+      <td class="n">${lagText(member)}</td>
+      <td class="n">${contactOf(member, isThis).text}</td>
+    </tr>
+  `;
+}
+
+/** @param {MemberFacts} member */
+function lagText({ lagEntries, lagRevisions }) {
+  if (lagEntries !== null)
+    return lagEntries === 0 ? 'none' : counted(lagEntries, 'entry', 'entries');
+  if (lagRevisions === null) return '-';
+  return lagRevisions === 0 ? 'none' : counted(lagRevisions, 'revision');
+}
+
+/**
+ * When a member was heard of, and for how long it has been quieter than it should be. A follower hears its leader only;
+ * of the others it knows what they write of themselves.
+ * @param {MemberFacts} member @param {boolean} isThis
+ */
+function contactOf({ part, silentMs: silent, lagEntries, pulseMs, pulseLateMs }, isThis) {
+  if (isThis) return { quiet: 0, text: 'now' };
+  if (part === 'leader' || lagEntries !== null) {
+    const text = silent === null ? 'never' : silent < 1000 ? 'now' : `${span(silent)} ago`;
+    return { quiet: silent ?? 0, text };
+  }
+  if (pulseMs === null) return { quiet: 0, text: 'ask the leader' };
+  return { quiet: pulseLateMs ?? 0, text: `pulse ${span(pulseMs)} ago` };
+}
+
+/** @param {{ model: Model }} props */
+function Alarms({ model }) {
+  const alarms = model.cluster?.alarms ?? [];
+  if (alarms.length === 0) return null;
+  return html`
+    <section class="alarms" aria-label="Alarms">
+      <h2>Alarms</h2>
+      <ul>
+        ${alarms.map(
+          ({ name, cause, next }) => html`
+          <li key=${name}><b>${name}</b><span>${cause}</span><span class="next">next: ${steps(next)}</span></li>`,
+        )}
+      </ul>
+    </section>
+  `;
+}
+
+/** @param {{ model: Model, nowMs: number }} props */
+function Events({ model, nowMs }) {
+  const { timeline, timelineAtMs, sinceMs } = model;
+  const sinceThen = nowMs - timelineAtMs;
+  return html`
+    <section class="timeline" aria-label="Timeline">
+      <h2>What happened</h2>
+      ${timeline.length === 0 && html`<p class="dim">Nothing yet.</p>`}
+      <ol>
+        ${[...timeline].reverse().map(
+          (entry) => html`
+          <li key=${entry.n} class=${entry.what}>
+            <time>${clockTime(entry.agoMs + sinceThen)}</time> <span class="what">${wordOf(entry)}</span> <span>${entry.text}</span>
+          </li>`,
+        )}
+      </ol>
+      <p class="dim">As this node saw it, since ${clockTime(sinceMs + sinceThen)}.</p>
+    </section>
+  `;
+}
+
+/** @param {TimelineEntry} entry */
+const wordOf = ({ what }) =>
+  ({ leader: 'election', members: 'member', slot: 'slot', alarm: 'alarm' })[what];

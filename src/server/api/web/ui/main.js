@@ -1,0 +1,388 @@
+/** @import { WebMessage } from '../messages.ts' */
+/** @import { Form } from './file.js' */
+/** @import { TreeProps } from './tree.js' */
+/** @import { Resumed } from './warnings.js' */
+/** @typedef {'tree' | 'services' | 'cluster'} View */
+import { BannerLine } from './banner.js';
+import { ClusterView } from './cluster.js';
+import { Selected } from './file.js';
+import { grouped, span } from './format.js';
+import { html } from './html.js';
+import { isDirectory, Model } from './model.js';
+import {
+  above,
+  clusterUrl,
+  globOf,
+  isOfServices,
+  isPath,
+  nameOf,
+  parentOf,
+  placeOf,
+  servicesFolder,
+  servicesUrlOf,
+  urlOf,
+} from './paths.js';
+import { Services } from './services.js';
+import { Stream } from './stream.js';
+import { fileCells, Tree } from './tree.js';
+import { render } from './vendor/preact.js';
+import { bannerOf } from './warnings.js';
+
+/** What is shown is drawn so often at most, and so often without news, for what fades and ages. */
+const drawMs = 50;
+const fadeMs = 120;
+const ageMs = 500;
+/** A filter is asked for when nobody has typed for so long. */
+const typingMs = 250;
+const resumedMs = 6000;
+
+const model = new Model();
+const stream = new Stream({ opened, message, changed: () => draw() });
+/**
+ * `filterInput` is the text in the field, which every draw writes back; `filter` follows it after `typingMs`.
+ * @type {{ view: View, filter: string, filterInput: string, form: Form | null, resumed: Resumed | null }}
+ */
+const page = { view: 'tree', filter: '', filterInput: '', form: null, resumed: null };
+/** The directory that a link led to, until it is known whether it is one. @type {string | null} */
+let ledTo = null;
+let draws = 0;
+let drawnAtMs = 0;
+/** @type {number | null} */
+let frame = null;
+let ticker = 0;
+let typing = 0;
+const app = /** @type {HTMLElement} */ (document.getElementById('app'));
+
+/** What the lists of the view in front show of a directory. */
+const listKind = () => (page.view === 'services' ? 's' : 'd');
+
+/** @param {string} list @param {number} [pages] */
+function openList(list, pages = 1) {
+  model.openList(list, pages);
+  stream.send({ kind: 'open', list, pages });
+}
+
+/** @param {string} list */
+function closeList(list) {
+  model.closeList(list);
+  stream.send({ kind: 'close', list });
+}
+
+/** The stream is there, again perhaps: everything that is open is asked for. */
+function opened() {
+  const from = model.seen === 0 ? null : model.seen;
+  page.resumed = from === null ? null : { from, to: from, atMs: performance.now() };
+  stream.send({ kind: 'hello', from, cluster: model.welcome?.cluster ?? null });
+  for (const { id, pages } of model.open.values()) stream.send({ kind: 'open', list: id, pages });
+  if (isPath(model.selected)) stream.send({ kind: 'look', path: model.selected });
+  if (page.view === 'cluster') stream.send({ kind: 'cluster', on: true });
+}
+
+/** @param {WebMessage} said */
+function message(said) {
+  model.take(said, performance.now());
+  if (said.kind === 'welcome' && page.resumed !== null) page.resumed.to = said.revision;
+  if (said.kind === 'file' && said.path === ledTo) {
+    // A link may lead to a file: then there is no directory to open.
+    if (said.file !== null) closeList(`d${ledTo}`);
+    ledTo = null;
+  }
+  if (said.kind === 'changes' || said.kind === 'listing') forgetClosed();
+  draw();
+}
+
+/** A directory that is gone is open no more. */
+function forgetClosed() {
+  for (const id of [...model.open.keys()]) {
+    const path = id.slice(1);
+    const kind = id.startsWith('s') ? 's' : 'd';
+    const isFirst = path === (kind === 's' ? servicesFolder : '/');
+    if (id.startsWith('g') || isFirst || path === ledTo) continue;
+    const line = model.lineAt(path, kind);
+    if (
+      !model.open.has(kind + parentOf(path)) ||
+      (line !== undefined && (line.goneAtMs !== null || !isDirectory(line.row)))
+    )
+      closeList(id);
+  }
+}
+
+/** @param {string} path */
+function select(path) {
+  if (path === model.selected && model.card !== null) return;
+  model.select(path);
+  stream.send({ kind: 'look', path });
+  setUrl(false);
+  draw();
+}
+
+/** @param {string} path @param {boolean} [open] */
+function toggle(path, open = !model.open.has(listKind() + path)) {
+  if (page.view === 'tree' && page.filter !== '') return;
+  if (open) openList(listKind() + path);
+  else closeBelow(listKind() + path);
+  draw();
+}
+
+/** @param {string} list */
+function closeBelow(list) {
+  for (const id of model.closeBelow(list)) stream.send({ kind: 'close', list: id });
+}
+
+/** @param {string} list */
+function more(list) {
+  openList(list, (model.open.get(list)?.pages ?? 1) + 1);
+  draw();
+}
+
+/** Shows a path in the tree, wherever it is. @param {string} path */
+function go(path) {
+  enter('tree');
+  setFilter('');
+  lead(path);
+  setUrl(true);
+  draw();
+}
+
+/** Opens the way to a path, and what is there. @param {string} path */
+function lead(path) {
+  if (!isPath(path)) return model.selectNothing(path);
+  const isTree = page.view !== 'services';
+  for (const directory of [...above(path), path]) {
+    const list = listKind() + directory;
+    if (!model.open.has(list) && (isTree || isServiceFolder(directory))) openList(list);
+  }
+  ledTo = path === '/' || !isTree ? null : path;
+  model.select(path);
+  stream.send({ kind: 'look', path });
+}
+
+/** All services, or one. @param {string} path */
+const isServiceFolder = (path) => isOfServices(path) && path.split('/').length <= 3;
+
+/** Replaces both the filter and the text in its field. @param {string} text */
+function setFilter(text) {
+  clearTimeout(typing);
+  page.filterInput = text;
+  applyFilter(text);
+}
+
+/** @param {string} text */
+function applyFilter(text) {
+  const [before, after] = [globOf(page.filter), globOf(text)];
+  page.filter = text;
+  if (before === after) return;
+  if (before !== null) closeList(`g${before}`);
+  if (after !== null && text !== '') openList(`g${after}`);
+}
+
+/** @param {Event} event */
+function typed({ target }) {
+  page.filterInput = /** @type {HTMLInputElement} */ (target).value;
+  clearTimeout(typing);
+  typing = setTimeout(() => {
+    applyFilter(page.filterInput.trim());
+    setUrl(false);
+    draw();
+  }, typingMs);
+}
+
+/** @param {View} view */
+function enter(view) {
+  if (view === page.view) return;
+  if (page.view === 'services') closeBelow(`s${servicesFolder}`);
+  page.view = view;
+  stream.send({ kind: 'cluster', on: view === 'cluster' });
+}
+
+/** @param {View} view */
+function show(view) {
+  if (view === page.view) return;
+  enter(view);
+  const { selected } = model;
+  if (view === 'services') lead(isOfServices(selected) ? selected : servicesFolder);
+  else if (view === 'tree' && model.lineAt(selected) === undefined) lead(selected);
+  setUrl(true);
+  draw();
+}
+
+/** @param {boolean} isStep a step back leads away from it */
+function setUrl(isStep) {
+  const query = page.filter === '' ? '' : `?filter=${encodeURIComponent(page.filter)}`;
+  const urls = {
+    tree: `${urlOf(model.selected)}${query}`,
+    services: servicesUrlOf(model.selected),
+    cluster: clusterUrl,
+  };
+  const url = urls[page.view];
+  try {
+    if (isStep) history.pushState(null, '', url);
+    else history.replaceState(null, '', url);
+  } catch {
+    // Browsers bound how often; the next one will do.
+  }
+}
+
+function followUrl() {
+  const { view, path, filter } = placeOf(location);
+  enter(view);
+  if (view === 'tree') setFilter(filter);
+  if (view !== 'cluster') lead(path);
+  draw();
+}
+
+/** Draws soon, and not too often. */
+function draw() {
+  if (frame !== null) return;
+  const waitMs = Math.max(0, drawMs - (performance.now() - drawnAtMs));
+  frame = setTimeout(() => {
+    frame = null;
+    drawNow();
+  }, waitMs);
+}
+
+function drawNow() {
+  const nowMs = performance.now();
+  drawnAtMs = nowMs;
+  draws += 1;
+  const isFading = model.sweep(nowMs);
+  if (page.resumed !== null && nowMs - page.resumed.atMs > resumedMs) page.resumed = null;
+  render(html`<${App} nowMs=${nowMs} />`, app);
+  const { title } = document;
+  const wanted = titleOf();
+  if (title !== wanted) document.title = wanted;
+  clearTimeout(ticker);
+  ticker = setTimeout(draw, isFading ? fadeMs : ageMs);
+}
+
+function titleOf() {
+  const cluster = model.welcome?.clusterName;
+  if (cluster === undefined) return document.title;
+  return `${cluster} ${page.view === 'tree' ? model.selected : page.view} doozer viewer`;
+}
+
+/** @param {{ nowMs: number }} props */
+function App({ nowMs }) {
+  const { link, heardAtMs } = stream;
+  const { now, seen, wanted, replaced, refused } = model;
+  const banner = bannerOf({
+    link,
+    now,
+    seen,
+    wanted,
+    nowMs,
+    heardAtMs,
+    resumed: page.resumed,
+    replaced,
+    refused,
+  });
+  const isStale = link.state === 'lost' || banner?.tone === 'bad';
+  return html`
+    <header>
+      <h1><span class="brand">doozer</span> <b>${model.welcome?.clusterName ?? ''}</b></h1>
+      <nav aria-label="Views">
+        ${tab('tree', 'Tree', urlOf(model.selected))}${tab('services', 'Services', servicesUrlOf(model.selected))}${tab('cluster', 'Cluster', clusterUrl)}
+      </nav>
+      <${Standing} nowMs=${nowMs} />
+    </header>
+    <${BannerLine} banner=${banner} tryNow=${() => stream.tryNow()} />
+    <div class=${`content${isStale ? ' stale' : ''}`}>
+      ${page.view === 'cluster' ? html`<${ClusterView} model=${model} nowMs=${nowMs} />` : html`<${SplitView} nowMs=${nowMs} />`}
+    </div>
+  `;
+}
+
+/** @param {View} view @param {string} text @param {string} url */
+function tab(view, text, url) {
+  const alarms = view === 'cluster' ? (model.cluster?.alarms.length ?? 0) : 0;
+  return html`
+    <a href=${url} aria-current=${page.view === view ? 'page' : undefined} onClick=${(
+      /** @type {MouseEvent} */ event,
+    ) => {
+      if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+      event.preventDefault();
+      show(view);
+    }}>${text}${alarms > 0 ? html` <span class="badge">${alarms}<span class="sr"> alarms</span></span>` : ''}</a>`;
+}
+
+/** Which node this is, and how old what it shows is. @param {{ nowMs: number }} props */
+function Standing({ nowMs }) {
+  const { welcome, now, nowAtMs } = model;
+  if (welcome === null || now === null) return html`<p class="standing">connecting</p>`;
+  const age = now.ageMs === null ? 'age unknown' : `${span(now.ageMs + nowMs - nowAtMs)} old`;
+  return html`
+    <p class="standing">
+      <span class="mono" title=${`id ${welcome.node}`}>${welcome.address}</span>
+      <span class=${`part ${now.role}`}>${now.role === 'preCandidate' ? 'candidate' : now.role}</span>
+      <span>revision <b class="mono" id="revision">${grouped(Math.max(model.seen, now.revision))}</b></span>
+      <span class="age">${age}</span>
+    </p>
+  `;
+}
+
+/** A list, and what is selected in it. @param {{ nowMs: number }} props */
+function SplitView({ nowMs }) {
+  const isTree = page.view === 'tree';
+  const props = { model, nowMs, draws, selected: model.selected, select, toggle, more };
+  return html`
+    <main class="split">
+      ${isTree ? html`<${TreeView} ...${props} />` : html`<${Services} ...${props} />`}
+      <${Selected} model=${model} nowMs=${nowMs} kind=${listKind()} form=${page.form} setForm=${setForm} go=${go} />
+    </main>
+  `;
+}
+
+/** @param {Omit<TreeProps, 'shown' | 'kind' | 'label' | 'cells'>} props */
+function TreeView(props) {
+  const glob = page.filter === '' ? null : globOf(page.filter);
+  const isBad = page.filter !== '' && glob === null;
+  const shown = glob === null ? model.shownTree() : model.shownMatches(glob);
+  return html`
+      <section class="left" aria-label="Tree">
+        <form class="filter" role="search" onSubmit=${(/** @type {Event} */ event) => event.preventDefault()}>
+          <label for="filter">Filter</label>
+          <input id="filter" type="search" value=${page.filterInput} placeholder="part of a path, or a glob: /svc/**" spellcheck="false"
+            autocomplete="off" autocapitalize="off" aria-invalid=${isBad} aria-describedby="filter-note" onInput=${typed} />
+          <span id="filter-note" class="dim" role="status">${noteOf(isBad, glob, shown.length)}</span>
+        </form>
+        <div class="head dim" aria-hidden="true"><span>name</span><span class="size">size</span><span class="rev">revision</span></div>
+        <${Tree} ...${props} shown=${shown} kind=${glob === null ? 'd' : null}
+          label=${glob === null ? 'Files' : `Files that match ${glob}`} cells=${fileCells} />
+      </section>
+  `;
+}
+
+/** @param {boolean} isBad @param {string | null} glob @param {number} count */
+function noteOf(isBad, glob, count) {
+  if (isBad) return 'no glob: names hold letters, digits and . - _ : @ + = ~ , and * or ? for any';
+  if (glob === null) return '';
+  const list = model.open.get(`g${glob}`);
+  if (list?.loaded !== true) return 'looking';
+  return list.more === 0 ? `${grouped(count)} found` : '';
+}
+
+/** @param {Form} form */
+function setForm(form) {
+  page.form = form;
+  draw();
+}
+
+addEventListener('popstate', followUrl);
+addEventListener('keydown', (event) => {
+  const isTyping = event.target instanceof HTMLInputElement;
+  if (event.key === '/' && !isTyping && !event.ctrlKey && !event.metaKey) {
+    document.getElementById('filter')?.focus();
+    event.preventDefault();
+  }
+  if (event.key === 'Escape' && isTyping && nameOf(event.target.id) === 'filter') {
+    setFilter('');
+    setUrl(false);
+    draw();
+  }
+});
+
+openList('d/');
+followUrl();
+setUrl(false);
+drawNow();
+void stream.connect();

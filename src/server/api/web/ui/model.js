@@ -1,0 +1,354 @@
+/** @import { Changes, ClusterFacts, FileCard, FilePast, Listing, More, Now, Row, Sample, TimelineEntry, WebMessage, Welcome } from '../messages.ts' */
+import { below, nameOf, parentOf, servicesFolder } from './paths.js';
+
+/**
+ * One line of a list as it is shown.
+ * @typedef {{ row: Row, litUntilMs: number, goneAtMs: number | null }} Line
+ */
+
+/**
+ * A directory or filter that is open.
+ * @typedef {{ id: string, pages: number, lines: Map<string, Line>, names: string[] | null, more: More, revision: number, loaded: boolean }} Open
+ */
+
+/** What a list of a directory shows of it: its names, or its services. @typedef {'d' | 's'} ListKind */
+
+/**
+ * A line of the tree, of whatever depth.
+ * @typedef {{ kind: 'line', path: string, name: string, level: number, line: Line, place: number, of: number }
+ *   | { kind: 'more', path: string, level: number, more: More, list: string }
+ *   | { kind: 'waiting', path: string, level: number }} Shown
+ */
+
+/** How long a change is lit, before it fades, and a deleted file is shown. */
+export const litMs = 700;
+export const goneMs = 2600;
+/** A member that was removed is shown for so long. */
+const ghostMs = 30_000;
+/** What a node refuses is told for so long. */
+const refusedMs = 8000;
+
+/** @param {Row} row */
+export const isDirectory = (row) => 'entries' in row;
+
+/** @param {Row} row */
+export const revisionOf = (row) => ('entries' in row ? row.touched : row.revision);
+
+/** @param {Row} a @param {Row} b */
+const isChanged = (a, b) =>
+  isDirectory(a) !== isDirectory(b) ||
+  revisionOf(b) > revisionOf(a) ||
+  ('entries' in a && 'entries' in b && a.entries !== b.entries);
+
+/** Walk order: a slash is less than anything else. @param {string} a @param {string} b */
+export function comparePaths(a, b) {
+  const [x, y] = [a.replaceAll('/', '\u0001'), b.replaceAll('/', '\u0001')];
+  return x < y ? -1 : x > y ? 1 : 0;
+}
+
+/** What the page knows, and what it shows of it. Changed by messages and by its reader, in one place. */
+export class Model {
+  /** @type {Map<string, Open>} */
+  open = new Map();
+  /** @type {Welcome | null} */
+  welcome = null;
+  /** @type {Now | null} */
+  now = null;
+  nowAtMs = 0;
+  /** What the node's clock shows beyond `performance.now()`; `null`: not known. @type {number | null} */
+  clockAheadMs = null;
+  /** The newest revision that was ever shown: nothing older is taken. */
+  seen = 0;
+  /** What was seen when the stream came back: until the node has it, it tells nothing. */
+  wanted = 0;
+  selected = '/';
+  /** @type {FileCard | null} */
+  card = null;
+  cardLitUntilMs = 0;
+  /** @type {FilePast | null} */
+  past = null;
+  /** @type {ClusterFacts | null} */
+  cluster = null;
+  /** Members that were here a moment ago. @type {Map<string, { member: ClusterFacts['members'][number], atMs: number }>} */
+  ghosts = new Map();
+  /** @type {readonly TimelineEntry[]} */
+  timeline = [];
+  timelineAtMs = 0;
+  sinceMs = 0;
+  /** @type {Sample[]} */
+  samples = [];
+  /** @type {string | null} */
+  refused = null;
+  refusedAtMs = 0;
+  /** Another cluster answers under this address. */
+  replaced = false;
+
+  /** @param {WebMessage} message @param {number} nowMs */
+  take(message, nowMs) {
+    switch (message.kind) {
+      case 'welcome':
+        this.clockAheadMs = message.clockMs === null ? null : message.clockMs - nowMs;
+        return this.#greeted(message);
+      case 'now':
+        this.now = message;
+        if (message.revision >= this.wanted) this.wanted = 0;
+        this.nowAtMs = nowMs;
+        return;
+      case 'listing':
+        return this.#listing(message, nowMs);
+      case 'changes':
+        return this.#changes(message, nowMs);
+      case 'file':
+        return this.#file(message, nowMs);
+      case 'past':
+        if (message.path === this.selected) this.past = message;
+        return;
+      case 'cluster':
+        return this.#clusterIs(message, nowMs);
+      case 'timeline':
+        this.timeline = message.entries;
+        this.timelineAtMs = nowMs;
+        this.sinceMs = message.sinceMs;
+        return;
+      case 'samples':
+        this.samples = message.all ? [...message.samples] : [...this.samples, ...message.samples];
+        this.samples.splice(0, this.samples.length - 120);
+        return;
+      case 'refused':
+        this.refused = message.why;
+        this.refusedAtMs = nowMs;
+        if (message.list !== null) this.open.delete(message.list);
+    }
+  }
+
+  /** @param {string} list @param {number} [pages] */
+  openList(list, pages = 1) {
+    const known = this.open.get(list);
+    if (known !== undefined) known.pages = pages;
+    else
+      this.open.set(list, {
+        id: list,
+        pages,
+        lines: new Map(),
+        names: [],
+        more: 0,
+        revision: 0,
+        loaded: false,
+      });
+  }
+
+  /** @param {string} list */
+  closeList(list) {
+    this.open.delete(list);
+  }
+
+  /** A directory's list and all that is open below it. @param {string} list @returns {string[]} the lists that went */
+  closeBelow(list) {
+    const closed = [...this.open.keys()].filter(
+      (id) => id === list || id.startsWith(`${list.replace(/\/$/, '')}/`),
+    );
+    for (const id of closed) this.open.delete(id);
+    return closed;
+  }
+
+  /** @param {string} path */
+  select(path) {
+    if (path === this.selected) return;
+    this.selected = path;
+    this.card = null;
+    this.past = null;
+  }
+
+  /** What cannot be a path has nothing at it. @param {string} path */
+  selectNothing(path) {
+    this.select(path);
+    this.card = { kind: 'file', path, revision: 0, file: null };
+  }
+
+  /** The line at a path, if it is shown. @param {string} path @param {ListKind} [kind] @returns {Line | undefined} */
+  lineAt(path, kind = 'd') {
+    const parent = parentOf(path);
+    return parent === null ? undefined : this.open.get(kind + parent)?.lines.get(nameOf(path));
+  }
+
+  /** What the tree shows, from the top. @returns {Shown[]} */
+  shownTree() {
+    /** @type {Shown[]} */
+    const shown = [];
+    this.#append(shown, 'd', '/', 1);
+    return shown;
+  }
+
+  /** The services, and the instances of those that are open. @returns {Shown[]} */
+  shownServices() {
+    /** @type {Shown[]} */
+    const shown = [];
+    this.#append(shown, 's', servicesFolder, 1);
+    return shown;
+  }
+
+  /** What a filter shows. @param {string} glob @returns {Shown[]} */
+  shownMatches(glob) {
+    const list = this.open.get(`g${glob}`);
+    if (list === undefined) return [];
+    /** @type {Shown[]} */
+    const shown = [];
+    const names = namesOf(list, comparePaths);
+    names.forEach((name, place) => {
+      const line = list.lines.get(name);
+      if (line === undefined) return;
+      shown.push({
+        kind: 'line',
+        path: name,
+        name,
+        level: 1,
+        line,
+        place: place + 1,
+        of: names.length,
+      });
+    });
+    if (!list.loaded) shown.push({ kind: 'waiting', path: glob, level: 1 });
+    else if (list.more !== 0)
+      shown.push({ kind: 'more', path: glob, level: 1, more: list.more, list: list.id });
+    return shown;
+  }
+
+  /** Puts out what was lit and takes away what is gone. True: more will have to be. @param {number} nowMs */
+  sweep(nowMs) {
+    let busy = nowMs < this.cardLitUntilMs;
+    if (nowMs - this.refusedAtMs > refusedMs) this.refused = null;
+    for (const list of this.open.values()) {
+      for (const [name, line] of list.lines) {
+        if (line.goneAtMs !== null && nowMs - line.goneAtMs >= goneMs) {
+          list.lines.delete(name);
+          list.names = null;
+        } else if (line.goneAtMs !== null || line.litUntilMs > nowMs) busy = true;
+      }
+    }
+    for (const [id, { atMs }] of this.ghosts) if (nowMs - atMs > ghostMs) this.ghosts.delete(id);
+    return busy || this.ghosts.size > 0;
+  }
+
+  /** @param {Welcome} welcome */
+  #greeted(welcome) {
+    const before = this.welcome;
+    this.welcome = welcome;
+    this.refused = null;
+    this.replaced = before !== null && before.cluster !== '' && before.cluster !== welcome.cluster;
+    this.wanted = !this.replaced && welcome.revision < this.seen ? this.seen : 0;
+    if (!this.replaced) return;
+    this.seen = 0;
+    for (const list of this.open.values())
+      Object.assign(list, { lines: new Map(), names: [], loaded: false });
+    this.card = null;
+    this.past = null;
+    this.cluster = null;
+    this.ghosts.clear();
+  }
+
+  /** @param {Listing} message @param {number} nowMs */
+  #listing({ list: id, revision, rows, more }, nowMs) {
+    this.seen = Math.max(this.seen, revision);
+    const list = this.open.get(id);
+    if (list === undefined) return;
+    const wasLoaded = list.loaded;
+    const unseen = new Set(list.lines.keys());
+    for (const row of rows) {
+      unseen.delete(row.name);
+      this.#put(list, row, wasLoaded ? nowMs : null);
+    }
+    const last = rows.at(-1)?.name;
+    for (const name of unseen) {
+      const isFurther = more !== 0 && last !== undefined && comparePaths(name, last) > 0;
+      if (isFurther) list.lines.delete(name);
+      else this.#end(list, name, nowMs);
+    }
+    list.names = null;
+    list.more = more;
+    list.revision = revision;
+    list.loaded = true;
+  }
+
+  /** @param {Changes} message @param {number} nowMs */
+  #changes({ list: id, revision, set, gone, left, more }, nowMs) {
+    this.seen = Math.max(this.seen, revision);
+    const list = this.open.get(id);
+    if (list === undefined) return;
+    for (const row of set) this.#put(list, row, nowMs);
+    for (const name of gone) this.#end(list, name, nowMs);
+    for (const name of left) list.lines.delete(name);
+    if (left.length > 0) list.names = null;
+    list.more = more;
+    list.revision = revision;
+  }
+
+  /** @param {Open} list @param {Row} row @param {number | null} nowMs lit from now; `null`: it is not news */
+  #put(list, row, nowMs) {
+    const before = list.lines.get(row.name);
+    // What only came up because others went, or was found by a look, did not change.
+    const isNew = before === undefined && revisionOf(row) > list.revision;
+    const isNews = isNew || (before !== undefined && isChanged(before.row, row));
+    const litUntilMs = isNews && nowMs !== null ? nowMs + litMs : (before?.litUntilMs ?? 0);
+    list.lines.set(row.name, { row, litUntilMs, goneAtMs: null });
+    if (before === undefined) list.names = null;
+  }
+
+  /** @param {Open} list @param {string} name @param {number} nowMs */
+  #end(list, name, nowMs) {
+    const line = list.lines.get(name);
+    if (line !== undefined && line.goneAtMs === null)
+      list.lines.set(name, { ...line, goneAtMs: nowMs });
+  }
+
+  /** @param {FileCard} card @param {number} nowMs */
+  #file(card, nowMs) {
+    this.seen = Math.max(this.seen, card.revision);
+    if (card.path !== this.selected) return;
+    const before = this.card;
+    this.card = card;
+    if (before === null || before.path !== card.path) return;
+    if (before.file?.changed === card.file?.changed) return;
+    this.cardLitUntilMs = nowMs + litMs;
+    if (this.past === null) return;
+    const event =
+      card.file === null
+        ? { kind: 'delete', revision: card.revision, bytes: 0 }
+        : { kind: 'set', revision: card.file.changed, bytes: card.file.bytes };
+    if (this.past.events[0]?.revision === event.revision) return;
+    this.past = { ...this.past, events: [event, ...this.past.events].slice(0, 20) };
+  }
+
+  /** @param {ClusterFacts} facts @param {number} nowMs */
+  #clusterIs(facts, nowMs) {
+    const here = new Set(facts.members.map(({ id }) => id));
+    for (const member of this.cluster?.members ?? []) {
+      if (!here.has(member.id)) this.ghosts.set(member.id, { member, atMs: nowMs });
+    }
+    for (const id of here) this.ghosts.delete(id);
+    this.cluster = facts;
+  }
+
+  /** @param {Shown[]} shown @param {ListKind} kind @param {string} directory @param {number} level */
+  #append(shown, kind, directory, level) {
+    const list = this.open.get(kind + directory);
+    if (list === undefined) return;
+    const names = namesOf(list);
+    names.forEach((name, place) => {
+      const line = list.lines.get(name);
+      if (line === undefined) return;
+      const path = below(directory, name);
+      shown.push({ kind: 'line', path, name, level, line, place: place + 1, of: names.length });
+      if (isDirectory(line.row) && line.goneAtMs === null)
+        this.#append(shown, kind, path, level + 1);
+    });
+    if (!list.loaded) shown.push({ kind: 'waiting', path: directory, level });
+    else if (list.more !== 0)
+      shown.push({ kind: 'more', path: directory, level, more: list.more, list: list.id });
+  }
+}
+
+/** The names of a list in their order. @param {Open} list @param {(a: string, b: string) => number} [compare] */
+function namesOf(list, compare) {
+  list.names ??= [...list.lines.keys()].sort(compare);
+  return list.names;
+}

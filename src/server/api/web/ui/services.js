@@ -1,0 +1,73 @@
+/** @import { InstanceHealth, Row, ServiceHealth } from '../messages.ts' */
+/** @import { Model } from './model.js' */
+/** @import { Item, TreeProps } from './tree.js' */
+import { grouped, span } from './format.js';
+import { html } from './html.js';
+import { servicesFolder } from './paths.js';
+import { Tree } from './tree.js';
+
+/** The services and their instances. @param {Omit<TreeProps, 'shown' | 'kind' | 'label' | 'cells'>} props */
+export function Services(props) {
+  const { model } = props;
+  const shown = model.shownServices();
+  const cells = (/** @type {Item} */ each, /** @type {number} */ nowMs) =>
+    healthCells(model, each, nowMs);
+  return html`
+    <section class="left" aria-label="Services">
+      <p class="filter dim" role="status">${noteOf(model)}</p>
+      <div class="head dim" aria-hidden="true"><span>name</span><span class="size">health</span><span class="rev">for</span></div>
+      <${Tree} ...${props} shown=${shown} kind="s" label="Services" cells=${cells} />
+    </section>
+  `;
+}
+
+/** @param {Model} model */
+function noteOf({ open }) {
+  const list = open.get(`s${servicesFolder}`);
+  if (list?.loaded !== true || typeof list.more !== 'number') return 'reading';
+  const count = list.lines.size + list.more;
+  if (count === 0)
+    return html`No service is registered. Try <code>doozer register web 127.0.0.1:8080</code>.`;
+  return `${grouped(count)} ${count === 1 ? 'service' : 'services'}`;
+}
+
+/** What is told of the selected service or instance above its file. @param {Model} model @param {string} path */
+export function aboutHealth(model, path) {
+  const line = model.lineAt(path, 's');
+  const list = model.open.get(`s${path}`);
+  if (line === undefined) {
+    const isNobody = path !== servicesFolder && list?.loaded === true && list.lines.size === 0;
+    return isNobody ? html`<p>Nobody is registered under this name.</p>` : null;
+  }
+  const { hint, state } = healthOf(line.row);
+  return html`<p><span class=${`state ${state}`}>${state}</span> ${hint}</p>`;
+}
+
+/** How healthy it is, why, and for how long. @param {Model} model @param {Item} each @param {number} nowMs */
+function healthCells({ clockAheadMs }, { line: { row, goneAtMs } }, nowMs) {
+  const { hint, state, sinceMs } = healthOf(row);
+  const isKnown = sinceMs !== null && clockAheadMs !== null && goneAtMs === null;
+  return html`
+    <span class="hint">${hint}</span>
+    <span class="size"><span class=${`state ${state}`}>${goneAtMs === null ? state : 'gone'}</span></span>
+    <span class="rev"><span>${isKnown ? span(nowMs + clockAheadMs - sinceMs) : ''}</span></span>
+  `;
+}
+
+/** @param {Row} row */
+const healthOf = (row) => ('entries' in row ? ofService(row.service) : ofInstance(row.instance));
+
+/** @param {ServiceHealth | undefined} service */
+function ofService(service) {
+  const states = Object.entries(service?.states ?? {});
+  const hint = states.map(([state, count]) => `${grouped(count)} ${state}`).join(', ');
+  return { hint, state: service?.state ?? 'nobody', sinceMs: null };
+}
+
+/** @param {InstanceHealth | undefined} instance */
+function ofInstance(instance) {
+  if (instance === undefined) return { hint: '', state: '', sinceMs: null };
+  const { about, sinceMs, state, weight, why } = instance;
+  const hint = [about, weight === 100 ? '' : `weight ${weight}`, why].filter((word) => word !== '');
+  return { hint: hint.join(', '), state, sinceMs };
+}

@@ -1,0 +1,117 @@
+/** @import { WebMessage } from '../messages.ts' */
+
+/**
+ * How it is between this page and its node.
+ * @typedef {{ state: 'connecting' | 'open' } | { state: 'lost', sinceMs: number, tries: number, nextTryMs: number | null }} Link
+ */
+
+const ticketMsMax = 4000;
+/** Nothing heard for so long: the node tells how it is four times a second. */
+const silentMsMax = 2500;
+const pauseMsMin = 300;
+const pauseMsMax = 8000;
+const pauseGrowth = 1.6;
+
+/** The stream from the node. Comes back by itself, after pauses that grow. */
+export class Stream {
+  /** @type {Link} */
+  link = { state: 'connecting' };
+  heardAtMs = 0;
+  /** @type {WebSocket | null} */
+  #socket = null;
+  #tries = 0;
+  #pauseMs = pauseMsMin;
+  #timer = 0;
+  #busy = false;
+  /** @type {{ opened: () => void, message: (message: WebMessage) => void, changed: () => void }} */
+  #to;
+
+  /** @param {{ opened: () => void, message: (message: WebMessage) => void, changed: () => void }} to */
+  constructor(to) {
+    this.#to = to;
+    setInterval(() => {
+      const isSilent = performance.now() - this.heardAtMs > silentMsMax;
+      if (this.link.state === 'open' && isSilent) this.#lose();
+    }, 500);
+    addEventListener('online', () => this.tryNow());
+    document.addEventListener('visibilitychange', () => {
+      if (!document.hidden) this.tryNow();
+    });
+  }
+
+  /** Asks the node; what cannot be sent is asked again when the stream is back. @param {unknown} request */
+  send(request) {
+    if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(request));
+  }
+
+  tryNow() {
+    if (this.link.state === 'open' || this.#busy) return;
+    clearTimeout(this.#timer);
+    void this.connect();
+  }
+
+  async connect() {
+    this.#busy = true;
+    this.#tries += 1;
+    if (this.link.state === 'lost')
+      this.link = { ...this.link, tries: this.#tries, nextTryMs: null };
+    this.#to.changed();
+    try {
+      const response = await fetch('/$ticket', {
+        cache: 'no-store',
+        signal: AbortSignal.timeout(ticketMsMax),
+      });
+      if (!response.ok) throw new Error(`status ${response.status}`);
+      const { ticket } = await response.json();
+      this.#open(ticket);
+    } catch {
+      this.#busy = false;
+      this.#lose();
+    }
+  }
+
+  /** @param {string} ticket */
+  #open(ticket) {
+    const scheme = location.protocol === 'https:' ? 'wss' : 'ws';
+    const socket = new WebSocket(`${scheme}://${location.host}/$live?ticket=${ticket}`);
+    this.#socket = socket;
+    const patience = setTimeout(() => socket.close(), ticketMsMax);
+    socket.onopen = () => {
+      clearTimeout(patience);
+      this.#busy = false;
+      this.#tries = 0;
+      this.#pauseMs = pauseMsMin;
+      this.heardAtMs = performance.now();
+      this.link = { state: 'open' };
+      this.#to.opened();
+    };
+    socket.onmessage = ({ data }) => {
+      if (socket !== this.#socket) return;
+      this.heardAtMs = performance.now();
+      for (const message of JSON.parse(data)) this.#to.message(message);
+    };
+    socket.onclose = () => {
+      clearTimeout(patience);
+      this.#busy = false;
+      if (socket === this.#socket) this.#lose();
+    };
+  }
+
+  #lose() {
+    const socket = this.#socket;
+    this.#socket = null;
+    socket?.close();
+    const sinceMs = this.link.state === 'lost' ? this.link.sinceMs : performance.now();
+    const pauseMs = this.#pauseMs * (0.8 + Math.random() * 0.4);
+    this.#pauseMs = Math.min(pauseMsMax, this.#pauseMs * pauseGrowth);
+    this.link = {
+      state: 'lost',
+      sinceMs,
+      tries: this.#tries,
+      nextTryMs: performance.now() + pauseMs,
+    };
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => void this.connect(), pauseMs);
+    this.#to.changed();
+  }
+}

@@ -1,0 +1,20 @@
+import type { Glob, Path } from '../../core/paths/index.ts';
+import { type TreeState, walk } from '../../core/tree/index.ts';
+
+/** A file as it was. */
+export type StoredFile = {
+  readonly path: Path;
+  readonly body: Uint8Array;
+  readonly revision: number;
+  readonly created: number;
+  /** 0: none. */
+  readonly lease: number;
+};
+
+/** What `glob` matches in a state that was restored, in walk order. */
+export function* filesIn(state: TreeState, glob: Glob): Generator<StoredFile, void> {
+  for (const { path, file } of walk(state, glob)) {
+    const { body, changed, created, lease } = file;
+    yield { path, body, revision: changed, created, lease };
+  }
+}

@@ -1,0 +1,39 @@
+// Detects that the stored log and the node's log have different entries at one index.
+import { ClusterError } from '../../base/index.ts';
+import type { Position } from '../../core/raft/index.ts';
+import type { Vault } from './catalogue.ts';
+import { isSame, placeOf } from './entries.ts';
+import { restoreCommand } from './epochs.ts';
+import type { NodeAnswer, NodeView } from './node-view.ts';
+import { type StoredEnd, storedEnd } from './stored-end.ts';
+
+/** Compares the last entry that both the store and the node have. @throws ERR_BACKUP_CORRUPT if it differs. */
+export async function checkNoFork(
+  vault: Vault,
+  node: NodeView,
+  about: NodeAnswer,
+  end: StoredEnd,
+  signal: AbortSignal,
+): Promise<void> {
+  const { index } = about.committed;
+  const common = index < end.place.index ? await storedEnd(vault, about.lineage, 0, index) : end;
+  const { place, before } = common;
+  if (place === before) return;
+  const answer = await node.after(before, 0, signal);
+  const [first] = answer?.entries ?? [];
+  const isOther = first !== undefined && !isSame(placeOf(first), place);
+  if (answer?.outcome === 'diverged' || isOther) throw forkError(vault, place, about);
+}
+
+export function forkError(
+  vault: Vault,
+  stored: Position,
+  { clusterName, committed }: NodeAnswer,
+): ClusterError {
+  // With the store the command refuses a folder that ends before it, as one that was put back may.
+  const command = restoreCommand(vault, clusterName);
+  return new ClusterError(
+    'ERR_BACKUP_CORRUPT',
+    `the backup and the cluster went different ways: the store has index ${stored.index} of term ${stored.term}, and here, where index ${committed.index} is committed, another entry stands there, since folders were put back from old copies; stop all nodes, and go on with the cluster's history: \`doozerd new-epoch DIR\`, or with that of the store: \`${command}\``,
+  );
+}

@@ -1,0 +1,45 @@
+import { assert, limits } from '../../base/index.ts';
+import { type ClockPair, decodeEntry, encodeIncrement } from '../../protocol/index.ts';
+import type { Vault } from './catalogue.ts';
+import { wallMsAt } from './clocks.ts';
+import { bytesOf, hashOf, isCheckpoint, placeOf } from './entries.ts';
+import { logName } from './names.ts';
+import type { NodeAnswer } from './node-view.ts';
+import { seal } from './seal.ts';
+import type { StoredEnd } from './stored-end.ts';
+
+/** A long lease makes an idle cluster write a checkpoint every few seconds. Those alone are not worth an upload each. */
+export function hasOnlyCheckpoints({ committed, entries }: NodeAnswer): boolean {
+  const last = entries.at(-1);
+  const isComplete = last !== undefined && decodeEntry(last).index === committed.index;
+  return isComplete && entries.every(isCheckpoint);
+}
+
+/** Uploads the entries that follow `end`, of which there is at least one. Returns the new end of the stored log. */
+export async function storeIncrement(
+  { store, key, wallMs }: Vault & { readonly wallMs: () => number },
+  end: StoredEnd,
+  { lineage, entries, digests }: Pick<NodeAnswer, 'lineage' | 'entries' | 'digests'>,
+  clocks: readonly ClockPair[],
+): Promise<StoredEnd> {
+  const last = entries.at(-1) as Uint8Array;
+  const place = placeOf(last);
+  const { index, term, hash: beforeHash } = end.place;
+  assert(
+    place.index === index + entries.length,
+    'B2: an increment continues the stored log without a gap or an overlap',
+  );
+  const body = encodeIncrement({ before: { index, term }, beforeHash, clocks, digests, entries });
+  const committedMs = wallMsAt(clocks, decodeEntry(last).time) ?? wallMs();
+  const range = {
+    first: index + 1,
+    last: place.index,
+    wallMs: Math.max(end.wallMs, Math.round(committedMs)),
+    isFinal: bytesOf(entries) >= limits.backupIncrementBytesMax / 2,
+  };
+  const name = logName(lineage, range, hashOf(body));
+  await store.create(name, seal(name, body, key));
+  const previous = entries.at(-2);
+  const before = previous === undefined ? end.place : placeOf(previous);
+  return { place, before, wallMs: range.wallMs, name };
+}

@@ -1,0 +1,161 @@
+// Thousands of small increments made into a few large ones: listings are short then, and restores quick.
+import { type Lineage, limits } from '../../base/index.ts';
+import {
+  type ClockPair,
+  decodeEntry,
+  decodeIncrement,
+  encodeIncrement,
+  type Increment,
+} from '../../protocol/index.ts';
+import { type LogObject, readObject, type Vault } from './catalogue.ts';
+import { wallMsAt } from './clocks.ts';
+import { bytesOf, hashOf, isSame, type Place, placeIn, placeOf } from './entries.ts';
+import { logName } from './names.ts';
+import { isCorrupt, seal } from './seal.ts';
+
+/** Those that `finals` hold together. Both are in the order of their first entries. */
+export function heldBy(finals: readonly LogObject[], logs: readonly LogObject[]): LogObject[] {
+  const spans: { first: number; last: number }[] = [];
+  for (const { first, last } of finals) {
+    const span = spans.at(-1);
+    if (span !== undefined && first <= span.last + 1) span.last = Math.max(span.last, last);
+    else spans.push({ first, last });
+  }
+  let at = 0;
+  return logs.filter(({ first, last }) => {
+    while ((spans[at]?.last ?? first) < first) at++;
+    const span = spans[at];
+    return span !== undefined && span.first <= first && last <= span.last;
+  });
+}
+
+/** What is still to be merged. */
+export function unmerged(logs: readonly LogObject[]): LogObject[] {
+  const held = new Set(
+    heldBy(
+      logs.filter(({ isFinal }) => isFinal),
+      logs,
+    ),
+  );
+  return logs.filter((log) => !held.has(log));
+}
+
+/**
+ * Merges what follows each other. One that is damaged, or continues another history, stays as it is: a restore says so.
+ */
+export async function merge(
+  vault: Vault,
+  lineage: Lineage,
+  logs: readonly LogObject[],
+): Promise<void> {
+  let merged = null as Merged | null;
+  const put = async () => {
+    // One alone may find others in an hour.
+    if (merged === null || merged.parts < 2) return;
+    const { range, increment } = merged;
+    const body = encodeIncrement(increment);
+    const name = logName(lineage, range, hashOf(body));
+    await vault.store.create(name, seal(name, body, vault.key));
+  };
+  for (const log of chainOf(logs)) {
+    const increment = await readSound(vault, log);
+    if (increment === null || merged?.takes(increment) === false) {
+      await put();
+      merged = null;
+    }
+    if (increment === null) continue;
+    merged ??= new Merged(log, increment);
+    merged.add(log, increment);
+  }
+  await put();
+}
+
+/** Of those that hold an entry the one that reaches furthest. */
+function* chainOf(logs: readonly LogObject[]): Generator<LogObject, void> {
+  let next = 0;
+  let best: LogObject | null = null;
+  for (const log of logs) {
+    if (best !== null && log.first > next) {
+      yield best;
+      next = best.last + 1;
+      best = null;
+    }
+    // Behind a gap, and at the beginning.
+    if (best === null && log.first > next) next = log.first;
+    if (log.last >= next && log.last > (best?.last ?? 0)) best = log;
+  }
+  if (best !== null) yield best;
+}
+
+/** `null`: it is damaged. */
+export async function readSound(vault: Vault, { name }: LogObject): Promise<Increment | null> {
+  try {
+    return await readObject(vault, name, decodeIncrement);
+  } catch (error) {
+    if (isCorrupt(error)) return null;
+    throw error;
+  }
+}
+
+/** Increments that follow each other, as one. */
+class Merged {
+  parts = 0;
+  readonly #first: LogObject;
+  readonly #before: Place;
+  readonly #clocks: ClockPair[] = [];
+  readonly #digests = new Map<number, Increment['digests'][number]>();
+  readonly #entries: Uint8Array[] = [];
+  #place: Place;
+  #bytes = 0;
+  #wallMs = 0;
+
+  constructor(first: LogObject, { before, beforeHash }: Increment) {
+    this.#first = first;
+    this.#before = { ...before, hash: beforeHash };
+    this.#place = this.#before;
+  }
+
+  /** Whether it goes on from here, and there is room for it. */
+  takes(increment: Increment): boolean {
+    const there = placeIn(increment, this.#place.index);
+    const bytes = this.#bytes + bytesOf(increment.entries);
+    return there !== null && isSame(there, this.#place) && bytes <= limits.backupIncrementBytesMax;
+  }
+
+  add({ wallMs }: LogObject, { before, clocks, digests, entries }: Increment): void {
+    for (const entry of entries.slice(this.#place.index - before.index)) {
+      this.#note(decodeEntry(entry).time, clocks);
+      this.#entries.push(entry);
+      this.#bytes += entry.length;
+    }
+    for (const digest of digests) this.#digests.set(digest.index, digest);
+    this.#place = placeOf(this.#entries.at(-1) as Uint8Array);
+    this.#wallMs = Math.max(this.#wallMs, wallMs);
+    this.parts++;
+  }
+
+  /** A pair is needed only where those before it tell another time: each entry keeps the one it had. */
+  #note(time: number, clocks: readonly ClockPair[]): void {
+    const wallMs = wallMsAt(clocks, time);
+    const last = this.#clocks.at(-1);
+    if (wallMs === null || last?.clusterMs === time) return;
+    if (last !== undefined && wallMsAt([last], time) === wallMs) return;
+    this.#clocks.push({ clusterMs: time, wallMs });
+  }
+
+  get range() {
+    const { first } = this.#first;
+    return { first, last: this.#place.index, wallMs: this.#wallMs, isFinal: true };
+  }
+
+  get increment(): Increment {
+    const { hash: beforeHash, index, term } = this.#before;
+    return {
+      before: { index, term },
+      beforeHash,
+      clocks: this.#clocks,
+      digests: [...this.#digests.values()],
+      entries: this.#entries,
+    };
+  }
+}

@@ -1,0 +1,106 @@
+/*
+ * The form of every object that holds data. It is whole, it is the one of its name, and without the key it tells nothing:
+ *
+ *    0  "dzr-copy", u8 version, u8 1 if encrypted, 6 zeros
+ *   16  not encrypted: SHA-256 of the head, the name and what follows
+ *       encrypted: 16 bytes of salt, 16 bytes of tag (AES-256-GCM; head and name are authenticated, too)
+ *   48  the body, compressed
+ *
+ * Equal bodies under one name are equal objects: two who store the same do no harm.
+ */
+import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync } from 'node:crypto';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { ClusterError, joined, limits, sameBytes, utf8 } from '../../base/index.ts';
+import type { BackupKey } from './key.ts';
+
+const magic = utf8('dzr-copy');
+const version = 1;
+export const headBytes = 16;
+const bodyAt = 48;
+
+/** The object `name` with `body` in it. */
+export function seal(name: string, body: Uint8Array, key: BackupKey | null): Uint8Array {
+  // The first level: a copier has a second for what took one to write.
+  const packed = gzipSync(body, { level: 1 });
+  const head = new Uint8Array(headBytes);
+  head.set(magic);
+  head[8] = version;
+  if (key === null) return joined([head, sumOf(head, name, packed), packed]);
+  head[9] = 1;
+  // Made from what it protects: no salt, and so no key and nonce, serves two bodies.
+  const salt = createHmac('sha256', key.bytes).update(name).update('\0').update(packed).digest();
+  const { secret, nonce } = derived(key, salt.subarray(0, 16));
+  const cipher = createCipheriv('aes-256-gcm', secret, nonce, { authTagLength: 16 });
+  cipher.setAAD(joined([head, utf8(name)]));
+  const hidden = joined([cipher.update(packed), cipher.final()]);
+  return joined([head, salt.subarray(0, 16), cipher.getAuthTag(), hidden]);
+}
+
+/** What was sealed. @throws ERR_BACKUP_CORRUPT, also for what the store as a whole would tell: see `checkStore`. */
+export function unseal(
+  name: string,
+  bytes: Uint8Array,
+  key: BackupKey | null,
+  bodyBytesMax: number = limits.backupObjectBytesMax,
+): Uint8Array {
+  const [head, body] = [bytes.subarray(0, headBytes), bytes.subarray(bodyAt)];
+  if (bytes.length < bodyAt || !sameBytes(head.subarray(0, 8), magic)) {
+    throw corrupt(name, `${bytes.length} bytes that are no object of a backup`);
+  }
+  const [found = 0, isHidden = 0] = head.subarray(8);
+  if (found > version) throw corrupt(name, 'it is damaged, or a later release wrote it');
+  if (isHidden === 0) {
+    // Only the key proves who wrote an object: anyone can compute a checksum.
+    if (key !== null) throw corrupt(name, notEncrypted);
+    if (!sameBytes(bytes.subarray(headBytes, bodyAt), sumOf(head, name, body))) {
+      throw corrupt(name, 'its checksum is that of other bytes');
+    }
+    return unpacked(name, body, bodyBytesMax);
+  }
+  if (key === null) throw corrupt(name, 'it is encrypted (-backup-key names the key), or damaged');
+  const { secret, nonce } = derived(key, bytes.subarray(headBytes, headBytes + 16));
+  const cipher = createDecipheriv('aes-256-gcm', secret, nonce, { authTagLength: 16 });
+  cipher.setAAD(joined([head, utf8(name)]));
+  cipher.setAuthTag(bytes.subarray(headBytes + 16, bodyAt));
+  const packed = cipher.update(body);
+  try {
+    return unpacked(name, joined([packed, cipher.final()]), bodyBytesMax);
+  } catch (error) {
+    if (error instanceof ClusterError) throw error;
+    throw corrupt(name, `key ${key.fingerprint} does not open it: other bytes, or another key`);
+  }
+}
+
+const notEncrypted =
+  'it is not encrypted, although a key was given; if it predates the key, run: doozer backup encrypt -backup-key FILE STORE';
+
+/** Whether `bytes` start with the header of an unencrypted object. */
+export const isUnencrypted = (bytes: Uint8Array): boolean =>
+  sameBytes(bytes.subarray(0, 8), magic) && bytes[9] === 0;
+
+/** Whether `bytes` start with the header of an encrypted object. */
+export const isEncrypted = (bytes: Uint8Array): boolean =>
+  sameBytes(bytes.subarray(0, 8), magic) && bytes[9] === 1;
+
+function unpacked(name: string, packed: Uint8Array, bodyBytesMax: number): Uint8Array {
+  try {
+    return gunzipSync(packed, { maxOutputLength: bodyBytesMax });
+  } catch (error) {
+    throw corrupt(name, `it cannot be unpacked (${String(error)})`);
+  }
+}
+
+/** What is wrong with the object `name`. */
+export const corrupt = (name: string, what: string): ClusterError =>
+  new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" in the backup: ${what}`);
+
+export const isCorrupt = (error: unknown): error is ClusterError =>
+  error instanceof ClusterError && error.code === 'ERR_BACKUP_CORRUPT';
+
+const sumOf = (head: Uint8Array, name: string, body: Uint8Array): Uint8Array =>
+  createHash('sha256').update(head).update(name).update('\0').update(body).digest();
+
+function derived({ bytes }: BackupKey, salt: Uint8Array) {
+  const both = new Uint8Array(hkdfSync('sha256', bytes, salt, 'doozer backup object', 44));
+  return { secret: both.subarray(0, 32), nonce: both.subarray(32) };
+}

@@ -1,0 +1,102 @@
+// Where the stored log of an epoch ends.
+import { type Lineage, type LogIndex, noTerm } from '../../base/index.ts';
+import { decodeIncrement } from '../../protocol/index.ts';
+import {
+  type FullObject,
+  firstOf,
+  fullsOf,
+  type LogObject,
+  logsOf,
+  readObject,
+  type Vault,
+} from './catalogue.ts';
+import { noHash, type Place, placeIn } from './entries.ts';
+import { readFullCopy } from './full-copy.ts';
+import { endName, logFolder, parseLogName } from './names.ts';
+import { corrupt, isCorrupt } from './seal.ts';
+
+export type StoredEnd = {
+  /** The last stored entry. */
+  readonly place: Place;
+  /** The one before it, after which a node can show it. */
+  readonly before: Place;
+  readonly wallMs: number;
+  /** The object that ends with it; `null`: nothing is stored. */
+  readonly name: string | null;
+};
+
+const nothing: Place = { index: 0 as LogIndex, term: noTerm, hash: noHash };
+const origin: StoredEnd = { place: nothing, before: nothing, wallMs: 0, name: null };
+
+/** The increment that reaches furthest, of those that begin at `from` or later. */
+export async function newestLog(
+  { store }: Vault,
+  lineage: Lineage,
+  from = 0,
+): Promise<LogObject | null> {
+  let newest: LogObject | null = null;
+  for (const log of await logsOf(store, lineage, from)) {
+    if (newest === null || log.last > newest.last) newest = log;
+  }
+  return newest;
+}
+
+/** Nothing is stored of what follows `place`. An increment that begins long before it may go on beyond it. */
+export const isNewest = async (
+  vault: Vault,
+  lineage: Lineage,
+  { index }: Pick<Place, 'index'>,
+): Promise<boolean> => ((await newestLog(vault, lineage))?.last ?? 0) <= index;
+
+/**
+ * `near`: an entry close to which it may be. It is looked for from there backwards: a day has a hundred thousand objects.
+ * What is damaged does not count, and is copied once more. Nor does what comes after `through`.
+ */
+export async function storedEnd(
+  vault: Vault,
+  lineage: Lineage,
+  near = 0,
+  through = Number.POSITIVE_INFINITY,
+): Promise<StoredEnd> {
+  let logs: LogObject[] = [];
+  for (let back = 1000; logs.length === 0 && back < 10 * near; back *= 10) {
+    logs = await logsOf(vault.store, lineage, Math.max(0, near - back));
+  }
+  if (logs.length === 0) logs = await logsOf(vault.store, lineage);
+  const fulls = await fullsOf(vault.store, lineage);
+  // What no state and no beginning stands before cannot be restored.
+  const first = await firstOf(vault.store.list(`${logFolder(lineage)}/`));
+  if (fulls.length === 0 && (first === null || parseLogName(first.name)?.first !== 1))
+    return origin;
+  const ends = [
+    ...logs
+      .filter(({ first }) => first <= through)
+      .map((log) => ({ ...log, index: Math.min(log.last, through) })),
+    ...fulls.filter(({ index }) => index <= through),
+  ];
+  for (const end of ends.sort((a, b) => b.index - a.index)) {
+    try {
+      return 'full' in end ? await endOfFull(vault, end) : await endOfLog(vault, end);
+    } catch (error) {
+      if (!isCorrupt(error)) throw error;
+    }
+  }
+  return origin;
+}
+
+async function endOfFull(vault: Vault, { full, wallMs }: FullObject): Promise<StoredEnd> {
+  const { meta, entryHash } = await readFullCopy(vault, full);
+  const place = { index: meta.index, term: meta.term, hash: entryHash };
+  return { place, before: place, wallMs, name: endName(full) };
+}
+
+async function endOfLog(
+  vault: Vault,
+  { name, index, wallMs }: LogObject & { readonly index: number },
+): Promise<StoredEnd> {
+  const increment = await readObject(vault, name, decodeIncrement);
+  const place = increment && placeIn(increment, index);
+  const before = increment && placeIn(increment, index - 1);
+  if (place === null || before === null) throw corrupt(name, `it does not hold entry ${index}`);
+  return { place, before, wallMs, name };
+}

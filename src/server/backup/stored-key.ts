@@ -1,0 +1,47 @@
+// Checks a key against the data of a store that has lost its marker, and with it the key's fingerprint.
+import type { ClusterId } from '../../base/index.ts';
+import { unlessArchived } from './archived.ts';
+import { dataLineagesOf, fullsOf, logsOf, type Vault } from './catalogue.ts';
+import { endName } from './names.ts';
+import { isCorrupt, isEncrypted, isUnencrypted, unseal } from './seal.ts';
+
+/** More than one of each kind, so that a damaged object does not make the right key look wrong. */
+const samplesPerKind = 2;
+
+/** `locked`: encrypted, and the vault has no key or another one. `unknown`: no sample is readable. */
+export type Encryption = 'opens' | 'locked' | 'unencrypted' | 'unknown';
+
+/** Samples the newest objects of each cluster. */
+export async function encryptionOf(
+  vault: Vault,
+  clusters: readonly ClusterId[],
+): Promise<Encryption> {
+  const { store } = vault;
+  let found: Encryption = 'unknown';
+  for (const cluster of clusters) {
+    const lineage = (await dataLineagesOf(store, cluster)).at(-1);
+    if (lineage === undefined) continue;
+    const ends = (await fullsOf(store, lineage)).map(({ full }) => endName(full));
+    const logs = (await logsOf(store, lineage)).map(({ name }) => name);
+    for (const name of [...ends.slice(-samplesPerKind), ...logs.slice(-samplesPerKind)]) {
+      const sample = await encryptionOfObject(vault, name);
+      if (sample === 'opens') return sample;
+      if (sample !== 'unknown' && found !== 'locked') found = sample;
+    }
+  }
+  return found;
+}
+
+async function encryptionOfObject({ store, key }: Vault, name: string): Promise<Encryption> {
+  const bytes = await unlessArchived(store.read(name));
+  if (bytes === null || bytes === 'archived') return 'unknown';
+  if (isUnencrypted(bytes)) return 'unencrypted';
+  if (!isEncrypted(bytes)) return 'unknown';
+  try {
+    unseal(name, bytes, key);
+    return 'opens';
+  } catch (error) {
+    if (isCorrupt(error)) return 'locked';
+    throw error;
+  }
+}

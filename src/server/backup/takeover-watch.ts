@@ -1,0 +1,56 @@
+import { ClusterError, limits } from '../../base/index.ts';
+import { pause } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+
+export type TakeoverWatchParts = {
+  readonly clock: Clock;
+  /** Objects to an open claim of the next epoch. Returns false if there is nothing to check yet, or any more. */
+  readonly check: () => Promise<boolean>;
+  /** When the latest check by another member began, if this one may rely on it. */
+  readonly peerCheckedAtMs: () => number;
+  /** Called after each check. */
+  readonly checked: (hasFailed: boolean) => void;
+};
+
+/** Time for a peer's check to finish and for its report to arrive. */
+const peerSlackMs = 400;
+
+/**
+ * A node that takes the cluster for dead claims its next epoch and waits `backupWordMs` for an objection, so the store is
+ * checked every `backupCheckMs`. One member is enough for that; the others check as soon as its report is overdue.
+ */
+export class TakeoverWatch {
+  readonly #parts: TakeoverWatchParts;
+  /** When the latest check began; `null` if it failed or there was none. */
+  checkedAtMs: number | null = null;
+
+  constructor(parts: TakeoverWatchParts) {
+    this.#parts = parts;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, peerCheckedAtMs } = this.#parts;
+    let dueMs = clock.now() + limits.backupCheckMs;
+    for (;;) {
+      await pause(clock, Math.max(0, dueMs - clock.now()), signal);
+      if (signal.aborted) return;
+      const nowMs = clock.now();
+      dueMs = peerCheckedAtMs() + limits.backupCheckMs + peerSlackMs;
+      if (dueMs > nowMs) continue;
+      dueMs = nowMs + limits.backupCheckMs;
+      await this.#check(nowMs);
+    }
+  }
+
+  async #check(beganMs: number): Promise<void> {
+    const { check, checked } = this.#parts;
+    try {
+      if (!(await check())) return;
+      this.checkedAtMs = beganMs;
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      this.checkedAtMs = null;
+    }
+    checked(this.checkedAtMs === null);
+  }
+}

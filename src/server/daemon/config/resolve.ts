@@ -1,0 +1,97 @@
+import { type LogLevel, limits } from '../../../base/index.ts';
+import type { BackupOptions, DaemonOptions, DaemonTls } from '../options.ts';
+import { nodeOptions, type OptionValues } from './table.ts';
+import { type FrontEnd, validate } from './validate.ts';
+
+/** The part of `DaemonOptions` that the user's options determine. */
+export type NodeConfig = Omit<DaemonOptions, 'version' | 'writeLog' | 'began' | 'founders'>;
+
+/**
+ * Validates the options and applies the defaults. `backupProgram` is the script that runs the backup process.
+ *
+ * @throws the error that `frontEnd` creates for the first invalid option.
+ */
+export function resolveConfig(
+  given: OptionValues,
+  frontEnd: FrontEnd,
+  backupProgram: string,
+): NodeConfig {
+  const values = validate(given, frontEnd);
+  const { advertise, audit = [], listen, quotaBytes, seed = [] } = values;
+  const { flagDefault, default: libraryDefault } = nodeOptions.listen;
+  const backup = resolveBackup(values, frontEnd, backupProgram);
+  return {
+    clusterName: values.clusterName ?? nodeOptions.clusterName.default,
+    listen: listen ?? (frontEnd.isCommandLine ? flagDefault : libraryDefault),
+    ...(advertise !== undefined && { advertise }),
+    attach: values.attach ?? [],
+    // Sorted, so that nodes that were given the same seeds in a different order agree.
+    ...(seed.length > 0 && { seeds: seed.toSorted() }),
+    ...(values.replica === true && { isReplica: true }),
+    bootUri: values.bootUri ?? null,
+    web: values.web ?? null,
+    webExplicit: true,
+    browsers: { origins: values.origins ?? [], hosts: values.hosts ?? [] },
+    pulseMs: values.pulseMs ?? nodeOptions.pulseMs.default,
+    silenceMs: values.silenceMs ?? nodeOptions.silenceMs.default,
+    ...resolveHistory(values),
+    dataFolder: values.data ?? null,
+    wal: { readableBytes: values.logKeptBytes ?? nodeOptions.logKeptBytes.default },
+    ...(quotaBytes !== undefined && { quotaBytes }),
+    minVoters: values.minVoters ?? nodeOptions.minVoters.default,
+    clientsPerAddress: values.clientsPerAddress ?? nodeOptions.clientsPerAddress.default,
+    secrets: resolveSecrets(values),
+    tls: resolveTls(values),
+    ...(backup !== null && { backup }),
+    ...(audit.length > 0 && { audit }),
+    logLevel: (values.logLevel ?? nodeOptions.logLevel.default) as LogLevel,
+  };
+}
+
+function resolveHistory({
+  historyMs,
+  historyRevisions,
+}: OptionValues): Pick<NodeConfig, 'historyRevisions' | 'historySeconds' | 'eventSeconds'> {
+  if (historyRevisions !== undefined) return { historyRevisions };
+  const { default: byDefault, max } = nodeOptions.historyRevisions;
+  if (historyMs === undefined) {
+    return { historyRevisions: byDefault, eventSeconds: limits.historyEventSecondsUsual };
+  }
+  const seconds = Math.round(historyMs / 1000);
+  return { historyRevisions: max, historySeconds: seconds, eventSeconds: seconds };
+}
+
+function resolveSecrets(values: OptionValues): NodeConfig['secrets'] {
+  const { oldReadOnlySecret: oldRo, oldSecret: oldRw, readOnlySecret = '', secret = '' } = values;
+  return { rw: secret, ro: readOnlySecret, ...(oldRw && { oldRw }), ...(oldRo && { oldRo }) };
+}
+
+function resolveTls(values: OptionValues): DaemonTls | null {
+  const { 'tls.caFile': caFile, 'tls.certFile': certFile, 'tls.keyFile': keyFile } = values;
+  if (certFile === undefined || keyFile === undefined) return null;
+  const clientsCertified = values['tls.clientsCertified'] ?? false;
+  return { certFile, keyFile, ...(caFile !== undefined && { caFile }), clientsCertified };
+}
+
+function resolveBackup(
+  values: OptionValues,
+  frontEnd: FrontEnd,
+  program: string,
+): BackupOptions | null {
+  const url = values['backup.store'];
+  if (url === undefined) return null;
+  const keepMs = values['backup.keepMs'] ?? nodeOptions['backup.keepMs'].default;
+  const dailyMs =
+    values['backup.keepDailyMs'] ?? Math.max(keepMs, nodeOptions['backup.keepDailyMs'].default);
+  if (dailyMs < keepMs) {
+    const expected = `at least as long for daily copies as for every moment (${frontEnd.formatNumber(keepMs, 'duration')})`;
+    throw frontEnd.invalid('backup.keepDailyMs', dailyMs, expected);
+  }
+  return {
+    url,
+    keyFile: values['backup.keyFile'] ?? null,
+    everyMs: values['backup.everyMs'] ?? nodeOptions['backup.everyMs'].default,
+    keep: { everyMs: keepMs, dailyMs },
+    program,
+  };
+}

@@ -1,0 +1,60 @@
+import { parseLogLevel } from '../../base/index.ts';
+import { connect } from '../../client/connect/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { Clock, Logger, TlsTexts } from '../../io/interfaces/index.ts';
+import { bareHost, hostOf, pinoLogger, systemClock } from '../../io/system/index.ts';
+import type { NodeLog, Vault } from '../backup/index.ts';
+import type { CopierOrders } from './copier-process.ts';
+import { openVault } from './vault.ts';
+
+export type CopierWorld = Vault & {
+  readonly node: NodeLog;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly wallMs: () => number;
+};
+
+/** What every process has that works on a backup beside a node. */
+export async function copierWorld(
+  orders: CopierOrders,
+  tls: () => TlsTexts | null,
+): Promise<CopierWorld> {
+  const { backup, logLevel } = orders;
+  return {
+    ...(await openVault(backup.url, backup.keyFile, process.env)),
+    node: nodeLog(orders, tls),
+    clock: systemClock(),
+    logger: pinoLogger(parseLogLevel(logLevel) ?? 'info', { copier: true }),
+    wallMs: Date.now,
+  };
+}
+
+/** The node may not listen yet, and may do so again after each of its lives. */
+function nodeLog(
+  { address, listen, clusterName, secret }: CopierOrders,
+  tls: () => TlsTexts | null,
+): NodeLog {
+  // The certificate is for where others reach the node; the copier comes to where it listens.
+  const certifiedHost = bareHost(hostOf(address));
+  let client: Promise<Client> | null = null;
+  const open = (): Promise<Client> => {
+    const texts = tls();
+    client ??= connect({
+      addresses: [listen],
+      onlyThese: true,
+      clusterName,
+      secret,
+      sessionLengthMs: null,
+      client: 'doozerd copier',
+      tls: texts === null ? false : () => ({ ...(tls() ?? texts), certifiedHost }),
+    }).catch((error: unknown) => {
+      client = null;
+      throw error;
+    });
+    return client;
+  };
+  return {
+    entries: async (after, options) => (await open()).admin.entries(after, options),
+    state: async (options) => (await open()).admin.state(options),
+  };
+}

@@ -1,0 +1,235 @@
+import { type ChildProcess, fork } from 'node:child_process';
+import { createInterface } from 'node:readline';
+import { backoffMs, limits } from '../../base/index.ts';
+import type { Alarms } from '../../core/health/index.ts';
+import type { Clock, Logger, Timer, TlsTexts } from '../../io/interfaces/index.ts';
+import type { BackupProgress } from '../../protocol/index.ts';
+import {
+  type CopierReport,
+  knowsSuccessor,
+  noProof,
+  type ProofReport,
+  type Turn,
+} from '../backup/index.ts';
+import type { BackupOptions } from './options.ts';
+
+/** What a copier has to know of its node. */
+export type CopierOrders = {
+  readonly backup: BackupOptions;
+  /** Where it reaches the node, and where others do. */
+  readonly listen: string;
+  readonly address: string;
+  readonly clusterName: string;
+  readonly secret: string;
+  readonly logLevel: string;
+  /** `null`: plain TCP. */
+  readonly tls: TlsTexts | null;
+};
+
+export type ToCopier =
+  | { readonly kind: 'begin'; readonly orders: CopierOrders }
+  | { readonly kind: 'tls'; readonly tls: TlsTexts }
+  | { readonly kind: 'flush' }
+  | { readonly kind: 'peer'; readonly progress: BackupProgress }
+  | { readonly kind: 'expedite' }
+  /** To another process, that only does this. */
+  | { readonly kind: 'turn'; readonly orders: CopierOrders; readonly turn: Turn };
+export type FromCopier =
+  | {
+      readonly kind: 'report';
+      readonly report: CopierReport;
+      /** Where copies go; empty: nowhere, the store's name or the key file cannot be read. */
+      readonly store: string;
+      readonly keyFingerprint: string | null;
+    }
+  | { readonly kind: 'flushed' }
+  | { readonly kind: 'turned'; readonly proof: ProofReport | null };
+
+/** What a copier tells now and then. */
+export type CopierNews = Extract<FromCopier, { kind: 'report' }>;
+
+export type CopierProcessParts = {
+  readonly orders: () => CopierOrders;
+  readonly alarms: Alarms;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly told: (message: CopierNews) => void;
+  /** Takes the lines of its log; absent: they go to standard error. */
+  readonly takeLine?: (line: string) => void;
+};
+
+/** The report of a copier that could not start. */
+export const noReport: CopierReport = {
+  state: 'failing',
+  index: 0,
+  wallMs: null,
+  behindMs: 0,
+  trouble: null,
+  successor: null,
+  progress: null,
+  proof: noProof,
+};
+
+const unresponsive = "the copier process does not respond; see the node's log, or restart the node";
+const againMsMin = 1000;
+const againMsMax = 60_000;
+
+/**
+ * The copier beside this node, in a process of its own: what it computes, holds and waits for is not the node's. It is
+ * started again when it ends, and ends with this process.
+ */
+export class CopierProcess {
+  readonly #parts: CopierProcessParts;
+  #child: ChildProcess | null = null;
+  #isStopped = false;
+  #restarts = 0;
+  #flushed: () => void = () => {};
+  #successor: CopierReport['successor'] = null;
+  #latest: CopierNews = { kind: 'report', report: noReport, store: '', keyFingerprint: null };
+  #watchdog: Timer | null = null;
+  /** The copier has not read an earlier message yet. */
+  #isSending = false;
+
+  constructor(parts: CopierProcessParts) {
+    this.#parts = parts;
+  }
+
+  start(): void {
+    const { orders, clock, logger, takeLine } = this.#parts;
+    const { program } = orders().backup;
+    const log = takeLine === undefined ? 'inherit' : 'pipe';
+    const child = fork(program, ['copier'], { stdio: ['ignore', 'inherit', log, 'ipc'] });
+    if (takeLine !== undefined && child.stderr !== null) {
+      createInterface(child.stderr).on('line', (line) => takeLine(`${line}\n`));
+    }
+    this.#child = child;
+    this.#isSending = false;
+    if (this.#watchdog === null) this.#expectReport();
+    this.send({ kind: 'begin', orders: orders() });
+    child.on('message', (message: FromCopier) => this.#received(message));
+    // A process that cannot be started has no exit.
+    const over = (how: unknown) => {
+      if (this.#child !== child) return;
+      this.#child = null;
+      this.#flushed();
+      if (this.#isStopped) return;
+      const againMs = backoffMs(this.#restarts++, againMsMin, againMsMax);
+      logger.error({ how: String(how), againMs }, 'the copier ended: it is started again');
+      clock.after(againMs, () => {
+        if (!this.#isStopped) this.start();
+      });
+    };
+    child.on('error', over);
+    child.on('exit', (status, signal) => over(signal ?? status));
+  }
+
+  /** The node's certificates were replaced. */
+  send(message: ToCopier): void {
+    // One that is just ending takes nothing any more.
+    this.#child?.send(message, () => {});
+  }
+
+  peerReported(progress: BackupProgress): void {
+    this.#sendHint({ kind: 'peer', progress });
+  }
+
+  expedite(): void {
+    this.#sendHint({ kind: 'expedite' });
+  }
+
+  /** Hints are repeated, so they are dropped instead of queued while the copier hangs. */
+  #sendHint(message: ToCopier): void {
+    if (this.#isSending || this.#child === null) return;
+    const hasRoom = this.#child.send(message, () => {
+      this.#isSending = false;
+    });
+    this.#isSending = !hasRoom;
+  }
+
+  /** Resolves when all that this node has committed is stored, or it takes too long. */
+  flush(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#child === null) return resolve();
+      const timer = this.#parts.clock.after(limits.backupFlushMs, () => {
+        this.#parts.logger.error({}, 'the last writes could not be copied in time');
+        resolve();
+      });
+      this.#flushed = () => {
+        timer.cancel();
+        resolve();
+      };
+      this.send({ kind: 'flush' });
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#watchdog?.cancel();
+    // It ends when nobody listens any more.
+    if (this.#child?.connected === true) this.#child.disconnect();
+  }
+
+  #received(message: FromCopier): void {
+    if (message.kind === 'flushed') return this.#flushed();
+    if (message.kind !== 'report') return;
+    if (message.report.trouble === null) this.#restarts = 0;
+    this.#latest = message;
+    this.#expectReport();
+    this.#publish(message);
+  }
+
+  /** The last report of a copier that hangs or keeps crashing must not pass for the current state. */
+  #expectReport(silentMs: number = limits.backupSilentMs, delayMs = silentMs): void {
+    this.#watchdog?.cancel();
+    if (this.#isStopped) return;
+    this.#watchdog = this.#parts.clock.after(delayMs, () => {
+      const { report: last } = this.#latest;
+      const report: CopierReport = {
+        ...last,
+        state: last.successor === null ? 'failing' : last.state,
+        behindMs: last.behindMs + silentMs,
+        trouble: last.trouble ?? unresponsive,
+        progress: null,
+      };
+      this.#publish({ ...this.#latest, report });
+      this.#expectReport(silentMs + limits.backupCheckMs, limits.backupCheckMs);
+    });
+  }
+
+  #publish(message: CopierNews): void {
+    if (knowsSuccessor(message.report)) this.#successor = message.report.successor;
+    const report = { ...message.report, successor: this.#successor };
+    this.#watch(report);
+    this.#watchProof(report);
+    this.#parts.told({ ...message, report });
+  }
+
+  #watch({ trouble, behindMs, successor }: CopierReport): void {
+    const { alarms } = this.#parts;
+    if (successor === null) alarms.clear('superseded');
+    else {
+      alarms.raise({
+        name: 'superseded',
+        cause: `this cluster takes no writes: ${successor.why}`,
+        next: 'stop these nodes, unless they are the right ones',
+      });
+    }
+    const isLate = successor === null && trouble !== null && behindMs >= limits.backupBehindMs;
+    if (!isLate) return alarms.clear('backup-behind');
+    alarms.raise({
+      name: 'backup-behind',
+      cause: `nothing new gets into the backup from here: ${trouble}`,
+      next: 'do what the cause says, then look again: `doozer backup status`',
+    });
+  }
+
+  #watchProof({ proof: { trouble } }: CopierReport): void {
+    const { alarms } = this.#parts;
+    if (trouble === null) return alarms.clear('backup-unproved');
+    alarms.raise({
+      name: 'backup-unproved',
+      cause: `the last try to restore the backup failed, or is too long ago: ${trouble}`,
+      next: 'look at `doozer backup status`; the copiers try again within a day',
+    });
+  }
+}

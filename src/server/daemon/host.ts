@@ -1,0 +1,101 @@
+import { readdir, stat } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { Alarms } from '../../core/health/index.ts';
+import type { Clock, Host, Timer } from '../../io/interfaces/index.ts';
+import { freeSpaceAt, type ProcessLogger } from '../../io/system/index.ts';
+import type { BackupHealth } from '../../protocol/native/index.ts';
+import { SaveTimes } from './timed-log.ts';
+
+/** How often the data folder is measured, and how many files of it are looked at. */
+const measureEveryMs = 5000;
+const filesMax = 1000;
+
+export type HostParts = {
+  readonly clock: Clock;
+  readonly logger: ProcessLogger;
+  /** `null`: nothing is kept on disk. */
+  readonly dataFolder: string | null;
+};
+
+/** This process, for as long as it runs, whatever lives its node has in it. */
+export class ProcessHost implements Host {
+  readonly alarms: Alarms;
+  readonly saves: SaveTimes;
+  /** As the copier told last. */
+  backupHealth: BackupHealth | null = null;
+  readonly #parts: HostParts;
+  readonly #startedAtMs: number;
+  #disk: { readonly freeBytes: number | null; readonly dataBytes: number | null };
+  #freeBytes: (() => Promise<number | null>) | null = null;
+  #timer: Timer | null = null;
+  #stopped = false;
+
+  constructor(parts: HostParts) {
+    this.#parts = parts;
+    this.#startedAtMs = parts.clock.now();
+    this.saves = new SaveTimes(parts.clock);
+    this.#disk = { freeBytes: null, dataBytes: null };
+    const { logger } = parts;
+    this.alarms = new Alarms(({ name, cause, next }, state) => {
+      if (state === 'raised') logger.error({ alarm: name, cause, next }, 'alarm');
+      else logger.info({ alarm: name }, 'alarm is over: nothing need be done');
+    });
+    logger.output.changed = (cause) => this.#logChanged(cause);
+  }
+
+  /** Measures once, and from then on now and then. */
+  async start(): Promise<void> {
+    const { clock, dataFolder } = this.#parts;
+    if (dataFolder === null || this.#stopped) return;
+    const folder = resolve(dataFolder);
+    this.#freeBytes ??= freeSpaceAt(folder);
+    const [freeBytes, dataBytes] = await Promise.all([
+      this.#freeBytes().catch(() => null),
+      bytesIn(folder, { left: filesMax }).catch(() => null),
+    ]);
+    this.#disk = { freeBytes, dataBytes };
+    this.#timer = clock.after(measureEveryMs, () => void this.start());
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  #logChanged(cause: string | null): void {
+    const name = 'log-lost';
+    if (cause === null) {
+      const { lost } = this.#parts.logger.output;
+      this.#parts.logger.error({ lost }, 'lines are missing here: they could not be written');
+      this.alarms.clear(name);
+      return;
+    }
+    this.alarms.raise({
+      name,
+      cause: `lines of the log are lost: they cannot be written (${cause})`,
+      next: 'make room where the log goes, or start the node again with another place for it',
+    });
+  }
+
+  readonly lostLogLines = () => this.#parts.logger.output.lost;
+  readonly uptimeMs = () => this.#parts.clock.now() - this.#startedAtMs;
+  readonly disk = () => this.#disk;
+  readonly syncMs = () => this.saves.latelyMs();
+  readonly sustainedSyncMs = () => this.saves.sustainedMs();
+  readonly clockMs = () => Date.now();
+  readonly backup = () => this.backupHealth;
+  readonly logLevel = () => this.#parts.logger.level;
+  readonly setLogLevel: Host['setLogLevel'] = (level) => this.#parts.logger.setLevel(level);
+}
+
+/** What the files below `folder` take on disk; what goes away meanwhile counts no more. */
+async function bytesIn(folder: string, budget: { left: number }): Promise<number> {
+  let bytes = 0;
+  for (const entry of await readdir(folder, { withFileTypes: true })) {
+    if (budget.left-- <= 0) break;
+    const path = join(folder, entry.name);
+    if (entry.isDirectory()) bytes += await bytesIn(path, budget).catch(() => 0);
+    else bytes += ((await stat(path).catch(() => null))?.blocks ?? 0) * 512;
+  }
+  return bytes;
+}

@@ -1,0 +1,171 @@
+// `doozerd new-epoch`: gives up a quorum that is lost for good, on an operator's word.
+import { connect as dial } from 'node:net';
+import { ClusterError, errorMessage, type Lineage } from '../../base/index.ts';
+import { type ConnectOptions, connect } from '../../client/connect/index.ts';
+import type { Position } from '../../core/raft/index.ts';
+import type { TlsFiles } from '../../io/interfaces/index.ts';
+import {
+  bareHost,
+  hostOf,
+  pinoLogger,
+  portOf,
+  systemClock,
+  systemRandom,
+} from '../../io/system/index.ts';
+import {
+  checkStore,
+  claimEpoch,
+  heightOf,
+  keysGiven,
+  restore,
+  restoreCommand,
+  storedClusters,
+  storedEnd,
+  type Vault,
+} from '../backup/index.ts';
+import { beginEpoch, type EpochPlan, type KnownEpochs } from '../lifecycle/index.ts';
+import { existing } from './folder.ts';
+import { openVault } from './vault.ts';
+
+/** What stands at the address of another member now; `null`: nothing that could be of the old epoch. */
+export type Answering = {
+  readonly nodeId: string;
+  readonly address: string;
+  readonly answers: string | null;
+};
+
+export type EpochAsked = {
+  /** `false`: only told. */
+  readonly isSure: boolean;
+  /** For asking whoever answers at the addresses of the other members. */
+  readonly secret: string;
+  /** `null`: plain TCP. */
+  readonly tls: TlsFiles | null;
+  /** `null`: there is none. */
+  readonly backup: { readonly url: string; readonly keyFile: string | null } | null;
+};
+
+const askWithinMs = 3000;
+
+/**
+ * What would become of a folder, and, if `isSure`, makes it so.
+ *
+ * @throws ERR_BAD_ARGUMENT while another member answers, or for a folder of no use; ERR_LOCKED, ERR_DISK_CORRUPT,
+ *   ERR_DISK_FAILED. The folder is of the old epoch then.
+ */
+export async function newEpoch(
+  folder: string,
+  asked: EpochAsked,
+): Promise<{ readonly plan: EpochPlan; readonly others: readonly Answering[] }> {
+  const disk = await existing(folder);
+  const logger = pinoLogger('error', {});
+  let others: readonly Answering[] = [];
+  const { backup } = asked;
+  const known = backup && {
+    known: async (from: Lineage, last: Position) =>
+      knownIn(await openVault(backup.url, backup.keyFile, process.env), from, last),
+  };
+  const plan = await beginEpoch(
+    { disk, random: systemRandom(), logger, ...known },
+    async ({ others: members, clusterName }) => {
+      others = await Promise.all(
+        members.map(async (member) => ({
+          ...member,
+          answers: await whoAnswers(member.address, clusterName, asked),
+        })),
+      );
+      const there = others.filter(({ answers }) => answers !== null);
+      if (asked.isSure && there.length > 0) throw stillThere(there);
+      return asked.isSure;
+    },
+  );
+  return { plan, others };
+}
+
+/** What the backup knows of the cluster's epochs. @throws ERR_BAD_ARGUMENT when it holds more than the folder. */
+async function knownIn(vault: Vault, from: Lineage, last: Position): Promise<KnownEpochs> {
+  await checkStore(vault);
+  const all = await storedClusters(vault);
+  const cluster = all.find(({ clusterId }) => clusterId === from.clusterId);
+  const { place } = await storedEnd(vault, from);
+  if (cluster !== undefined && place.index > last.index) {
+    const command = restoreCommand(vault, cluster.clusterName);
+    const { epoch } =
+      cluster.epochs.findLast(({ state }) => state === 'begun')?.claim.lineage ?? from;
+    // Without a revision that command takes what a successor wrote.
+    const parts = { ...vault, clock: systemClock() };
+    const at =
+      epoch > from.epoch
+        ? ` -at ${(await restore(parts, from, { kind: 'newest' })).state.revision}`
+        : '';
+    throw new ClusterError(
+      'ERR_BAD_ARGUMENT',
+      `Cannot begin a new epoch with this folder: it ends at index ${last.index}, and the backup at index ${place.index}; take the folder of a node that has more, or the backup: ${command}${at}`,
+    );
+  }
+  const epochs = cluster?.epochs ?? [];
+  return {
+    epoch: epochs.at(-1)?.claim.lineage.epoch ?? 0,
+    ...(await heightOf(vault, epochs)),
+    claim: async (claim) => {
+      const given = await keysGiven({ ...vault, clock: systemClock() }, epochs, null);
+      const { address, lineage } = await claimEpoch(vault, claim);
+      if (lineage.epochId === claim.lineage.epochId) return given;
+      throw new ClusterError(
+        'ERR_BAD_ARGUMENT',
+        `Cannot begin a new epoch with this folder: at ${address} somebody just began epoch ${lineage.epoch}; if that one is not to go on, stop it and give the command again`,
+      );
+    },
+  };
+}
+
+const stillThere = (there: readonly Answering[]): ClusterError =>
+  new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `Cannot begin a new epoch while others are there: ${there.map(({ address, answers }) => `${address} (${answers})`).join(', ')}; if they are a majority, they still are the cluster; if not, stop them first`,
+  );
+
+/** Whatever cannot be shown to be harmless counts as a member. */
+export async function whoAnswers(
+  address: string,
+  clusterName: string,
+  { secret, tls }: Pick<EpochAsked, 'secret' | 'tls'>,
+): Promise<string | null> {
+  if (!(await isOpen(address))) return null;
+  const options: ConnectOptions = {
+    addresses: [address],
+    onlyThese: true,
+    clusterName,
+    secret,
+    sessionLengthMs: null,
+    openTimeoutMs: askWithinMs,
+    tls: tls ?? false,
+  };
+  try {
+    const client = await connect(options);
+    try {
+      const { nodeId, belongs } = await client.home({ timeoutMs: askWithinMs });
+      return belongs ? `${nodeId} of cluster "${clusterName}"` : null;
+    } finally {
+      await client.close();
+    }
+  } catch (error) {
+    if (error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER') return null;
+    return errorMessage(error);
+  }
+}
+
+/** Somebody listens there. */
+function isOpen(address: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const host = bareHost(hostOf(address));
+    const socket = dial({ host, port: portOf(address), timeout: askWithinMs });
+    const end = (open: boolean) => {
+      socket.destroy();
+      resolve(open);
+    };
+    socket.on('connect', () => end(true));
+    socket.on('timeout', () => end(false));
+    socket.on('error', () => end(false));
+  });
+}

@@ -1,0 +1,142 @@
+// `doozerd restore`: a data folder made from a backup.
+
+import {
+  base32Of,
+  ClusterError,
+  clusterId,
+  isDiskFull,
+  limits,
+  type NodeId,
+  soleMembership,
+} from '../../base/index.ts';
+import { heldSpaces, type TreeState } from '../../core/tree/index.ts';
+import type { TlsFiles } from '../../io/interfaces/index.ts';
+import { holdsClaims } from '../../io/object-store/index.ts';
+import { openDisk, pinoLogger, systemClock, systemRandom } from '../../io/system/index.ts';
+import {
+  beginNextEpoch,
+  hasMarker,
+  initStore,
+  logsOf,
+  type Restored,
+  type StoredCluster,
+  type Vault,
+} from '../backup/index.ts';
+import { nextEpoch, restoreFolder } from '../lifecycle/index.ts';
+import { oddName } from './folder.ts';
+import { whoAnswers } from './new-epoch.ts';
+import { readState, type StateAsked } from './vault.ts';
+
+export type RestoreAsked = StateAsked & {
+  /** Where the node will be; it may start elsewhere all the same. */
+  readonly address: string;
+  /** It goes on as that cluster, which is gone. Else it is a copy, a cluster of its own. */
+  readonly replaces: boolean;
+  readonly isForced: boolean;
+  /** For asking whoever answers at the addresses of the members. */
+  readonly secret: string;
+  /** `null`: plain TCP. */
+  readonly tls: TlsFiles | null;
+};
+
+/** What a folder holds now. */
+export type RestoredFolder = Pick<Restored, 'wallMs' | 'damage' | 'clockWarning'> & {
+  readonly clusterName: string;
+  readonly clusterId: string;
+  readonly epoch: number;
+  /** Of the state that was restored, and of the first one of the new cluster or epoch. */
+  readonly revision: number;
+  readonly revisionAfter: number;
+  readonly files: number;
+  /** Key spaces that give nothing until somebody says where they begin. */
+  readonly heldSpaces: readonly string[];
+};
+
+const idBytes = 10;
+
+/**
+ * Restores into `folder`, which is empty or not there, or one in which a restore was interrupted.
+ *
+ * @throws ERR_BAD_ARGUMENT for what cannot be restored so, with the way out; ERR_STORE_REFUSED,
+ *   ERR_STORE_UNREACHABLE, ERR_BACKUP_CORRUPT, ERR_LOCKED, ERR_DISK_FAILED. The folder is of no node then.
+ */
+export async function restoreInto(folder: string, asked: RestoreAsked): Promise<RestoredFolder> {
+  const random = systemRandom();
+  const make = async (nodeId: NodeId) => {
+    const { vault, cluster, restored } = await readState(asked, process.env);
+    if (asked.replaces) await mustBeGone(vault, cluster, restored.state, asked);
+    const membership = soleMembership(nodeId, asked.address);
+    const id = base32Of(random.bytes(idBytes));
+    const next = { term: restored.state.appliedTerm, membership };
+    if (!asked.replaces) {
+      const lineage = { clusterId: clusterId(id), epoch: 1, epochId: '' };
+      return { restored, state: nextEpoch(restored.state, { ...next, lineage, keys: null }) };
+    }
+    // The new epoch's nodes need the marker, which may have expired.
+    if (!(await hasMarker(vault))) await initStore(vault, await holdsClaims(vault.store));
+    const { address, isForced } = asked;
+    const heir = { epochId: id, address, isForced, wallMs: Date.now() };
+    const parts = { ...vault, clock: systemClock(), progress: asked.progress };
+    const state = await beginNextEpoch(parts, cluster, restored, heir, ({ claim, keys }) =>
+      nextEpoch(restored.state, { ...next, lineage: claim.lineage, after: claim, keys }),
+    );
+    return { restored, state };
+  };
+  const oddity = oddName(folder);
+  if (oddity !== null) {
+    const words = `Cannot restore into "${folder}": ${oddity}; correct its name, or make the folder first`;
+    throw new ClusterError('ERR_BAD_ARGUMENT', words);
+  }
+  try {
+    const disk = await openDisk(folder);
+    const parts = { disk, random, logger: pinoLogger('error', {}) };
+    const { restored, state } = await restoreFolder(parts, make);
+    return {
+      clusterName: state.name,
+      clusterId: state.lineage?.clusterId ?? '',
+      epoch: state.lineage?.epoch ?? 0,
+      revision: restored.state.revision,
+      revisionAfter: state.revision,
+      files: state.files.size,
+      heldSpaces: heldSpaces(state),
+      wallMs: restored.wallMs,
+      damage: restored.damage,
+      clockWarning: restored.clockWarning,
+    };
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+    const words = `Cannot restore into "${folder}": its disk is full; make room there, or name a folder elsewhere`;
+    throw new ClusterError('ERR_DISK_FULL', words, { cause: error });
+  }
+}
+
+/** Who tries the manual's line on a laptop must not stop production. */
+async function mustBeGone(
+  vault: Vault,
+  cluster: StoredCluster,
+  { membership }: TreeState,
+  asked: RestoreAsked,
+): Promise<void> {
+  const { clusterName, epochs } = cluster;
+  const addresses = [...membership.addresses.values()];
+  const answers = await Promise.all(
+    addresses.map(async (address) => [address, await whoAnswers(address, clusterName, asked)]),
+  );
+  const there = answers.flatMap(([address, who]) => (who === null ? [] : [`${address} (${who})`]));
+  if (there.length > 0 && !asked.isForced) {
+    throw stillThere(clusterName, `members answer: ${there.join(', ')}`);
+  }
+  // Only a cluster that runs stores a log. The first state of an epoch may be of a restore that was interrupted.
+  const logs = await Promise.all(epochs.map(({ claim }) => logsOf(vault.store, claim.lineage)));
+  const storedMs = logs.flat().reduce((newest, log) => Math.max(newest, log.storedMs), 0);
+  const ageMs = (await vault.store.nowMs()) - storedMs;
+  if (ageMs >= limits.backupFreshMs || asked.isForced) return;
+  const seconds = Math.max(0, Math.round(ageMs / 1000));
+  throw stillThere(clusterName, `it stored something ${seconds} s ago`);
+}
+
+const stillThere = (clusterName: string, why: string): ClusterError =>
+  new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `Cannot replace cluster "${clusterName}": ${why}; without -replace you get a copy to look at. If the cluster is gone for good, stop what is left of it, and add -force`,
+  );

@@ -1,0 +1,86 @@
+import { Histogram, secondsBounds } from '../../base/index.ts';
+import type { Clock, LogStore } from '../../io/interfaces/index.ts';
+
+/** "Lately" is the present piece of this length and the one before. */
+const pieceMs = 10_000;
+
+/** A disk counts as slow by the third slowest of its last eight saves, if those are recent. */
+const sampleCount = 8;
+const slowCount = 3;
+const sampleAgeMsMax = 60_000;
+
+/** How long it takes to make the log durable. */
+export class SaveTimes {
+  /** All saves since the start. */
+  readonly seconds = new Histogram(secondsBounds);
+  readonly #clock: Clock;
+  readonly #samples: { readonly endedMs: number; readonly ms: number }[] = [];
+  #beganMs: number | null = null;
+  #pieceAtMs: number;
+  #now = { count: 0, ms: 0 };
+  #before = { count: 0, ms: 0 };
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#pieceAtMs = clock.now();
+  }
+
+  async time(save: () => Promise<void>): Promise<void> {
+    const beganMs = this.#clock.now();
+    this.#beganMs ??= beganMs;
+    try {
+      await save();
+    } finally {
+      this.#beganMs = null;
+    }
+    const ms = this.#clock.now() - beganMs;
+    this.seconds.note(ms / 1000);
+    this.#samples.push({ endedMs: beganMs + ms, ms });
+    if (this.#samples.length > sampleCount) this.#samples.shift();
+    this.#turn();
+    this.#now.count += 1;
+    this.#now.ms += ms;
+  }
+
+  /** The mean of lately or, where that is longer, for how long the present one has lasted; `null`: there was none. */
+  latelyMs(): number | null {
+    this.#turn();
+    const count = this.#now.count + this.#before.count;
+    const meanMs = count === 0 ? null : (this.#now.ms + this.#before.ms) / count;
+    if (this.#beganMs === null) return meanMs;
+    return Math.max(meanMs ?? 0, this.#clock.now() - this.#beganMs);
+  }
+
+  /**
+   * A duration that several recent saves reached, or that the save in progress has. Unlike a mean, it is neither
+   * raised by one slow save on an idle node nor hidden by thousands of fast saves before the disk slowed down.
+   */
+  sustainedMs(): number {
+    const nowMs = this.#clock.now();
+    const recent = this.#samples.filter(({ endedMs }) => nowMs - endedMs < sampleAgeMsMax);
+    const slowest = recent.map(({ ms }) => ms).sort((a, b) => b - a);
+    return Math.max(slowest[slowCount - 1] ?? 0, nowMs - (this.#beganMs ?? nowMs));
+  }
+
+  #turn(): void {
+    const nowMs = this.#clock.now();
+    if (nowMs - this.#pieceAtMs < pieceMs) return;
+    const isNext = nowMs - this.#pieceAtMs < 2 * pieceMs;
+    this.#before = isNext ? this.#now : { count: 0, ms: 0 };
+    this.#now = { count: 0, ms: 0 };
+    this.#pieceAtMs = nowMs;
+  }
+}
+
+/** The same log; how long each save takes is noted. */
+export function timedLog(log: LogStore, times: SaveTimes): LogStore {
+  const { upkeep } = log;
+  const read = log.read?.bind(log);
+  return {
+    save: (batch) => times.time(() => log.save(batch)),
+    compact: (through) => log.compact(through),
+    stop: () => log.stop(),
+    ...(upkeep && { upkeep }),
+    ...(read && { read }),
+  };
+}

@@ -1,0 +1,60 @@
+// A store is looked after in a process that lives for one turn: it takes the memory of a second tree, and much computing.
+import { fork } from 'node:child_process';
+import { constants, setPriority } from 'node:os';
+import { offAbort, onAbort } from '../../io/async/index.ts';
+import type { Logger } from '../../io/interfaces/index.ts';
+import { type ProofReport, type Turn, takeTurn } from '../backup/index.ts';
+import { copierWorld } from './copier-parts.ts';
+import type { CopierOrders, FromCopier, ToCopier } from './copier-process.ts';
+
+/** @returns `null` when it came to nothing. */
+export function turnElsewhere(
+  orders: CopierOrders,
+  turn: Turn,
+  { signal, logger }: { readonly signal: AbortSignal; readonly logger: Logger },
+): Promise<ProofReport | null> {
+  const child = fork(orders.backup.program, ['copier'], {
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+  });
+  const end = () => child.kill('SIGKILL');
+  onAbort(signal, end);
+  let proof: ProofReport | null = null;
+  child.on('message', (message: FromCopier) => {
+    if (message.kind === 'turned') ({ proof } = message);
+  });
+  return new Promise((resolve) => {
+    const over = (how: unknown) => {
+      offAbort(signal, end);
+      if (how !== 0 && !signal.aborted) {
+        logger.error(
+          { how: String(how) },
+          'looking after the backup ended early: is there memory?',
+        );
+      }
+      resolve(proof);
+    };
+    // A process that cannot be started has no exit.
+    child.on('error', over);
+    child.on('exit', (status, killedBy) => over(killedBy ?? status));
+    child.send({ kind: 'turn', orders, turn } satisfies ToCopier, () => {});
+  });
+}
+
+/** The same in that process, which ends then. */
+export async function turnHere({
+  orders,
+  turn,
+}: Extract<ToCopier, { readonly kind: 'turn' }>): Promise<void> {
+  stepAside();
+  const world = await copierWorld(orders, () => orders.tls);
+  const proof = await takeTurn({ ...world, keep: orders.backup.keep }, turn);
+  const answer: FromCopier = { kind: 'turned', proof };
+  process.send?.(answer, undefined, undefined, () => process.exit(0));
+}
+
+/** Whoever else wants the processor has it. Where that is not allowed it goes on as it is. */
+function stepAside(): void {
+  try {
+    setPriority(constants.priority.PRIORITY_LOW);
+  } catch {}
+}

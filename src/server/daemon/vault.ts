@@ -1,0 +1,61 @@
+import { readFileSync } from 'node:fs';
+import { ClusterError } from '../../base/index.ts';
+import { openStore } from '../../io/object-store/index.ts';
+import { codeOf, systemClock } from '../../io/system/index.ts';
+import {
+  type BackupKey,
+  keyOf,
+  type Restored,
+  restoreCluster,
+  type StoredCluster,
+  type Vault,
+  type Wanted,
+} from '../backup/index.ts';
+
+type Env = Parameters<typeof openStore>[1];
+
+/** Which state of which cluster, and where. */
+export type StateAsked = {
+  readonly url: string;
+  readonly keyFile: string | null;
+  /** Its name, or its id where two have the name; `null`: the only one there is. */
+  readonly cluster: string | null;
+  readonly wanted: Wanted;
+  readonly progress: (step: string) => void;
+};
+
+/** Reads a state out of a backup, into memory. @throws as `openVault` and `restoreCluster`. */
+export async function readState(
+  { url, keyFile, cluster, wanted, progress }: StateAsked,
+  env: Env,
+): Promise<{
+  readonly vault: Vault;
+  readonly cluster: StoredCluster;
+  readonly restored: Restored;
+}> {
+  const vault = await openVault(url, keyFile, env);
+  const parts = { ...vault, clock: systemClock(), progress };
+  return { vault, ...(await restoreCluster(parts, cluster, wanted)) };
+}
+
+/**
+ * The store at `url` and what opens its objects. `env`: where credentials for it are looked for.
+ *
+ * @throws ERR_BAD_ARGUMENT about the name of the store, or the key file.
+ */
+export async function openVault(url: string, keyFile: string | null, env: Env): Promise<Vault> {
+  const key = keyFile === null ? null : readKey(keyFile);
+  return { store: await openStore(url, env), key };
+}
+
+function readKey(file: string): BackupKey {
+  let bytes: Uint8Array;
+  try {
+    bytes = readFileSync(file);
+  } catch (error) {
+    const why = codeOf(error) === 'ENOENT' ? 'there is none' : codeOf(error);
+    const words = `Cannot read the key file "${file}": ${why}; correct -backup-key, or put the copy there that was kept elsewhere`;
+    throw new ClusterError('ERR_BAD_ARGUMENT', words, { cause: error });
+  }
+  return keyOf(bytes, file);
+}

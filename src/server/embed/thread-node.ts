@@ -1,0 +1,135 @@
+import type { MessagePort } from 'node:worker_threads';
+import { ClusterError } from '../../base/index.ts';
+import type { Client } from '../../client/connect/index.ts';
+import { connectTo, uriOf } from './connecting.ts';
+import { type FromNode, type NodeOrders, type ToNode, unpackError } from './messages.ts';
+import type { NodeThread } from './thread.ts';
+import type { ClientOfNode, RunningNode, StartNodeOptions } from './types.ts';
+
+/** A node in a thread, as its program has it. */
+export class ThreadNode implements RunningNode {
+  readonly #orders: NodeOrders;
+  readonly #tell: (message: ToNode) => void;
+  #id = '';
+  #address = '';
+  #webAddress: string | null = null;
+  /** What its start waits for. */
+  #awaited: string | null = null;
+  readonly #started: Promise<void>;
+  readonly ended: Promise<Error | null>;
+
+  /**
+   * `here`: where it speaks. `over`: run when it has ended, before `ended` says so.
+   */
+  constructor(
+    here: MessagePort,
+    thread: NodeThread,
+    orders: NodeOrders,
+    log: StartNodeOptions['log'],
+    over: () => Promise<void>,
+  ) {
+    this.#orders = orders;
+    this.#tell = (message) => here.postMessage(message);
+    let ready = () => {};
+    let end = (_: Error | null) => {};
+    const isReady = new Promise<void>((resolve) => {
+      ready = resolve;
+    });
+    const hasEnded = new Promise<Error | null>((resolve) => {
+      end = resolve;
+    });
+    this.ended = hasEnded.then(async (error) => {
+      here.close();
+      await over();
+      return error;
+    });
+    here.on('message', (message: FromNode) => {
+      switch (message.kind) {
+        case 'began':
+          this.#id = message.id;
+          break;
+        case 'ready':
+          this.#address = message.address;
+          this.#webAddress = message.webAddress;
+          ready();
+          break;
+        case 'waits':
+          this.#awaited = message.why;
+          break;
+        case 'log':
+          this.#tell('heard');
+          log?.(message.line);
+          break;
+        case 'ended':
+          end(message.error && unpackError(message.error));
+      }
+    });
+    void thread.ended.then(end);
+    this.#started = Promise.race([
+      isReady,
+      this.ended.then((error) => {
+        throw error ?? new Error('The node was stopped');
+      }),
+    ]);
+    this.#started.catch(() => {});
+  }
+
+  /** Resolves when it may be asked. @throws what was in the way; ERR_TIMEOUT, ERR_CANCELLED by the signal. */
+  async ready(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    let isOver = () => {};
+    const givenUp = new Promise<never>((_, reject) => {
+      const giveUp = (code: 'ERR_TIMEOUT' | 'ERR_CANCELLED', how: string) => {
+        const why = this.#awaited === null ? '' : `; ${this.#awaited}`;
+        const cause = signal?.reason;
+        reject(new ClusterError(code, `Cannot start the node${how}${why}`, { cause }));
+      };
+      const cancel = () => giveUp('ERR_CANCELLED', ': cancelled');
+      const within = ` within ${timeoutMs / 1000} s`;
+      // After a blocked event loop, the thread's "ready" may be waiting to be read.
+      const timer = setTimeout(() => setImmediate(giveUp, 'ERR_TIMEOUT', within), timeoutMs);
+      signal?.addEventListener('abort', cancel);
+      if (signal?.aborted === true) cancel();
+      isOver = () => {
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', cancel);
+      };
+    });
+    try {
+      await Promise.race([this.#started, givenUp]);
+    } finally {
+      isOver();
+    }
+  }
+
+  get id(): string {
+    return this.#id;
+  }
+
+  get address(): string {
+    return this.#address;
+  }
+
+  get webAddress(): string | null {
+    return this.#webAddress;
+  }
+
+  get uri(): string {
+    return uriOf([this.#address], this.#orders);
+  }
+
+  readonly connect = (options: ClientOfNode = {}): Promise<Client> =>
+    connectTo([this.#address], this.#orders, { prefer: [this.#address], ...options });
+
+  readonly stop = async (): Promise<void> => {
+    this.#tell('stop');
+    await this.ended;
+  };
+
+  /** All nodes of its cluster stop. */
+  async stopWithAll(): Promise<void> {
+    this.#tell('stop with all');
+    await this.ended;
+  }
+
+  readonly [Symbol.asyncDispose] = this.stop;
+}

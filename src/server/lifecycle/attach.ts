@@ -1,0 +1,122 @@
+import {
+  backoffMs,
+  bytesText,
+  ClusterError,
+  errorMessage,
+  type Lineage,
+  type NodeId,
+} from '../../base/index.ts';
+import type { Health, Members } from '../../client/index.ts';
+import { pause } from '../../io/async/index.ts';
+import { askLed } from './ask.ts';
+import type { LifeParts } from './types.ts';
+
+export type AttachPlan = {
+  readonly nodeId: NodeId;
+  /**
+   * The cluster that this node must belong to, or `null` to accept any cluster with the configured
+   * name.
+   */
+  readonly lineage: Lineage | null;
+  /** Addresses (host:port) of any nodes of the cluster. */
+  readonly through: readonly string[];
+  /**
+   * How long to keep retrying. A cluster that starts at the same time as this node is not ready
+   * immediately.
+   */
+  readonly withinMs: number;
+  /**
+   * Returns true if the data directory was rolled back. The node is then about to leave the cluster
+   * and must not attach under this id.
+   */
+  readonly isOlderCopy: () => boolean;
+};
+
+const attemptMs = 3000;
+const attemptMsMin = 1000;
+const betweenMs = 100;
+const betweenMsMax = 2000;
+
+/** Returns true for errors that a retry cannot fix. */
+const isFinal = (error: unknown): error is ClusterError =>
+  error instanceof ClusterError &&
+  (error.code === 'ERR_WRONG_CLUSTER' ||
+    error.code === 'ERR_ACCESS_DENIED' ||
+    error.code === 'ERR_QUOTA_EXCEEDED');
+
+/**
+ * Asks the cluster to add this node as a learner. Retries until it succeeds, `withinMs` elapses or
+ * `signal` aborts. The request is idempotent.
+ *
+ * @throws ERR_WRONG_CLUSTER with both cluster names; ERR_ACCESS_DENIED; ERR_UNREACHABLE with the
+ * addresses tried and the last error.
+ */
+export async function attach(
+  life: LifeParts,
+  plan: AttachPlan,
+  signal: AbortSignal,
+): Promise<Members> {
+  const { world, options, logger } = life;
+  const { through, withinMs } = plan;
+  const { clock } = world;
+  const where = `Cannot attach to cluster "${options.clusterName}" through ${through.join(', ')}`;
+  const endMs = clock.now() + withinMs;
+  let isTold = false;
+  for (let attempt = 0; ; attempt++) {
+    const pauseMs = backoffMs(attempt, betweenMs, betweenMsMax);
+    try {
+      if (plan.isOlderCopy()) throw new Error('its data folder is an older copy');
+      const leftMs = Math.ceil(endMs - clock.now());
+      const timeoutMs = Math.max(attemptMsMin, Math.min(attemptMs, leftMs));
+      return await join(life, plan, timeoutMs, signal);
+    } catch (cause) {
+      const last = errorMessage(cause);
+      if (isFinal(cause)) {
+        const hint =
+          cause.code === 'ERR_ACCESS_DENIED'
+            ? '; DOOZER_RWSECRET must be the same on all nodes'
+            : '';
+        throw new ClusterError(cause.code, `${where}: ${last}${hint}`, { cause });
+      }
+      if (signal.aborted) throw cause;
+      if (clock.now() + pauseMs >= endMs) {
+        const message = `${where} within ${withinMs / 1000} s: ${last}`;
+        throw new ClusterError('ERR_UNREACHABLE', message, { cause });
+      }
+      if (!isTold) logger.info({ through, error: last }, 'not attached yet');
+      isTold = true;
+    }
+    await pause(clock, pauseMs, signal);
+  }
+}
+
+const join = (
+  life: LifeParts,
+  { nodeId, lineage, through }: AttachPlan,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<Members> => {
+  const wanted = { addresses: through, openTimeoutMs: timeoutMs, signal };
+  return askLed(life, nodeId, wanted, async (client) => {
+    const { address, options } = life;
+    const { clusterName } = options;
+    // Send the observed membership index, so that a delayed request cannot add the node again after
+    // it has been removed.
+    const { membershipAt } = await client.members({ timeoutMs, signal });
+    const quotaBytes = options.memory?.quotaBytes ?? Number.POSITIVE_INFINITY;
+    if (lineage === null && Number.isFinite(quotaBytes)) {
+      checkQuota(quotaBytes, await client.health({ timeoutMs, signal }));
+    }
+    const joiner = { nodeId, address, clusterName, lineage, seenAt: membershipAt.index };
+    return client.join(joiner, { timeoutMs, signal });
+  });
+};
+
+/** The smallest quota of all members applies, so a new member that is too small would stop the cluster's writes. */
+function checkQuota(quotaBytes: number, { memory }: Health): void {
+  if (!memory || quotaBytes >= memory.quotaBytes || quotaBytes > memory.usedBytes) return;
+  throw new ClusterError(
+    'ERR_QUOTA_EXCEEDED',
+    `its data uses ${bytesText(memory.usedBytes)} and this node's memory quota is ${bytesText(quotaBytes)}; start this node with more memory or a larger -quota`,
+  );
+}

@@ -1,0 +1,208 @@
+// Discovery through a boot cluster: an empty node either finds its cluster there or bootstraps it.
+import { ClusterError, errorMessage, type NodeId } from '../../base/index.ts';
+import { type NameEntry, type Names, parseUri, readNames } from '../../client/discovery/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { TlsFiles } from '../../io/interfaces/index.ts';
+import { claimFounding } from './claim.ts';
+import {
+  type Answer,
+  askAll,
+  discover,
+  type FoundingPermission,
+  type Look,
+  type Newcomer,
+  throwIfAborted,
+  type Verdict,
+  wait,
+} from './discovery.ts';
+import type { LifeOptions } from './types.ts';
+
+/** Connection settings for the boot cluster. */
+export type BootCluster = {
+  readonly addresses: readonly string[];
+  readonly secret: string;
+  readonly tls?: false | TlsFiles;
+};
+
+type BootPlan = {
+  readonly nodeId: NodeId;
+  readonly address: string;
+  readonly clusterName: string;
+  /** True if the node already belongs to a cluster and only needs the addresses of its members. */
+  readonly attachOnly: boolean;
+};
+
+type BootVerdict =
+  | Verdict
+  /** This node already holds the right to bootstrap. */
+  | { readonly kind: 'found' }
+  | { readonly kind: 'claim'; readonly gone: readonly NameEntry[] };
+
+const openMs = 3000;
+/** A discovery round that took longer than this is repeated, because its responses may be stale. */
+const freshMs = 5000;
+
+/**
+ * Polls the boot cluster until this node has joined a cluster (returns `null`) or may bootstrap
+ * one. Keeps retrying while the boot cluster is unreachable.
+ *
+ * @throws ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the boot cluster does not support leases;
+ * ERR_CANCELLED.
+ */
+export async function discoverByNames(
+  newcomer: Newcomer,
+  boot: BootCluster,
+  attachOnly: boolean,
+  signal: AbortSignal,
+): Promise<FoundingPermission | null> {
+  const { life, nodeId } = newcomer;
+  const who = { signal, client: `doozerd ${nodeId}` };
+  let client = null as Client | null;
+  const look = async (): Promise<Look> => {
+    try {
+      client ??= await life.world.connect({ ...boot, ...who, openTimeoutMs: openMs });
+      return await lookInto(client, newcomer, attachOnly, signal);
+    } catch (error) {
+      throwIfAborted(signal);
+      if (!mayPass(error)) throw refusedBy(boot, error);
+      // Use a new client next time. The boot cluster may have been replaced, and this client would
+      // reject it as the wrong cluster.
+      await client?.close();
+      client = null;
+      return wait(outOfReach(boot, life.address, error));
+    }
+  };
+  let permission: FoundingPermission | null = null;
+  try {
+    permission = await discover(newcomer, look, signal);
+    return permission;
+  } finally {
+    if (permission?.boot === undefined) await client?.close();
+  }
+}
+
+async function lookInto(
+  client: Client,
+  newcomer: Newcomer,
+  attachOnly: boolean,
+  signal: AbortSignal,
+): Promise<Look> {
+  const { life, nodeId, belongs, mayFound } = newcomer;
+  const { world, address, options } = life;
+  const { clusterName, dataFolder } = options;
+  const startMs = world.clock.now();
+  const names = await readNames(client, clusterName, { signal });
+  const others = [...names.announced, ...names.kept].flatMap(({ address: at }) => at ?? []);
+  const asked = others.filter((other) => other !== address);
+  const answers = await askAll(newcomer, asked, signal);
+  if (belongs()) return { kind: 'belongs' };
+  const verdict = judgeNames({ nodeId, address, clusterName, attachOnly }, names, answers);
+  if (verdict.kind === 'attach' || verdict.kind === 'wait') return verdict;
+  if (world.clock.now() - startMs > freshMs || !mayFound()) return { kind: 'again' };
+  if (verdict.kind === 'found') return { kind: 'found', permission: { isGood: () => true } };
+  const candidate = { name: clusterName, id: nodeId, address, keepsData: dataFolder !== null };
+  const claim = await claimFounding(client, candidate, verdict.gone, { signal });
+  if (claim === null) return { kind: 'again' };
+  const { isGood, lease } = claim;
+  return { kind: 'found', permission: { isGood, boot: { client, lease } } };
+}
+
+/**
+ * Decides what an empty node does, given the boot cluster's entries and the responses of the nodes
+ * that they list. Pure.
+ *
+ * - If a listed node belongs to the cluster, attach through it.
+ * - An entry is stale if a different, empty node responds at its address: the process that wrote it
+ *   is dead and its data directory is gone. If all entries are stale, or there are none, claim the
+ *   right to bootstrap.
+ * - Otherwise wait, because an unresponsive node may hold the data.
+ */
+export function judgeNames(
+  plan: BootPlan,
+  names: Names,
+  answers: ReadonlyMap<string, Answer>,
+): BootVerdict {
+  const { nodeId, address, clusterName, attachOnly } = plan;
+  const others = [...names.announced, ...names.kept].filter(({ id }) => id !== nodeId);
+  const belongs = others.flatMap((entry) => {
+    const answer = entry.address === null ? undefined : answers.get(entry.address);
+    return answer?.kind === 'home' && answer.belongs && answer.nodeId !== nodeId
+      ? [entry.address ?? '']
+      : [];
+  });
+  if (belongs.length > 0) return { kind: 'attach', through: [...new Set(belongs)] };
+  if (attachOnly) return wait(`for a node of cluster "${clusterName}" to be announced`);
+  if (names.kept.some(({ id }) => id === nodeId)) return { kind: 'found' };
+  const isGone = (entry: NameEntry): boolean => {
+    if (entry.address === address) return true;
+    const answer = entry.address === null ? undefined : answers.get(entry.address);
+    return answer?.kind === 'home' && !answer.belongs && answer.nodeId !== entry.id;
+  };
+  const left = others.filter((entry) => !isGone(entry));
+  if (left.length > 0)
+    return wait(`for ${left.map((entry) => whyLeft(entry, answers)).join(', ')}`);
+  if (names.founder === null) return { kind: 'claim', gone: others };
+  const { id, isLeased } = names.founder;
+  if (isLeased) return wait(`for ${id}, which founds cluster "${clusterName}"`);
+  return wait(
+    `for nobody: /ctl/boot/${clusterName} of the boot cluster names ${id}, and goes with no lease; delete it`,
+    true,
+  );
+}
+
+/** Describes the node being waited for, the reason, and what to do if it never returns. */
+function whyLeft(entry: NameEntry, answers: ReadonlyMap<string, Answer>): string {
+  const { address, id, isLeased, path } = entry;
+  const answer = address === null ? undefined : answers.get(address);
+  const why =
+    answer?.kind === 'failed'
+      ? answer.error.message
+      : answer === undefined
+        ? 'its entry holds no address'
+        : 'it is founding the cluster';
+  const wayOut = isLeased ? '' : `; if it is gone for good, delete ${path} in the boot cluster`;
+  return `${id} at ${address ?? '?'} (${why}${wayOut})`;
+}
+
+/**
+ * Returns true for errors that may clear up, such as a lost leader, stopped nodes or a network
+ * partition.
+ */
+const mayPass = (error: unknown): boolean =>
+  error instanceof ClusterError &&
+  !['ERR_ACCESS_DENIED', 'ERR_UNKNOWN_VERB', 'ERR_CANCELLED'].includes(error.code);
+
+function outOfReach({ addresses }: BootCluster, self: string, error: unknown): string {
+  const hint = addresses.includes(self)
+    ? '; this node is named in it itself: start the first node of a boot cluster without -b'
+    : '';
+  const why = errorMessage(error);
+  return `for the boot cluster at ${addresses.join(', ')} (${why})${hint}`;
+}
+
+function refusedBy({ addresses }: BootCluster, error: unknown): unknown {
+  if (!(error instanceof ClusterError)) return error;
+  const hint = {
+    ERR_ACCESS_DENIED: '; its secret is the sk of the URI, or else DOOZER_RWSECRET',
+    ERR_UNKNOWN_VERB: '; a boot cluster must know leases: it runs an older release',
+  }[error.code as string];
+  if (hint === undefined) return error;
+  const message = `Cannot use the boot cluster at ${addresses.join(', ')}: ${error.message}${hint}`;
+  return new ClusterError(error.code, message, { cause: error });
+}
+
+/** Parses the boot URI in the options. Returns `null` if there is none. @throws ERR_BAD_ARGUMENT */
+export function bootOf({ bootUri, secrets }: LifeOptions): BootCluster | null {
+  if (bootUri === null) return null;
+  const uri = parseUri(bootUri);
+  const reason = uri.kind === 'invalid' ? uri.reason : 'it needs an address ("ca=")';
+  if (uri.kind === 'invalid' || uri.addresses.length === 0) {
+    throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot use the boot URI: invalid uri: ${reason}`);
+  }
+  // The boot URI has its own TLS setting, independent of this node's cluster.
+  return {
+    addresses: uri.addresses,
+    secret: uri.secret ?? secrets.rw,
+    tls: uri.tls ?? false,
+  };
+}

@@ -1,0 +1,337 @@
+// Recovery from permanent loss of quorum: one data directory continues as the sole voter of a new
+// epoch of its cluster.
+import {
+  assert,
+  base32Of,
+  ClusterError,
+  isMember,
+  type Lineage,
+  limits,
+  logIndex,
+  type Membership,
+  must,
+  type NodeId,
+  noBytes,
+  noLease,
+  noSession,
+  revision,
+  soleMembership,
+  type Term,
+  term,
+  utf8,
+  votersOf,
+} from '../../base/index.ts';
+import { epochFile, nameServiceFile, rootPath } from '../../core/paths/index.ts';
+import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
+import {
+  apply,
+  byNobody,
+  type Change,
+  type Command,
+  encodeSnapshot,
+  fileAt,
+  heldSpaces,
+  type KeysKnown,
+  keysInNextEpoch,
+  type TreeState,
+  withoutSessions,
+} from '../../core/tree/index.ts';
+import type { Disk, Logger, Random, Recovered } from '../../io/interfaces/index.ts';
+import { changeOf, type EpochClaim, nilOrigin } from '../../protocol/index.ts';
+import { openWal, type Wal } from '../wal/index.ts';
+import { loadState } from './recovery.ts';
+import type { Store } from './store.ts';
+
+export type EpochParts = {
+  readonly disk: Disk;
+  readonly random: Random;
+  readonly logger: Logger;
+  /**
+   * Returns the latest epoch, index and revision known outside this data directory. By default only
+   * local information is used.
+   */
+  readonly known?: (from: Lineage, last: Position) => Promise<KnownEpochs>;
+};
+
+/** What is known about a cluster's epochs outside this data directory. */
+export type KnownEpochs = {
+  readonly epoch: number;
+  readonly index: number;
+  readonly revision: number;
+  /**
+   * Claims the next epoch, so that no other node starts it too.
+   *
+   * @returns the unique keys known to have been issued before it, or `null` if that information is
+   * incomplete.
+   * @throws ERR_BAD_ARGUMENT if another node claimed it first.
+   */
+  readonly claim: (claim: EpochClaim) => Promise<readonly KeysKnown[] | null>;
+};
+
+/** The contents of a data directory and the effect of starting a new epoch from it. */
+export type EpochPlan = {
+  readonly nodeId: NodeId;
+  readonly clusterName: string;
+  readonly from: Lineage;
+  readonly to: Lineage;
+  /** The end of the log. Every entry is kept, including entries that were never acknowledged. */
+  readonly lastIndex: number;
+  readonly lastTerm: number;
+  readonly revision: number;
+  readonly revisionAfter: number;
+  /**
+   * The position up to which this node may have acknowledged entries that it has lost, or `null` if
+   * it lost none.
+   */
+  readonly suspect: { readonly index: number; readonly term: number } | null;
+  /** The voters at the end of the log, including this node if it was one. */
+  readonly voters: readonly NodeId[];
+  /** The other members recorded in the data directory. None of them may still be running. */
+  readonly others: readonly { readonly nodeId: NodeId; readonly address: string }[];
+  /**
+   * True if this directory has every acknowledged write: the node was part of every majority and
+   * lost no entries. False means unknown.
+   */
+  readonly holdsAll: boolean;
+  /**
+   * Key spaces that will issue no keys in the new epoch until an operator sets their starting
+   * point.
+   */
+  readonly heldSpaces: readonly string[];
+};
+
+const idBytes = 10;
+
+/**
+ * Starts a new epoch from the data directory of a stopped node. Opens the directory with the usual
+ * startup repairs and passes the plan to `decide`. If `decide` approves, writes a snapshot in which
+ * this node is the sole voter.
+ *
+ * Index and revision jump by `limits.epochJump`, past any value that a lost member may have
+ * returned. No lease, session or fencing token is therefore issued twice, and no watch resumes
+ * across the gap. A crash leaves either the old epoch or the new one.
+ *
+ * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED; ERR_BAD_ARGUMENT if the directory cannot
+ * form a cluster; any error from `decide`.
+ */
+export async function beginEpoch(
+  parts: EpochParts,
+  decide: (plan: EpochPlan) => Promise<boolean>,
+): Promise<EpochPlan> {
+  const wal = await openWal(parts);
+  try {
+    const { clusterName, nodeId } = await ownerOf(wal);
+    const recovered = await wal.recover();
+    const before = await stateOf(wal, recovered);
+    const membership = newestIn(recovered).at(-1) ?? recovered.snapshot.membership;
+    const from = lineageOf(before, membership, nodeId);
+    const epochId = base32Of(parts.random.bytes(idBytes));
+    const end = recovered.entries.at(-1) ?? recovered.snapshot;
+    const known = await parts.known?.(from, end);
+    const epoch = Math.max(from.epoch, known?.epoch ?? 0) + 1;
+    const to = { clusterId: from.clusterId, epoch, epochId };
+    const address = must(membership.addresses.get(nodeId), 'a member has an address');
+    const afterAll = (keys: readonly KeysKnown[] | null): TreeState =>
+      nextEpoch(before, {
+        term: recovered.hardState.term,
+        membership: soleMembership(nodeId, address),
+        lineage: to,
+        ...(known && { after: known }),
+        keys,
+      });
+    let after = afterAll(known === undefined ? null : []);
+    const plan: EpochPlan = {
+      nodeId,
+      clusterName,
+      from,
+      to,
+      lastIndex: end.index,
+      lastTerm: end.term,
+      revision: before.revision,
+      revisionAfter: after.revision,
+      suspect: recovered.suspect,
+      voters: votersOf(membership),
+      others: othersOf(recovered, nodeId),
+      holdsAll: recovered.suspect === null && newestIn(recovered).every((m) => needs(m, nodeId)),
+      heldSpaces: heldSpaces(after),
+    };
+    if (await decide(plan)) {
+      if (known !== undefined) {
+        const { index, revision: highest } = known;
+        const claim = { clusterName, lineage: to, index: logIndex(index), revision: highest };
+        after = afterAll(await known.claim({ ...claim, address, isForced: true }));
+      }
+      const { log, snapshots } = wal;
+      await saveState(
+        {
+          log,
+          snapshots,
+          belongsTo: (lineage, behaviourVersion) =>
+            wal.updateIdentity({ lineage, behaviourVersion }),
+        },
+        after,
+      );
+    }
+    return { ...plan, heldSpaces: heldSpaces(after) };
+  } finally {
+    await wal.stop();
+  }
+}
+
+async function ownerOf(wal: Wal): Promise<{ clusterName: string; nodeId: NodeId }> {
+  const { identity } = wal;
+  if (identity === null) throw useless('no node ever lived in it');
+  const note = await wal.readRejoinNote();
+  if (note !== null) {
+    throw useless(`its node is to come back to the cluster at ${note.addresses.join(', ')}`);
+  }
+  return identity;
+}
+
+const useless = (why: string): ClusterError =>
+  new ClusterError('ERR_BAD_ARGUMENT', `Cannot begin a new epoch with this folder: ${why}`);
+
+/**
+ * Returns the state at the end of the log, including entries that may never have been committed.
+ */
+async function stateOf(wal: Wal, recovered: Recovered): Promise<TreeState> {
+  let state = await loadState({ recovered, snapshots: wal.snapshots });
+  for (const entry of recovered.entries) state = apply(state, changeOf(entry)).state;
+  return state;
+}
+
+function lineageOf({ lineage }: TreeState, membership: Membership, nodeId: NodeId): Lineage {
+  if (lineage === null) throw useless('it holds no data of a cluster');
+  if (!isMember(membership, nodeId)) throw useless('its node was removed from the cluster');
+  return lineage;
+}
+
+/**
+ * Returns the last two memberships in the log. Both matter because the latest may never have been
+ * committed.
+ */
+function newestIn({ snapshot, entries }: Recovered): Membership[] {
+  const all = entries.flatMap((entry) => (entry.kind === 'membership' ? [entry.membership] : []));
+  return [snapshot.membership, ...all].filter((m) => m.voters.length > 0).slice(-2);
+}
+
+/**
+ * Returns true if every majority of the membership includes `nodeId`. Joint consensus extends this
+ * to later changes that this node never saw.
+ */
+function needs({ voters, outgoing }: Membership, nodeId: NodeId): boolean {
+  const inAll = (set: readonly NodeId[]) => set.includes(nodeId) && set.length <= 2;
+  return inAll(voters) || (outgoing !== null && inAll(outgoing));
+}
+
+function othersOf(recovered: Recovered, nodeId: NodeId): EpochPlan['others'] {
+  const addresses = new Map(newestIn(recovered).flatMap((m) => [...m.addresses]));
+  addresses.delete(nodeId);
+  return [...addresses].map(([id, address]) => ({ nodeId: id, address }));
+}
+
+export type NextEpoch = {
+  /** The highest term in which any member may have voted. */
+  readonly term: Term;
+  readonly membership: Membership;
+  readonly lineage: Lineage;
+  /**
+   * The highest index and revision known elsewhere, if any. The new epoch starts far beyond both
+   * these and those of `before`.
+   */
+  readonly after?: { readonly index: number; readonly revision: number };
+  /**
+   * The unique keys known to have been issued, or `null` if other nodes may have issued further
+   * keys or may still do so.
+   */
+  readonly keys: readonly KeysKnown[] | null;
+};
+
+/**
+ * Returns the first state of the next epoch. Old members are dropped as in a normal removal, with
+ * their slots, addresses, node files and name service entries. Existing leases get one more full
+ * lifetime, and all sessions end.
+ */
+export function nextEpoch(before: TreeState, next: NextEpoch): TreeState {
+  const { membership, lineage, after = { index: 0, revision: 0 } } = next;
+  const ofTerm = term(Math.max(next.term, before.appliedTerm) + 1);
+  const index = logIndex(Math.max(after.index, before.appliedIndex) + limits.epochJump);
+  const take = (state: TreeState, body: Change['body']): TreeState =>
+    apply(state, {
+      index: logIndex(state.appliedIndex + 1),
+      term: ofTerm,
+      time: state.clusterTime,
+      body,
+    }).state;
+  const command = (state: TreeState, write: Command): TreeState =>
+    take(state, {
+      kind: 'command',
+      envelope: {
+        ...{ origin: nilOrigin, session: noSession, seq: 0, ackedBelow: 0, ...byNobody },
+        command: write,
+      },
+    });
+  let state = take(withoutSessions(before), { kind: 'membership', membership });
+  for (const id of before.membership.addresses.keys()) {
+    const path = nameServiceFile(before.name, id);
+    if (fileAt(state, path) !== null) state = command(state, { kind: 'delete', path, guard: -1 });
+  }
+  const body = utf8(String(index));
+  state = command(state, { kind: 'set', path: epochFile, body, guard: -1 });
+  const at = revision(Math.max(after.revision, state.revision) + limits.epochJump);
+  return {
+    ...keysInNextEpoch(state, lineage.epoch, next.keys),
+    lineage,
+    appliedIndex: index,
+    revision: at,
+    lastEvent: {
+      ...{
+        kind: 'nop',
+        path: rootPath,
+        body: noBytes,
+        revision: at,
+        previous: null,
+        lease: noLease,
+      },
+      ...byNobody,
+    },
+  };
+}
+
+/** The storage that receives the state with which a log starts. */
+export type Target = Pick<Store, 'log' | 'snapshots' | 'belongsTo'>;
+
+/**
+ * Saves `state` as the start of the log. It is durable when the promise resolves; an earlier crash
+ * leaves the previous contents. @returns the hard state and snapshot that recovery would read.
+ */
+export async function saveState(
+  { log, snapshots, belongsTo }: Target,
+  state: TreeState,
+): Promise<Pick<Recovered, 'hardState' | 'snapshot'>> {
+  const { appliedIndex: index, appliedTerm, clusterTime: time, membership } = state;
+  const lineage = must(state.lineage, 'E3: the first state of an epoch belongs to a cluster');
+  const [voter, ...others] = membership.voters;
+  assert(voter !== undefined && others.length === 0, 'E3: an epoch starts with exactly one voter');
+  const position = { index, term: appliedTerm };
+  const meta: SnapshotMeta = { ...position, time, membership, membershipAt: position };
+  const sink = await snapshots.begin(meta);
+  try {
+    for (const chunk of encodeSnapshot(state)) await sink.write(chunk);
+    await sink.finish();
+  } catch (error) {
+    await sink.abort();
+    throw error;
+  }
+  const hardState = { term: appliedTerm, votedFor: voter };
+  // This write commits the new epoch: the log now starts at the snapshot.
+  await log.save({
+    snapshot: meta,
+    hardState,
+    truncateFrom: null,
+    entries: [],
+    through: position,
+  });
+  await belongsTo(lineage, state.behaviourVersion);
+  return { hardState, snapshot: meta };
+}

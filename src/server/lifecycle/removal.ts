@@ -1,0 +1,56 @@
+// A removed node rejoins under a new id.
+import {
+  base32Of,
+  ClusterError,
+  type Lineage,
+  type NodeId,
+  nodeId,
+  sameLineage,
+} from '../../base/index.ts';
+import type { Random } from '../../io/interfaces/index.ts';
+import type { RejoinNote } from '../wal/index.ts';
+import { askLed } from './ask.ts';
+import type { LifeParts } from './types.ts';
+
+const idBytes = 10;
+const askWithinMs = 3000;
+
+export const freshNodeId = (random: Random): NodeId => nodeId(base32Of(random.bytes(idBytes)));
+
+/**
+ * Asks the other members whether `self` has been removed. Returns the cluster's lineage if so, or
+ * `null` if it is still a member. A notice from a single peer is not enough to set data aside.
+ *
+ * @param known the lineage recorded in the data directory, or `null` if there is none.
+ * @throws ERR_WRONG_CLUSTER if a different cluster responds, for example at a reused address.
+ */
+export const confirmRemoved = (
+  life: LifeParts,
+  self: NodeId,
+  known: Lineage | null,
+  addresses: readonly string[],
+  signal: AbortSignal,
+): Promise<Lineage | null> =>
+  askLed(life, self, { addresses, signal }, async (client) => {
+    const timeoutMs = askWithinMs;
+    // A linearizable read proves that the responding node is in the majority and up to date.
+    await client.rev({ timeoutMs });
+    const { membership, lineage } = await client.members({ timeoutMs });
+    if (known !== null && (lineage === null || !sameLineage(known, lineage))) {
+      throw new ClusterError('ERR_WRONG_CLUSTER', 'Cannot ask there: it is another cluster');
+    }
+    const isOut = membership.voters.length > 0 && !membership.addresses.has(self);
+    return isOut ? lineage : null;
+  });
+
+/** Creates the record that a removed node needs to rejoin its cluster under a new id. */
+export const rejoinNote = (
+  { options, world }: LifeParts,
+  lineage: Lineage,
+  addresses: readonly string[],
+): RejoinNote => ({
+  lineage,
+  clusterName: options.clusterName,
+  addresses: addresses.slice(0, 255),
+  nodeId: freshNodeId(world.random),
+});

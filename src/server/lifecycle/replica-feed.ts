@@ -1,0 +1,400 @@
+import {
+  bootNumber,
+  ClusterError,
+  epochText,
+  type Lineage,
+  type LogIndex,
+  limits,
+  type NodeId,
+  type Prng,
+  type Term,
+  term,
+  votersOf,
+} from '../../base/index.ts';
+import type { Client, LogEntries } from '../../client/index.ts';
+import type { Position } from '../../core/raft/index.ts';
+import { pause } from '../../io/async/index.ts';
+import type { Clock, Logger, PeerEvents, PeerLinks } from '../../io/interfaces/index.ts';
+import { decodeEntry, decodeSnapshotMeta, type PeerFrame } from '../../protocol/index.ts';
+import type { Replica } from '../node/index.ts';
+import { Awaited } from './patience.ts';
+import { checkReplicaMemory, isReplicaFull, tooLargeFor } from './replica-memory.ts';
+import type { Sources } from './sources.ts';
+
+export type ReplicaFeedParts = {
+  readonly clock: Clock;
+  readonly prng: Prng;
+  readonly logger: Logger;
+  readonly sources: Sources;
+  /** Where others reach this replica. */
+  readonly address: string;
+  readonly node: () => Replica;
+  /** Which cluster this replica belongs to; `null`: any. */
+  readonly cluster: () => Lineage | null;
+  /** @throws ERR_UNREACHABLE, ERR_WRONG_CLUSTER, ERR_ACCESS_DENIED */
+  readonly connect: (address: string, signal: AbortSignal) => Promise<Client>;
+  /** What this replica holds is not what the cluster has, or not any more. */
+  readonly beginAnew: (why: string) => void;
+  /** Every node that it was told refuses it, and it holds nothing yet. */
+  readonly refused: (why: ClusterError) => void;
+  readonly failed: (error: unknown) => void;
+};
+
+/** A source that is of no use now. */
+class Unfit extends ClusterError {}
+
+const unfit = (why: string): Unfit => new Unfit('ERR_UNREACHABLE', why);
+
+/** Its boot number plays no part where nothing is answered. */
+const anyBoot = bootNumber(1);
+const firstPauseMs = 50;
+const askWithinMs = 3000;
+/** A piece that the receiver had no room for comes again. */
+const againMs = 1000;
+
+const nobody = 'no node to read from is known but this replica itself: name another one with -a';
+
+/**
+ * What a replica has instead of links: it reads the log of one node at a time, and hands its core what a leader would
+ * have sent. Its own core's messages go nowhere, so that nobody has to know of it.
+ *
+ * All that it hands on is committed, so the core never has to take anything back. A piece is asked for while the one
+ * before it is made durable; there are never more.
+ */
+export class ReplicaFeed implements PeerLinks {
+  readonly #parts: ReplicaFeedParts;
+  readonly #over = new AbortController();
+  readonly #awaited: Awaited;
+  #events: PeerEvents | null = null;
+  #running: Promise<void> = Promise.resolve();
+  /** The core has this on its disk, and of a snapshot on its way so many bytes. */
+  #held = 0;
+  #pieceBytes = 0;
+  #progressed: () => void = () => {};
+  #term: Term = term(0);
+  #claims = 0;
+  /** Nodes in a row that hold another history. */
+  readonly #denials = new Set<string>();
+  /** How long a source may know of no leader; longer each time, since none of them may. */
+  #leaderlessMs: number = limits.replicaAgainMsMax;
+  readonly #refusals = new Map<string, ClusterError>();
+  /** Opened to be read next. */
+  #better: { readonly address: string; readonly client: Client } | null = null;
+  #looking: Promise<void> = Promise.resolve();
+
+  constructor(parts: ReplicaFeedParts) {
+    this.#parts = parts;
+    this.#awaited = new Awaited(parts.clock, parts.logger);
+  }
+
+  start(events: PeerEvents): void {
+    this.#events = events;
+    this.#running = this.#run().catch(this.#parts.failed);
+  }
+
+  setPeers(addresses: ReadonlyMap<NodeId, string>): void {
+    this.#parts.sources.setMembers([...addresses.values()]);
+  }
+
+  /** What the core answers a leader tells how far it is. */
+  send(_to: NodeId, { messages, nodeMessages }: PeerFrame): void {
+    for (const message of messages) {
+      if (message.kind === 'appendReply') this.#held = Math.max(this.#held, message.matched);
+    }
+    for (const message of nodeMessages) {
+      if (message.kind === 'snapshotAck') this.#pieceBytes = message.position;
+    }
+    this.#progressed();
+  }
+
+  versionOf(): null {
+    return null;
+  }
+
+  unsentBytes(): number {
+    return 0;
+  }
+
+  async stop(): Promise<void> {
+    this.#over.abort();
+    this.#progressed();
+    await this.#running;
+    await this.#looking;
+    await this.#better?.client.close();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, logger, node, prng, sources } = this.#parts;
+    const { signal } = this.#over;
+    let failures = 0;
+    while (!signal.aborted) {
+      await this.#looking;
+      const better = this.#better;
+      this.#better = null;
+      const address = better?.address ?? sources.next(clock.now());
+      let client = better?.client ?? null;
+      let lost: ClusterError | null = null;
+      try {
+        if (address === null) throw new ClusterError('ERR_BAD_ARGUMENT', nobody);
+        client ??= await this.#open(address);
+        // Else it would look for this one node as long as a request may take.
+        client.on('disconnected', (why) => {
+          lost = why;
+          void client?.close();
+        });
+        logger.info({ source: address }, 'reading the log');
+        await this.#follow(client, address, () => {
+          failures = 0;
+        });
+        continue;
+      } catch (thrown) {
+        if (signal.aborted) return;
+        const error: unknown = lost ?? thrown;
+        if (!(error instanceof ClusterError)) throw error;
+        this.#failed(address, error);
+        this.#awaited.tell(`for a node to read from: ${error.message}`, error.retry === 'never');
+      } finally {
+        node().sourceSaid(null);
+        await client?.close();
+      }
+      // Of many addresses perhaps one still leads to a node: all are tried in the time that one alone would wait.
+      const count = Math.max(1, sources.all.length);
+      const roundMs = firstPauseMs * 2 ** Math.min(Math.floor(failures++ / count), 16);
+      const longestMs = Math.max(firstPauseMs, Math.min(limits.replicaAgainMsMax, roundMs) / count);
+      await pause(clock, longestMs / 2 + prng.below(longestMs / 2), signal);
+    }
+  }
+
+  #failed(address: string | null, error: ClusterError): void {
+    const { clock, refused, sources } = this.#parts;
+    if (address !== null) {
+      sources.failed(address, clock.now());
+      if (error.retry === 'never') this.#refusals.set(address, error);
+      else this.#refusals.delete(address);
+    }
+    if (this.#last().index > 0) return;
+    if (sources.all.every((at) => this.#refusals.has(at))) refused(error);
+  }
+
+  async #open(address: string): Promise<Client> {
+    const { connect, node } = this.#parts;
+    const client = await connect(address, this.#over.signal);
+    try {
+      const health = await client.health({ timeoutMs: askWithinMs });
+      const { nodeId, replicas } = health;
+      if (nodeId === node().id) {
+        const words = `${address} is this replica itself: name another node with -a`;
+        throw new ClusterError('ERR_BAD_ARGUMENT', words);
+      }
+      if (replicas === null) {
+        throw unfit(`${address} runs an older release: upgrade the members before the replicas`);
+      }
+      if (checkReplicaMemory(node(), health) === 'reload') {
+        const why = 'the data fits into this replica again';
+        this.#parts.beginAnew(why);
+        throw unfit(why);
+      }
+      return client;
+    } catch (error) {
+      await client.close();
+      throw error;
+    }
+  }
+
+  /** Opens a better source while `address` is read: one that is away would hold up all who wait for news. */
+  async #look(address: string): Promise<void> {
+    const { clock, failed, sources } = this.#parts;
+    while (this.#better === null && !this.#over.signal.aborted) {
+      const better = sources.better(address, clock.now());
+      if (better === null) return;
+      try {
+        this.#better = { address: better, client: await this.#open(better) };
+      } catch (error) {
+        if (!(error instanceof ClusterError)) return failed(error);
+        sources.failed(better, clock.now());
+      }
+    }
+  }
+
+  /** Until a better source is open. `served`: this one gave something. @throws why it is of no use. */
+  async #follow(client: Client, address: string, served: () => void): Promise<void> {
+    const { clock, sources } = this.#parts;
+    const { signal } = this.#over;
+    let from = this.#last();
+    this.#held = from.index;
+    if (from.index === 0) from = await this.#load(client);
+    let askedMs = clock.now();
+    let ledMs = askedMs;
+    let answer = this.#ask(client, from);
+    while (!signal.aborted) {
+      const found = await answer;
+      const atMs = clock.now();
+      const outcome = this.#judge(found, address);
+      if (outcome === 'compacted') {
+        from = await this.#load(client);
+        answer = this.#ask(client, from);
+        continue;
+      }
+      served();
+      if (found.leader !== null) {
+        ledMs = atMs;
+        this.#leaderlessMs = limits.replicaAgainMsMax;
+      } else if (atMs - ledMs >= this.#leaderlessMs) {
+        // It may be cut off, and others not.
+        this.#leaderlessMs = Math.min(2 * this.#leaderlessMs, limits.replicaLookMs);
+        throw unfit(`${address} knows of no leader`);
+      }
+      await this.#until(() => this.#held >= from.index && !this.#parts.node().status().isLogFull);
+      if (isReplicaFull(this.#parts.node())) throw tooLargeFor(this.#parts.node());
+      // It answers sooner than that: what comes later has waited, as while this machine slept.
+      const saidMs = Math.min(atMs, askedMs + limits.replicaAskMs);
+      from = this.#hand(found, from, address, saidMs);
+      if (sources.served(address, found, clock.now()) === 'look') {
+        this.#looking = this.#looking.then(() => this.#look(address));
+      }
+      if (this.#better !== null) return;
+      // A busy cluster has news all the time: many are taken together.
+      await pause(clock, Math.max(0, askedMs + limits.replicaPauseMs - clock.now()), signal);
+      askedMs = clock.now();
+      answer = this.#ask(client, from);
+    }
+  }
+
+  #ask(client: Client, after: Position): Promise<LogEntries> {
+    const { address: replica } = this.#parts;
+    const epochId = this.#parts.cluster()?.epochId ?? '';
+    const options = { waitMs: limits.replicaAskMs, replica, signal: this.#over.signal };
+    const answer = client.admin.entries({ epochId, ...after }, options);
+    // Somebody awaits it later.
+    answer.catch(() => {});
+    return answer;
+  }
+
+  #judge({ lineage, outcome, via }: LogEntries, address: string): 'entries' | 'compacted' {
+    const { beginAnew, node, sources } = this.#parts;
+    if (via?.includes(node().id)) {
+      throw unfit(
+        `${address} reads from this replica: name a member with -a, or a replica nearer to one`,
+      );
+    }
+    this.#checkCluster(lineage, address);
+    if (outcome !== 'diverged') {
+      this.#denials.clear();
+      return outcome;
+    }
+    // A single node may be the one that is wrong.
+    this.#denials.add(address);
+    const why = `${address} holds another history than this replica`;
+    if (this.#denials.size >= Math.min(2, sources.all.length)) beginAnew(why);
+    throw unfit(why);
+  }
+
+  /** @throws unless the node is of this replica's cluster, in no earlier epoch of it. */
+  #checkCluster(theirs: Lineage | null, address: string): void {
+    const own = this.#parts.cluster();
+    if (theirs === null) throw unfit(`${address} is in no cluster yet`);
+    if (own === null) return;
+    if (theirs.clusterId !== own.clusterId) {
+      const words = `${address} belongs to cluster ${theirs.clusterId}, this replica to ${own.clusterId}`;
+      throw new ClusterError('ERR_WRONG_CLUSTER', words);
+    }
+    if (theirs.epoch < own.epoch) {
+      throw unfit(
+        `${address} is still in epoch ${epochText(theirs)}, this replica in ${epochText(own)}`,
+      );
+    }
+    if (theirs.epoch === own.epoch || this.#last().index === 0) return;
+    const why = `the cluster is in epoch ${epochText(theirs)}, this replica in ${epochText(own)}`;
+    this.#parts.beginAnew(why);
+    throw unfit(why);
+  }
+
+  /** The entries, and what came with them. @returns where the next question begins. */
+  #hand(found: LogEntries, from: Position, address: string, atMs: number): Position {
+    const { committed, digests, leader } = found;
+    const entries = found.entries.map(decodeEntry);
+    const last = entries.at(-1) ?? from;
+    const node = this.#parts.node();
+    node.sourceSaid({ ...found, address, atMs, via: found.via ?? [] });
+    const { membership, term: known } = node.status().raft;
+    this.#term = term(Math.max(this.#term, known, committed.term, last.term));
+    const voters = votersOf(membership);
+    this.#claims += 1;
+    const claims = voters.map((voter) => ({
+      ...{ node: voter, boot: anyBoot, n: this.#claims },
+      points: digests,
+    }));
+    const append = { previous: from, commit: committed.index, entries } as const;
+    this.#events?.frame(leader ?? this.#anybody(voters), anyBoot, {
+      messages: [{ kind: 'appendRequest', term: this.#term, ...append }],
+      nodeMessages: [{ kind: 'digest', term: this.#term, claims }],
+    });
+    return { index: last.index, term: last.term };
+  }
+
+  /** The newest snapshot of the source takes the place of all that is here. @returns what it stands for. */
+  async #load(client: Client): Promise<Position> {
+    const { lineage, membership } = await client.members({ timeoutMs: askWithinMs });
+    this.#checkCluster(lineage, 'the source');
+    const {
+      bytes: size,
+      meta: about,
+      pieces,
+    } = await client.admin.state({ signal: this.#over.signal });
+    const meta = decodeSnapshotMeta(about);
+    const { index, term: ofTerm } = meta;
+    this.#term = term(Math.max(this.#term, ofTerm, this.#parts.node().status().raft.term));
+    const from = this.#anybody(votersOf(membership));
+    const frame = (one: Partial<PeerFrame>) =>
+      this.#events?.frame(from, anyBoot, { messages: [], nodeMessages: [], ...one });
+    let position = 0;
+    this.#pieceBytes = 0;
+    for await (const bytes of pieces) {
+      const piece = { term: ofTerm, index, position, size, meta: position === 0 ? meta : null };
+      position += bytes.length;
+      const send = () => frame({ nodeMessages: [{ kind: 'snapshotPiece', ...piece, bytes }] });
+      await this.#until(() => this.#pieceBytes >= position, send);
+    }
+    const install = { kind: 'snapshot', term: this.#term, meta } as const;
+    await this.#until(
+      () => this.#held >= index,
+      () => frame({ messages: [install] }),
+    );
+    return { index, term: ofTerm };
+  }
+
+  /** Whom the core takes for the leader where nobody knows one. */
+  #anybody(voters: readonly NodeId[]): NodeId {
+    const [voter] = voters;
+    if (voter === undefined) throw unfit('the source knows of no members yet');
+    return voter;
+  }
+
+  /** Calls `send` at once, and again now and then until it `isSo`. @throws when the disk of this replica stands still. */
+  async #until(isSo: () => boolean, send: () => void = () => {}): Promise<void> {
+    const { clock } = this.#parts;
+    const endMs = clock.now() + limits.feedQuietMs;
+    let sentMs = Number.NEGATIVE_INFINITY;
+    while (!isSo()) {
+      const nowMs = clock.now();
+      if (this.#over.signal.aborted || nowMs >= endMs) {
+        throw unfit('what was read could not be saved in time');
+      }
+      if (nowMs - sentMs >= againMs) {
+        sentMs = nowMs;
+        send();
+      }
+      await new Promise<void>((resolve) => {
+        const timer = clock.after(againMs, resolve);
+        this.#progressed = () => {
+          timer.cancel();
+          resolve();
+        };
+      });
+    }
+  }
+
+  #last(): Position & { readonly index: LogIndex } {
+    return this.#parts.node().status().raft.last;
+  }
+}

@@ -1,0 +1,63 @@
+// A node that was once started without -a has founded a cluster of its own. With -a it must not go on as if nothing were.
+import { ClusterError, type Lineage, quoteForShell } from '../../base/index.ts';
+import type { Node } from '../node/index.ts';
+import { askOnly } from './ask.ts';
+import { hintsOf, type LifeParts } from './types.ts';
+
+const askWithinMs = 2000;
+
+/**
+ * Asks the nodes that the operator names whether they are of the folder's cluster. One that is suffices; while one does not
+ * answer, or the folder's cluster has other members, the node goes on with its folder.
+ *
+ * @throws ERR_WRONG_CLUSTER when all of them are of other clusters, and the node is alone in its own.
+ */
+export async function checkSameCluster(
+  life: LifeParts,
+  node: Pick<Node, 'id' | 'status' | 'toldMembers'>,
+  lineage: Lineage,
+  signal: AbortSignal,
+): Promise<void> {
+  const { options, address, logger } = life;
+  const { clusterName, dataFolder } = options;
+  const timeoutMs = askWithinMs;
+  const ask = async (at: string): Promise<void> => {
+    const { lineage: theirs, membership } = await askOnly(
+      life,
+      node.id,
+      at,
+      timeoutMs,
+      signal,
+      (client) => client.members({ timeoutMs, signal }),
+    );
+    if (theirs === null) throw new ClusterError('ERR_UNREACHABLE', `${at} has no cluster yet`);
+    if (theirs.clusterId !== lineage.clusterId) {
+      throw new ClusterError(
+        'ERR_WRONG_CLUSTER',
+        `${at} belongs to cluster "${clusterName}" with the id ${theirs.clusterId}`,
+      );
+    }
+    if (!signal.aborted) node.toldMembers(membership.addresses);
+  };
+  const others = hintsOf(options).filter((at) => at !== address);
+  const errors: unknown[] = await Promise.any(others.map(ask)).then(
+    () => [],
+    (error: AggregateError): unknown[] => error.errors,
+  );
+  const isOther = (error: unknown): error is ClusterError =>
+    error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER';
+  const other = errors.find(isOther);
+  if (other === undefined) return;
+  const isAlone = node.status().raft.membership.addresses.size === 1;
+  if (!isAlone || !errors.every(isOther)) {
+    // An old address may be another cluster's by now, and the others need this node.
+    logger.error({ error: other.message }, 'told to look for its cluster where another one is');
+    return;
+  }
+  const move = `mv ${quoteForShell(`${dataFolder}`)} ${quoteForShell(`${dataFolder}.old`)}`;
+  throw new ClusterError(
+    'ERR_WRONG_CLUSTER',
+    `Cannot go on: data folder "${dataFolder}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that one with an empty folder, move this one away and start again: ${move}. To go on with this one, start without -a and -seed`,
+    { cause: other },
+  );
+}

@@ -1,0 +1,31 @@
+import type { PeerLinks } from '../../io/interfaces/index.ts';
+import { type About, Server } from '../api/rpc/index.ts';
+import type { Node } from '../node/index.ts';
+import type { LifeParts } from './types.ts';
+
+/** What answers the clients of a node. */
+export const serverOf = (
+  { address, logger, options, world }: LifeParts,
+  node: Node,
+  home: NonNullable<About['home']>,
+  links?: Pick<PeerLinks, 'oldSecretPeers'>,
+): Server =>
+  new Server({
+    node,
+    clock: world.clock,
+    random: world.random,
+    logger,
+    secrets: options.secrets,
+    audit: options.audit,
+    ...(options.serverLimits && { limits: options.serverLimits }),
+    ...(options.memory && { limits: { watchersMax: options.memory.watches } }),
+    rethrows: world.rethrows,
+    ...(world.sha256 && { sha256: world.sha256 }),
+    about: {
+      address: () => address,
+      version: options.version,
+      home,
+      oldSecretPeers: () => links?.oldSecretPeers?.() ?? [],
+      ...(world.host && { host: world.host }),
+    },
+  });

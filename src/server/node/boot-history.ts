@@ -1,0 +1,114 @@
+import { assert, isDiskFull, limits, type NodeId } from '../../base/index.ts';
+import type { StartsStore } from '../../io/interfaces/index.ts';
+import type { Start } from '../../protocol/index.ts';
+
+/** Records the starts of this node and the latest start of each peer, and saves them in the data directory. */
+export class BootHistory {
+  readonly #store: StartsStore;
+  readonly #onError: (error: unknown) => void;
+  #own: readonly Start[];
+  readonly #peers: Map<NodeId, Start>;
+  /** Starts that were unconfirmed when the peer connected. Such a peer has promised nothing until it sends a frame. */
+  readonly #pending = new Map<NodeId, Start>();
+  /** Peers whose new start is not durable here yet. */
+  readonly #unsaved = new Set<NodeId>();
+  #nextHeartbeatMs = 0;
+  #saving: Promise<void> = Promise.resolve();
+  #isStopped = false;
+
+  /** `onError` receives every error of a save, except for a full disk. */
+  constructor(store: StartsStore, onError: (error: unknown) => void) {
+    this.#store = store;
+    this.#onError = onError;
+    this.#own = store.found.own;
+    this.#peers = new Map(store.found.peers);
+  }
+
+  /**
+   * The starts of this node, as far as they are durable. A peer that learnt of more would take the data directory for
+   * an older copy after a restart.
+   */
+  get own(): readonly Start[] {
+    return this.#own;
+  }
+
+  /** The latest known start of each peer. */
+  get peers(): ReadonlyMap<NodeId, Start> {
+    return this.#peers;
+  }
+
+  pendingStart(peer: NodeId): Start | null {
+    return this.#pending.get(peer) ?? null;
+  }
+
+  isUnsaved(peer: NodeId): boolean {
+    return this.#unsaved.has(peer);
+  }
+
+  /** Holds a peer's unconfirmed start in memory, without recording it. */
+  setPending(peer: NodeId, start: Start): void {
+    this.#pending.set(peer, start);
+  }
+
+  /** Records a peer's start, and saves it if it is new. */
+  record(peer: NodeId, start: Start): void {
+    this.#pending.delete(peer);
+    if (start.nonce === this.#peers.get(peer)?.nonce) return;
+    this.#peers.set(peer, start);
+    this.#unsaved.add(peer);
+    void this.#save().then(() => {
+      if (this.#peers.get(peer)?.nonce === start.nonce) this.#unsaved.delete(peer);
+    });
+  }
+
+  /** Updates the heartbeat count of a peer's recorded start. The next save makes it durable. */
+  recordHeartbeat(peer: NodeId, start: Start): void {
+    if (this.#peers.get(peer)?.nonce === start.nonce) this.#peers.set(peer, start);
+  }
+
+  /** Counts a heartbeat of this node if one is due and the node is active. Calls `onDurable` once it is saved. */
+  tick(nowMs: number, isActive: boolean, onDurable: () => void): void {
+    if (nowMs < this.#nextHeartbeatMs) return;
+    const isFirst = this.#nextHeartbeatMs === 0;
+    this.#nextHeartbeatMs = nowMs + limits.startBeatMs;
+    const running = this.#own.at(-1);
+    if (isFirst || running === undefined || !isActive) return;
+    const start = { ...running, beats: running.beats + 1 };
+    void this.#save([...this.#own.slice(0, -1), start]).then((isDurable) => {
+      if (isDurable) onDurable();
+    });
+  }
+
+  evict(shouldEvict: (peer: NodeId) => boolean): void {
+    for (const map of [this.#peers, this.#pending]) {
+      for (const peer of map.keys()) if (shouldEvict(peer)) map.delete(peer);
+    }
+  }
+
+  /** Prevents further saves, and resolves when the queued ones have finished. */
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.#saving;
+  }
+
+  /** Queues a save, and resolves with true if it succeeded. On a full disk, the peers' starts wait for a later save. */
+  #save(next?: readonly Start[]): Promise<boolean> {
+    if (this.#isStopped) return Promise.resolve(false);
+    const saved = this.#saving.then(async () => {
+      const own = next ?? this.#own;
+      try {
+        assert(heartbeats(own) >= heartbeats(this.#own), 'N6: the heartbeat count never decreases');
+        await this.#store.save({ own, peers: new Map(this.#peers) });
+        this.#own = own;
+        return true;
+      } catch (error) {
+        if (!isDiskFull(error)) this.#onError(error);
+        return false;
+      }
+    });
+    this.#saving = saved.then(() => {});
+    return saved;
+  }
+}
+
+const heartbeats = (own: readonly Start[]): number => own.at(-1)?.beats ?? 0;

@@ -1,0 +1,54 @@
+import { limits, type NodeId } from '../../base/index.ts';
+import type { StartsReport } from '../../protocol/index.ts';
+
+/** For how long a link to a machine that has disappeared can still look alive. */
+const staleLinkMs = (limits.peerQuietTimesMax + 1) * limits.peerQuietMs + limits.peerRedialMsMax;
+
+/** Detects that another process runs under this node's id, from a copy of its data directory. */
+export class DuplicateIdDetector {
+  readonly #awakeMs: () => number;
+  /** Peers that have a link to this node's id at another address, or have that id: when each first and last reported it. */
+  readonly #sightings = new Map<NodeId, { readonly sinceMs: number; readonly lastMs: number }>();
+  /** The unconfirmed duplicate that this node last had a link to, and whether the duplicate must yield. */
+  #rival: { readonly nonce: string; readonly yields: boolean } | null = null;
+
+  constructor(awakeMs: () => number) {
+    this.#awakeMs = awakeMs;
+  }
+
+  /** True if a peer has reported a duplicate for longer than a dead link can look alive. */
+  get isCertain(): boolean {
+    return [...this.#sightings.values()].some(
+      ({ sinceMs, lastMs }) => lastMs - sinceMs >= staleLinkMs,
+    );
+  }
+
+  /** True if a peer has reported a duplicate recently. */
+  get isSuspected(): boolean {
+    const nowMs = this.#awakeMs();
+    return [...this.#sightings.values()].some(({ lastMs }) => nowMs - lastMs < staleLinkMs);
+  }
+
+  setRival(nonce: string, yields: boolean): void {
+    this.#rival = { nonce, yields };
+  }
+
+  /** Records whether `peer` reports a duplicate. `ownNonce` identifies the current start of this node. */
+  observe(peer: NodeId, report: StartsReport | null, ownNonce: string): void {
+    if (report === null || !report.isElsewhere) {
+      this.#sightings.delete(peer);
+      return;
+    }
+    const nowMs = this.#awakeMs();
+    const nonce = report.waitingElsewhere?.nonce;
+    const rival = this.#rival?.nonce === nonce ? this.#rival : null;
+    // If both duplicates are unconfirmed, only one of them must yield.
+    const otherYields = nonce !== undefined && (rival?.yields ?? nonce < ownNonce);
+    const sinceMs = otherYields ? nowMs : (this.#sightings.get(peer)?.sinceMs ?? nowMs);
+    this.#sightings.set(peer, { sinceMs, lastMs: nowMs });
+  }
+
+  evict(shouldEvict: (peer: NodeId) => boolean): void {
+    for (const peer of this.#sightings.keys()) if (shouldEvict(peer)) this.#sightings.delete(peer);
+  }
+}

@@ -1,0 +1,241 @@
+// Withholds `short` keys that a restore from the backup would issue again (K2).
+import { ClusterError, limits } from '../../base/index.ts';
+import { keySpaceFile, nameOf } from '../../core/paths/index.ts';
+import { type Command, type KeysKnown, onlyKeys, parseKeySpace } from '../../core/tree/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+import { overloaded } from './refusals.ts';
+import type { KeysAtRisk, ProposalWaiter } from './types.ts';
+
+type TakeKeys = Extract<Command, { readonly kind: 'takeKeys' }>;
+
+/** A restore of a backup that contains entry `index` continues at key `ceiling` or above. */
+type Mark = { readonly index: number; ceiling: number };
+
+type Space = {
+  next: number;
+  skip: number;
+  /** Keys below this one are safe to issue; -1 if the backup is not known to contain the space. */
+  ceiling: number;
+  /** Changes that are not known to be in the backup, in log order. */
+  marks: Mark[];
+};
+
+type HeldReply = {
+  readonly space: string;
+  readonly index: number;
+  /** One above the last key of the reply. */
+  readonly end: number;
+  readonly deadlineMs: number;
+  readonly release: () => void;
+  readonly failed: ProposalWaiter['failed'];
+  /** False for a postponed request, which has consumed no keys. */
+  readonly isApplied: boolean;
+};
+
+export type KeyGuardParts = {
+  readonly clock: Clock;
+  readonly appliedIndex: () => number;
+  readonly heldMax: number;
+  /** Requests an upload now instead of at the next interval. */
+  readonly expedite: () => void;
+};
+
+/** Marks per space. Beyond: every second one is dropped, which can only delay a reply. */
+const marksMax = 32;
+const expediteEveryMs = 1000;
+
+/**
+ * A restore continues a `short` space at its stored `next` plus its `skip`. The guard tracks that ceiling for each space
+ * and holds back replies above it. It never changes the replicated state.
+ */
+export class KeyGuard {
+  readonly #parts: KeyGuardParts;
+  readonly #spaces = new Map<string, Space>();
+  /** Spaces that have marks. */
+  readonly #unsaved = new Map<string, Space>();
+  /** Unsaved spaces that have used at least half of their skip. */
+  readonly #low = new Map<string, Space>();
+  #held: HeldReply[] = [];
+  #hasHeld = false;
+  #storedIndex = 0;
+  /** Since when an upload is needed and the backup has not advanced; `null`: none is needed. */
+  #waitingSinceMs: number | null = null;
+  #expeditedAtMs = 0;
+
+  constructor(parts: KeyGuardParts) {
+    this.#parts = parts;
+  }
+
+  /** The space that will be refused first, once the backup has stalled for a while. */
+  get atRisk(): KeysAtRisk | null {
+    const [first] = this.#low;
+    if (first === undefined || this.#stalledMs < limits.backupKeysAlarmMs) return null;
+    const [space, { ceiling, next }] = first;
+    return { space, isExhausted: next >= ceiling };
+  }
+
+  get #stalledMs(): number {
+    return this.#waitingSinceMs === null ? 0 : this.#parts.clock.now() - this.#waitingSinceMs;
+  }
+
+  /** Starts over from a snapshot. Earlier ceilings are dropped, since a skipped entry may have lowered a skip. */
+  load(state: KeysKnown, index: number): void {
+    for (const map of [this.#spaces, this.#unsaved, this.#low]) map.clear();
+    for (const [path] of onlyKeys(state).files.entries()) this.changed(nameOf(path), state, index);
+  }
+
+  /** Entry `index` may have changed the space `name`. */
+  changed(name: string, { files }: KeysKnown, index: number): void {
+    const file = files.get(keySpaceFile(name));
+    const stored = file === undefined ? null : parseKeySpace(file.body);
+    if (stored?.form !== 'short') return;
+    const { next, skip } = stored;
+    const ceiling = next + skip;
+    const space = this.#spaces.get(name) ?? { next, skip, ceiling: -1, marks: [] };
+    if (skip < space.skip) {
+      // The backup may receive the lower skip at any moment.
+      for (const earlier of [space, ...space.marks]) {
+        earlier.ceiling = Math.min(earlier.ceiling, ceiling);
+      }
+    }
+    space.next = next;
+    space.skip = skip;
+    this.#spaces.set(name, space);
+    if (ceiling === (space.marks.at(-1) ?? space).ceiling) return;
+    if (space.marks.length >= marksMax) space.marks = space.marks.filter((_, i) => i % 2 === 0);
+    space.marks.push({ index, ceiling });
+    this.#update(name, space);
+    this.#expediteIfNeeded();
+  }
+
+  /** The backup contains every change through `index`. */
+  stored(index: number): void {
+    if (index <= this.#storedIndex) return;
+    this.#storedIndex = index;
+    for (const [name, space] of this.#unsaved) this.#update(name, space);
+    this.#waitingSinceMs = null;
+    this.#expediteIfNeeded();
+    const safe = this.#held.filter((reply) => this.#isSafe(reply));
+    this.#held = this.#held.filter((reply) => !this.#isSafe(reply));
+    for (const { release } of safe) release();
+  }
+
+  /** Returns the waiter to propose `command` with, or `null` if the guard has rejected it or will call `retry` later. */
+  admit(command: TakeKeys, waiter: ProposalWaiter, retry: () => void): ProposalWaiter | null {
+    const refusal = this.#refusal(command);
+    if (refusal !== null) waiter.failed(refusal);
+    else if (this.#needsReport(command)) this.#postpone(command, waiter, retry);
+    else return this.#guard(command, waiter);
+    return null;
+  }
+
+  /** Rejects a request before it consumes keys, if its reply would only time out. */
+  #refusal({ begin, count, form, space: name }: TakeKeys): ClusterError | null {
+    const { heldMax } = this.#parts;
+    const space = this.#spaces.get(name);
+    if (begin !== null || (space === undefined && form !== 'short')) return null;
+    if (space !== undefined && space.next + count <= space.ceiling) return null;
+    if (this.#stalledMs >= limits.backupKeysWaitMs) return notBackedUp(name, '');
+    return this.#held.length >= heldMax ? overloaded('requests for keys', heldMax) : null;
+  }
+
+  /** Whether the request is for `short` keys and no copier has reported yet, as is normal just after a start. */
+  #needsReport({ count, form, space }: TakeKeys): boolean {
+    return this.#storedIndex === 0 && count > 0 && (form === 'short' || this.#spaces.has(space));
+  }
+
+  /** Calls `propose` after the first report. A timeout before the proposal leaves no gap in the keys. */
+  #postpone({ space }: TakeKeys, waiter: ProposalWaiter, propose: () => void): void {
+    const { clock, heldMax } = this.#parts;
+    if (this.#held.length >= heldMax)
+      return waiter.failed(overloaded('requests for keys', heldMax));
+    this.#held.push({
+      space,
+      index: 1,
+      end: Number.POSITIVE_INFINITY,
+      deadlineMs: clock.now() + limits.backupKeysWaitMs,
+      release: propose,
+      failed: (error) => waiter.failed(error),
+      isApplied: false,
+    });
+    this.#hasHeld = true;
+    if (this.#held.length === 1) this.#expedite();
+    this.#expediteIfNeeded();
+  }
+
+  /** Wraps `waiter` so that it receives keys only once they are safe. */
+  #guard({ space }: TakeKeys, waiter: ProposalWaiter): ProposalWaiter {
+    const { appliedIndex, clock } = this.#parts;
+    const failed: ProposalWaiter['failed'] = (error) => waiter.failed(error);
+    return {
+      failed,
+      applied: (reply) => {
+        const release = () => waiter.applied(reply);
+        if (reply.kind !== 'keys' || reply.form !== 'short' || reply.count === 0) return release();
+        const end = reply.first + reply.count;
+        const deadlineMs = clock.now() + limits.backupKeysWaitMs;
+        const held = {
+          space,
+          index: appliedIndex(),
+          end,
+          deadlineMs,
+          release,
+          failed,
+          isApplied: true,
+        };
+        if (this.#isSafe(held)) return release();
+        this.#held.push(held);
+        this.#hasHeld = true;
+        this.#expediteIfNeeded();
+      },
+    };
+  }
+
+  expire(nowMs: number): void {
+    const due = this.#held.findIndex(({ deadlineMs }) => deadlineMs > nowMs);
+    const expired = this.#held.splice(0, due < 0 ? this.#held.length : due);
+    for (const { failed, isApplied, space } of expired) {
+      failed(notBackedUp(space, isApplied ? ' (the keys of this request are skipped)' : ''));
+    }
+    if (this.#waitingSinceMs !== null && nowMs - this.#expeditedAtMs >= expediteEveryMs) {
+      this.#expedite();
+    }
+  }
+
+  failAll(error: ClusterError): void {
+    for (const { failed } of this.#held.splice(0)) failed(error);
+  }
+
+  #isSafe({ end, index, space }: HeldReply): boolean {
+    return index <= this.#storedIndex || end <= (this.#spaces.get(space)?.ceiling ?? -1);
+  }
+
+  #update(name: string, space: Space): void {
+    const last = space.marks.findLastIndex(({ index }) => index <= this.#storedIndex);
+    space.ceiling = space.marks.splice(0, last + 1).at(-1)?.ceiling ?? space.ceiling;
+    const isUnsaved = space.marks.length > 0;
+    if (isUnsaved) this.#unsaved.set(name, space);
+    else this.#unsaved.delete(name);
+    if (isUnsaved && space.ceiling - space.next <= space.skip / 2) this.#low.set(name, space);
+    else this.#low.delete(name);
+  }
+
+  #expediteIfNeeded(): void {
+    // Until the first report after a start, every space looks unsaved.
+    const isInformed = this.#storedIndex > 0 || this.#hasHeld;
+    if (this.#waitingSinceMs !== null || this.#low.size === 0 || !isInformed) return;
+    this.#waitingSinceMs = this.#parts.clock.now();
+    this.#expedite();
+  }
+
+  #expedite(): void {
+    this.#expeditedAtMs = this.#parts.clock.now();
+    this.#parts.expedite();
+  }
+}
+
+const notBackedUp = (space: string, detail: string): ClusterError =>
+  new ClusterError(
+    'ERR_STORE_UNREACHABLE',
+    `Cannot take keys of "${space}": a restore would issue them again, because the backup has not caught up within ${limits.backupKeysWaitMs} ms${detail}; check \`doozer backup status\` and retry`,
+  );

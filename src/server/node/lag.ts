@@ -1,0 +1,72 @@
+import { type LogIndex, type NodeId, noIndex } from '../../base/index.ts';
+import type { RaftView } from '../../core/raft/index.ts';
+
+type LeaderView = Pick<RaftView, 'role' | 'last' | 'commitIndex' | 'progress'>;
+
+/** For how long one position has been behind another that moves on. */
+class Behind {
+  /** Where the other one was at `#goalAtMs`. */
+  #goal: LogIndex = noIndex;
+  #goalAtMs: number;
+  #sinceMs: number;
+
+  constructor(nowMs: number) {
+    this.#goalAtMs = nowMs;
+    this.#sinceMs = nowMs;
+  }
+
+  look(reached: LogIndex, newest: LogIndex, nowMs: number): void {
+    if (reached >= newest) this.#sinceMs = nowMs;
+    else if (reached >= this.#goal) this.#sinceMs = this.#goalAtMs;
+    else return;
+    this.#goal = newest;
+    this.#goalAtMs = nowMs;
+  }
+
+  ms(nowMs: number): number {
+    return Math.max(0, nowMs - this.#sinceMs);
+  }
+}
+
+/** What a leader knows of how fast things go: its own commits, and each member. Looked at now and then. */
+export class Lag {
+  #commit: Behind | null = null;
+  #committed: { readonly index: LogIndex; readonly atMs: number } | null = null;
+  readonly #members = new Map<NodeId, Behind>();
+
+  /** @param nowMs  by a clock that stands still while this node does. */
+  look({ role, last, commitIndex, progress }: LeaderView, nowMs: number): void {
+    if (role !== 'leader') {
+      this.#commit = null;
+      this.#committed = null;
+      this.#members.clear();
+      return;
+    }
+    this.#commit ??= new Behind(nowMs);
+    this.#commit.look(commitIndex, last.index, nowMs);
+    if (this.#committed?.index !== commitIndex)
+      this.#committed = { index: commitIndex, atMs: nowMs };
+    for (const { id, matched } of progress) {
+      const member = this.#members.get(id) ?? new Behind(nowMs);
+      this.#members.set(id, member);
+      member.look(matched, commitIndex, nowMs);
+    }
+    if (this.#members.size === progress.length) return;
+    const ids = new Set(progress.map(({ id }) => id));
+    for (const id of this.#members.keys()) if (!ids.has(id)) this.#members.delete(id);
+  }
+
+  /** For how long something has waited to be committed, and since something was; `null`: this node does not lead. */
+  commits(nowMs: number): { readonly waitingMs: number; readonly sinceMs: number } | null {
+    if (this.#commit === null || this.#committed === null) return null;
+    return {
+      waitingMs: this.#commit.ms(nowMs),
+      sinceMs: Math.max(0, nowMs - this.#committed.atMs),
+    };
+  }
+
+  /** For how long a member has lacked something that is committed; `null`: not known. */
+  behindMs(member: NodeId, nowMs: number): number | null {
+    return this.#members.get(member)?.ms(nowMs) ?? null;
+  }
+}

@@ -1,0 +1,103 @@
+import type { ClusterError, LeaseId, Term } from '../../base/index.ts';
+import type { Common } from './common.ts';
+
+type Parts = Pick<Common, 'owner' | 'clock' | 'awakeMs'>;
+
+/** Called once: with `null` when the deadlines are applied, or with the reason why they may not be. */
+export type Recorded = (error: ClusterError | null) => void;
+
+/** Leases in one log entry: applying it takes a few milliseconds. */
+const leasesPerEntryMax = 512;
+/** Entries that are proposed together. */
+const entriesPerRoundMax = 16;
+/** Minimum time between rounds. It bounds the entries of many separate keep-alives. */
+const roundIntervalMs = 10;
+
+type Request = {
+  /** When each lease may end at the earliest, in `awakeMs`. */
+  readonly ends: ReadonlyMap<LeaseId, number>;
+  readonly recorded: Recorded;
+};
+
+/**
+ * Writes lease deadlines to the log for the leader of one term. One round of entries is in flight at a time, and the
+ * requests that arrive meanwhile share the next.
+ */
+export class DeadlineRecorder {
+  readonly #parts: Parts;
+  readonly #term: Term;
+  readonly #voidError: () => ClusterError;
+  /** Keep-alives have clients waiting, so they do not queue behind the first deadlines of 100,000 leases. */
+  readonly #urgent: Request[] = [];
+  readonly #background: Request[] = [];
+  #isBusy = false;
+  #roundAtMs = Number.NEGATIVE_INFINITY;
+
+  /** @param voidError  the error for an entry that was committed in a later term, where it has no effect. */
+  constructor(parts: Parts, term: Term, voidError: () => ClusterError) {
+    this.#parts = parts;
+    this.#term = term;
+    this.#voidError = voidError;
+  }
+
+  get isIdle(): boolean {
+    return !this.#isBusy;
+  }
+
+  /** With no `ends`, the entry only carries the cluster time. */
+  record(ends: Request['ends'], priority: 'urgent' | 'background', recorded: Recorded): void {
+    (priority === 'urgent' ? this.#urgent : this.#background).push({ ends, recorded });
+    if (!this.#isBusy) this.#schedule();
+  }
+
+  #schedule(): void {
+    const { clock } = this.#parts;
+    this.#isBusy = this.#urgent.length + this.#background.length > 0;
+    if (!this.#isBusy) return;
+    const delayMs = this.#roundAtMs + roundIntervalMs - clock.now();
+    if (delayMs > 0) clock.after(delayMs, () => this.#round());
+    else clock.soon(() => this.#round());
+  }
+
+  #round(): void {
+    const { awakeMs, clock, owner } = this.#parts;
+    const ends = new Map<LeaseId, number>();
+    const requests = [...take(this.#urgent, ends), ...take(this.#background, ends)];
+    this.#roundAtMs = clock.now();
+    const nowMs = awakeMs();
+    const all = [...ends].map(([lease, endMs]) => ({
+      lease,
+      leftMs: Math.max(0, Math.ceil(endMs - nowMs)),
+    }));
+    const entries = Math.max(1, Math.ceil(all.length / leasesPerEntryMax));
+    let open = entries;
+    let failure: ClusterError | null = null;
+    const done = (error: ClusterError | null): void => {
+      failure ??= error;
+      if (--open > 0) return;
+      for (const { recorded } of requests) recorded(failure);
+      this.#schedule();
+    };
+    for (let i = 0; i < entries; i++) {
+      const leases = all.slice(i * leasesPerEntryMax, (i + 1) * leasesPerEntryMax);
+      owner.propose(
+        { kind: 'checkpoint', term: this.#term, leases },
+        {
+          applied: ({ kind }) => done(kind === 'refused' ? this.#voidError() : null),
+          failed: done,
+        },
+      );
+    }
+  }
+}
+
+/** Moves requests out of `queue` and merges them into `ends`, until the round is full. */
+function take(queue: Request[], ends: Map<LeaseId, number>): Request[] {
+  let count = 0;
+  for (const request of queue) {
+    if (ends.size >= leasesPerEntryMax * entriesPerRoundMax) break;
+    for (const [id, endMs] of request.ends) ends.set(id, Math.max(endMs, ends.get(id) ?? endMs));
+    count++;
+  }
+  return queue.splice(0, count);
+}

@@ -1,0 +1,351 @@
+import {
+  ClusterError,
+  type ClusterTime,
+  type LeaseId,
+  limits,
+  type Term,
+} from '../../base/index.ts';
+import type { Lease, Reply, TreeState } from '../../core/tree/index.ts';
+import {
+  deadlinesVersion,
+  isForOneFile,
+  isOfEarlierEpoch,
+  leaseKey,
+} from '../../core/tree/index.ts';
+import type { Common } from './common.ts';
+import { DeadlineRecorder } from './lease-deadlines.ts';
+import { LeaseQueue, lookMsMax } from './lease-queue.ts';
+import type { Timing } from './options.ts';
+import type { LeaseWaiter } from './types.ts';
+
+export type LeasesParts = Common & {
+  readonly timing: Timing;
+  readonly applier: { readonly state: TreeState };
+  /** The term in which this node leads and has applied something of its own; `null`: it does not. */
+  readonly leadingTerm: Term | null;
+};
+
+/** One term in which this node leads, from the moment its own first entry is applied. */
+type Leadership = {
+  readonly term: Term;
+  /** When it began, in `awakeMs`. */
+  readonly sinceMs: number;
+  /** The same moment in cluster time. */
+  readonly sinceTime: ClusterTime;
+  /** When each lease ends, in `awakeMs`. Of one that is not here there was no sign of life yet: it was granted before. */
+  readonly ends: Map<LeaseId, number>;
+  readonly queue: LeaseQueue;
+  /** Taken out of the queue and not looked at yet: all leases of a cluster may be due at once. */
+  readonly due: LeaseId[];
+  /** L2: from the moment an end is proposed nobody is told that the lease goes on. */
+  readonly ending: Set<LeaseId>;
+  readonly recorder: DeadlineRecorder;
+  /** Until then, in `awakeMs`, a lease with a deadline may exist, so the log must keep up with the cluster time. */
+  stampUntilMs: number;
+};
+
+/** Files of the leases that one entry ends, roughly: what others ask for comes in between. */
+const filesTogetherMax = 256;
+const leasesTogetherMax = 256;
+/** Such entries that are not applied yet. */
+const entriesMax = 4;
+/** So many leases are looked at before others have their turn. */
+const looksMax = 2048;
+/** So many leases of earlier leaders are taken over in one turn: a hundred thousand at once take half a second. */
+const takenOverMax = 1024;
+/**
+ * A lease for one file is granted or kept alive, and then its file is written: each takes `limits.requestTimeoutMs` at
+ * most. One without a file after that is of no use, as when its client has left in between.
+ */
+const unusedMsMax = 2 * limits.requestTimeoutMs;
+/** An end whose outcome is not known is proposed again after this; it is no other end. */
+const againMs = 1000;
+
+/**
+ * Decides on the leader when leases end. The exact ends are in memory; long leases also have a deadline in the log.
+ *
+ * L1: a lease ends one length after its last keep-alive or after this leader began to lead, whichever is later, in
+ * steady time without the leader's stalls, unless its deadline comes first. So it never ends before its holder, which
+ * counts from when it sent the keep-alive, considers it lost. L2: a keep-alive is answered after a barrier round that
+ * began after it arrived, in the same term, and not once the expiry was proposed. L5: no response promises more time
+ * than the lease's deadline leaves.
+ */
+export class Leases {
+  readonly #parts: LeasesParts;
+  #leadership: Leadership | null = null;
+  #entries = 0;
+
+  constructor(parts: LeasesParts) {
+    this.#parts = parts;
+  }
+
+  /** This node has applied the first entry of its own term. */
+  established(term: Term): void {
+    const sinceMs = this.#parts.awakeMs();
+    const leadership: Leadership = {
+      term,
+      sinceMs,
+      sinceTime: this.#parts.clusterTime(),
+      ends: new Map(),
+      queue: new LeaseQueue(sinceMs),
+      due: [],
+      ending: new Set(),
+      recorder: new DeadlineRecorder(this.#parts, term, leaderChanged),
+      stampUntilMs: Number.NEGATIVE_INFINITY,
+    };
+    this.#leadership = leadership;
+    this.#entries = 0;
+    this.#takeOver(leadership, this.#parts.applier.state.leases.entries());
+  }
+
+  /** A lease was granted, by an entry that is applied now. */
+  granted(id: LeaseId): void {
+    const leadership = this.#current();
+    const lease = this.#lease(id);
+    if (leadership === null || lease === undefined) return;
+    const nowMs = this.#parts.awakeMs();
+    const endMs = nowMs + lease.lengthMs;
+    leadership.ends.set(id, endMs);
+    // The delay lets many grants share one entry, and spares it for leases that are released at once.
+    leadership.queue.add(id, this.#lacksDeadline(lease) ? nowMs + this.#slackMs / 5 : endMs);
+  }
+
+  /** Somebody gives it back, by an entry that is applied now; who may not do so changes nothing. */
+  revoked(id: LeaseId): void {
+    if (this.#lease(id) !== undefined) return;
+    this.#leadership?.ends.delete(id);
+    this.#leadership?.ending.delete(id);
+  }
+
+  /** @param renew  false: nothing changes, it is only asked. */
+  keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
+    const askedMs = this.#parts.awakeMs();
+    const asked = this.#current();
+    // On arrival already: the lease must not expire while a slow disk delays the barrier.
+    if (asked !== null && renew) this.#renew(asked, leases, askedMs);
+    this.#parts.owner.read({
+      ready: () => {
+        const leadership = this.#current();
+        if (leadership === null || (asked !== null && leadership !== asked)) {
+          return waiter.failed(leaderChanged());
+        }
+        if (asked === null && renew) this.#renew(leadership, leases, askedMs);
+        const ends = this.#toRecord(leadership, leases, renew);
+        const respond = (error: ClusterError | null): void => {
+          if (error !== null) waiter.failed(unrecorded(error));
+          else waiter.left(leases.map((id) => this.#left(leadership, id, askedMs, ends.get(id))));
+        };
+        if (ends.size === 0) respond(null);
+        else leadership.recorder.record(ends, 'urgent', respond);
+      },
+      failed: (error) => waiter.failed(error),
+    });
+  }
+
+  /** From time to time: proposes the end of those whose time is up, and deadlines for those that lack one. */
+  expire(): void {
+    const leadership = this.#current();
+    if (leadership === null) return;
+    const nowMs = this.#parts.awakeMs();
+    for (const id of leadership.queue.due(nowMs)) leadership.due.push(id);
+    if (this.#entries >= entriesMax) return;
+    const over: Lease[] = [];
+    const ends = new Map<LeaseId, number>();
+    for (const id of leadership.due.splice(0, looksMax)) {
+      const lease = this.#lease(id);
+      if (lease === undefined) {
+        leadership.ends.delete(id);
+        leadership.ending.delete(id);
+        continue;
+      }
+      const endMs = endOf(leadership, lease);
+      if (endMs <= nowMs || isUnused(lease, endMs - nowMs)) {
+        over.push(lease);
+        continue;
+      }
+      leadership.queue.add(id, endMs);
+      if (this.#lacksDeadline(lease)) ends.set(id, endMs);
+      if (this.#needsStamps(lease)) leadership.stampUntilMs = nowMs + 2 * lookMsMax;
+    }
+    // After a failure the next look at these leases tries again.
+    if (ends.size > 0 || this.#isStampDue(leadership, nowMs)) {
+      leadership.recorder.record(ends, 'background', () => {});
+    }
+    while (over.length > 0 && this.#entries < entriesMax) {
+      this.#end(leadership, takeTogether(over), nowMs);
+    }
+    for (const { id } of over) leadership.due.push(id);
+  }
+
+  /**
+   * How far a renewal's deadline lies beyond the lease's end, so that frequent keep-alives share one entry; and how far
+   * the log of an idle cluster may lag behind the cluster time. 5 s by default.
+   */
+  get #slackMs(): number {
+    return this.#longMs / 12;
+  }
+
+  get #longMs(): number {
+    return this.#parts.timing.longLeaseMsMin ?? limits.longLeaseMsMin;
+  }
+
+  /** Whether the lease has a deadline or is to get one. */
+  #isLong({ deadline, lengthMs }: Lease): boolean {
+    const { behaviourVersion } = this.#parts.applier.state;
+    return deadline !== null || (lengthMs >= this.#longMs && behaviourVersion >= deadlinesVersion);
+  }
+
+  #lacksDeadline(lease: Lease): boolean {
+    return lease.deadline === null && this.#isLong(lease);
+  }
+
+  /** A client's session alone does not keep an idle cluster writing: nothing waits for it to expire. */
+  #needsStamps(lease: Lease): boolean {
+    const isBareSession = lease.session !== null && !isForOneFile(lease) && lease.files.size === 0;
+    return !isBareSession && this.#isLong(lease);
+  }
+
+  /** The next leader continues from the time of the last entry, so time since then would not count for any deadline. */
+  #isStampDue({ recorder, stampUntilMs }: Leadership, nowMs: number): boolean {
+    const { applier, clusterTime } = this.#parts;
+    if (nowMs >= stampUntilMs || !recorder.isIdle) return false;
+    return clusterTime() - applier.state.clusterTime >= this.#slackMs;
+  }
+
+  /** Of one that is over nothing is known any more. */
+  #current(): Leadership | null {
+    const term = this.#parts.leadingTerm;
+    if (this.#leadership !== null && this.#leadership.term !== term) this.#leadership = null;
+    return this.#leadership;
+  }
+
+  #lease(id: LeaseId): Lease | undefined {
+    return this.#parts.applier.state.leases.get(leaseKey(id));
+  }
+
+  /** Leases that were granted before, some in each turn. */
+  #takeOver(leadership: Leadership, leases: Iterator<readonly [unknown, Lease]>): void {
+    if (this.#leadership !== leadership) return;
+    for (let taken = 0; taken < takenOverMax; taken++) {
+      const { done, value } = leases.next();
+      if (done === true) return;
+      const [, lease] = value;
+      const lookMs = this.#lacksDeadline(lease) ? leadership.sinceMs : endOf(leadership, lease);
+      leadership.queue.add(lease.id, lookMs);
+      if (this.#needsStamps(lease)) leadership.stampUntilMs = leadership.sinceMs + 2 * lookMsMax;
+    }
+    this.#parts.clock.soon(() => this.#takeOver(leadership, leases));
+  }
+
+  /** The lease, unless it is gone or its expiry was proposed. */
+  #live(leadership: Leadership, id: LeaseId): Lease | undefined {
+    const lease = this.#lease(id);
+    if (lease === undefined || leadership.ending.has(id)) return undefined;
+    return lease;
+  }
+
+  #renew(leadership: Leadership, ids: readonly LeaseId[], askedMs: number): void {
+    for (const id of ids) {
+      const lease = this.#live(leadership, id);
+      if (lease === undefined || isOfEarlierEpoch(this.#parts.applier.state, id)) continue;
+      const renewedMs = Math.max(endOf(leadership, lease), askedMs + lease.lengthMs);
+      leadership.ends.set(id, renewedMs);
+    }
+  }
+
+  /** The ends that must be in the log before the response (L5). */
+  #toRecord(leadership: Leadership, ids: readonly LeaseId[], renew: boolean): Map<LeaseId, number> {
+    const { applier, awakeMs, clusterTime } = this.#parts;
+    const ends = new Map<LeaseId, number>();
+    const [nowMs, time] = [awakeMs(), clusterTime()];
+    // Time passes until the response, and clients take less than the full length for a lease of an earlier epoch.
+    const marginMs = this.#slackMs / 5;
+    for (const id of ids) {
+      const lease = this.#live(leadership, id);
+      if (lease === undefined || !this.#isLong(lease)) continue;
+      const { deadline, lengthMs } = lease;
+      if (!renew || isOfEarlierEpoch(applier.state, id)) {
+        if (deadline === null) ends.set(id, endOf(leadership, lease));
+      } else if (deadline === null || deadline - time < lengthMs + marginMs) {
+        ends.set(id, nowMs + lengthMs + this.#slackMs);
+      }
+    }
+    return ends;
+  }
+
+  /**
+   * How long the lease lasts from `askedMs` on, under this leader and any later one; 0: it is gone.
+   *
+   * @param recordedEndMs  the end that was committed for this very request.
+   */
+  #left(leadership: Leadership, id: LeaseId, askedMs: number, recordedEndMs?: number): number {
+    const lease = this.#live(leadership, id);
+    if (lease === undefined) return 0;
+    // A keep-alive that arrived later may have moved the end, but it is not confirmed yet.
+    const leftMs = Math.min(lease.lengthMs, endOf(leadership, lease) - askedMs);
+    let recordedMs = leftMs;
+    if (recordedEndMs !== undefined) recordedMs = recordedEndMs - askedMs;
+    // From now, not from `askedMs`: a successor may have started to count right after the barrier.
+    else if (lease.deadline !== null) recordedMs = lease.deadline - this.#parts.clusterTime();
+    return Math.max(1, Math.floor(Math.min(leftMs, recordedMs)));
+  }
+
+  #end(leadership: Leadership, leases: readonly LeaseId[], nowMs: number): void {
+    this.#entries++;
+    for (const id of leases) leadership.ending.add(id);
+    const over = (isKnown: boolean): void => {
+      if (this.#leadership !== leadership) return;
+      this.#entries--;
+      for (const id of leases) {
+        if (isKnown) leadership.ending.delete(id);
+        // Those that are gone are dropped when their turn comes.
+        leadership.queue.add(id, isKnown ? nowMs : nowMs + againMs);
+      }
+    };
+    this.#parts.owner.propose(
+      { kind: 'expire', leases, term: leadership.term },
+      {
+        applied: (_: Reply) => over(true),
+        failed: ({ effect }) => over(effect === 'none'),
+      },
+    );
+  }
+}
+
+function endOf(
+  { ends, sinceMs, sinceTime }: Leadership,
+  { id, lengthMs, deadline }: Lease,
+): number {
+  const inheritedMs = deadline === null ? lengthMs : Math.min(lengthMs, deadline - sinceTime);
+  return ends.get(id) ?? sinceMs + inheritedMs;
+}
+
+const isUnused = (lease: Lease, leftMs: number): boolean =>
+  isForOneFile(lease) && lease.files.size === 0 && lease.lengthMs - leftMs > unusedMsMax;
+
+/** As many as go into one entry. */
+function takeTogether(over: Lease[]): LeaseId[] {
+  const ids: LeaseId[] = [];
+  let files = 0;
+  while (ids.length < leasesTogetherMax) {
+    const lease = over.at(-1);
+    if (lease === undefined) break;
+    if (ids.length > 0 && files + lease.files.size > filesTogetherMax) break;
+    files += lease.files.size;
+    ids.push(lease.id);
+    over.pop();
+  }
+  return ids;
+}
+
+/** Whatever became of the entry, the keep-alive may be repeated. */
+const unrecorded = (error: ClusterError): ClusterError =>
+  error.effect === 'none'
+    ? error
+    : new ClusterError(
+        'ERR_NO_LEADER',
+        'The leader could not commit the keep-alive in time; retry',
+      );
+
+const leaderChanged = (): ClusterError =>
+  new ClusterError('ERR_NO_LEADER', 'The leader changed while leases were kept alive; ask again');

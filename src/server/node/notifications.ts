@@ -1,0 +1,156 @@
+import {
+  isMember,
+  type Lineage,
+  type LogIndex,
+  type Membership,
+  type NodeId,
+  sameLineage,
+  type Term,
+} from '../../base/index.ts';
+import type { Notice, Position } from '../../core/raft/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
+import type { Components } from './components.ts';
+import type { NodeEvents } from './options.ts';
+
+type NoticeOf<Kind extends Notice['kind']> = Extract<Notice, { kind: Kind }>;
+
+/** What core and tree report goes to whom it concerns, in this node or above it, and to the log. */
+export class Notifications {
+  readonly #parts: Components;
+  readonly #events: NodeEvents;
+  /** The last index that the log held at the start. */
+  readonly #recoveredThrough: LogIndex;
+  #lineage: Lineage | null = null;
+  #behaviourVersion = 0;
+  #voters: string;
+  #leader: NodeId | null = null;
+  #isReady = false;
+
+  constructor(parts: Components, events: NodeEvents, recoveredThrough: LogIndex) {
+    this.#parts = parts;
+    this.#events = events;
+    this.#recoveredThrough = recoveredThrough;
+    this.#voters = votersText(parts.applier.meta().membership);
+  }
+
+  /** This node has been a member of a cluster that it knows. */
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
+  notice(notice: Notice): void {
+    const { logger, starts } = this.#parts;
+    switch (notice.kind) {
+      case 'role':
+        return this.#roleChanged(notice);
+      case 'membership':
+        return this.membershipAppended(notice.membership);
+      case 'toldRemoved':
+        return this.#events.toldRemoved(notice.by, notice.membershipAt);
+      case 'givenUp':
+        return this.#doubtGivenUp(notice);
+      case 'overruled':
+        return starts.overruled();
+      case 'aloneInDoubt':
+        return logger.error(
+          { suspectIndex: notice.suspect.index, suspectTerm: notice.suspect.term },
+          'not serving: this node is the only voter it knows, and its log is damaged. Start the other voters, if there are any; else give up what is lost with `doozerd new-epoch` (docs/troubleshooting.md, "Loss of the quorum")',
+        );
+    }
+  }
+
+  /** In force from the moment its entry is appended (R10). */
+  membershipAppended({ addresses }: Membership): void {
+    const { peers, liveness, clock } = this.#parts;
+    const nowMs = clock.now();
+    peers.set(addresses, nowMs);
+    liveness.know(peers.ids(), nowMs);
+  }
+
+  /** The first entry of `term` is applied; for the leader of that term, its own no-op. */
+  termApplied(term: Term): void {
+    const { core, writes, leases } = this.#parts;
+    writes.termApplied(term);
+    if (core.role !== 'leader') return;
+    this.#lead();
+    if (core.term === term) leases.established(term);
+  }
+
+  membershipApplied(membership: Membership, at: Position): void {
+    const { changes, liveness, writes, peers, clock, logger } = this.#parts;
+    changes.applied(membership, at);
+    const isKnown = (id: NodeId) => isMember(membership, id) || peers.isPeer(id);
+    liveness.forget(isKnown);
+    writes.forget(isKnown);
+    const { voters, outgoing, learners } = membership;
+    const text = votersText(membership);
+    if (text === this.#voters) return;
+    if (this.#voters !== noVoters) liveness.votersChanged(clock.now());
+    this.#voters = text;
+    const joint = outgoing !== null;
+    const fields = { voters, learners, joint, index: at.index };
+    // What the log held at the start is applied again: nothing has changed.
+    const isOld = joint || at.index <= this.#recoveredThrough;
+    logger[isOld ? 'debug' : 'info'](fields, 'voters changed');
+  }
+
+  /** The tree says which cluster this is, and by which rules; passed on once, or again if that changes. */
+  stateChanged({ lineage, behaviourVersion }: TreeState): void {
+    const known = this.#lineage;
+    if (lineage === null) return;
+    const { core, id } = this.#parts;
+    this.#isReady ||= isMember(core.membership, id);
+    const hasOldRules = behaviourVersion === this.#behaviourVersion;
+    if (lineage === known && hasOldRules) return;
+    this.#lineage = lineage;
+    this.#behaviourVersion = behaviourVersion;
+    if (known !== null && sameLineage(known, lineage) && hasOldRules) return;
+    this.#events.lineageKnown(lineage);
+  }
+
+  #roleChanged({ role, term, leader }: NoticeOf<'role'>): void {
+    const { liveness, leaderClock, changes, clock, logger, counters } = this.#parts;
+    if (role === 'candidate') counters.elections += 1;
+    if (leader !== null && leader !== this.#leader) {
+      this.#leader = leader;
+      counters.leaderChanges += 1;
+    }
+    liveness.leading(role === 'leader', clock.now());
+    if (role === 'leader') {
+      this.#lead();
+    } else {
+      leaderClock.follow();
+      changes.transfersEnded('no more');
+    }
+    const isSettled = role === 'leader' || (role === 'follower' && leader !== null);
+    logger[isSettled ? 'info' : 'debug']({ role, term, leader }, 'role changed');
+  }
+
+  #doubtGivenUp({ after, through, neverHeld }: NoticeOf<'givenUp'>): void {
+    const { logger } = this.#parts;
+    const fields = {
+      lastIndex: after.index,
+      lastTerm: after.term,
+      suspectIndex: through.index,
+      suspectTerm: through.term,
+    };
+    if (neverHeld) {
+      logger.info(fields, 'doubt given up: a quorum never held what is lost here');
+    } else {
+      logger.error(
+        fields,
+        'doubt given up: no voter can show what may have followed this log. Power cuts tear what nobody was promised; if disks rotted, acknowledged writes are lost',
+      );
+    }
+  }
+
+  #lead(): void {
+    const { leaderClock, applier, awakeMs } = this.#parts;
+    leaderClock.lead(applier.state.clusterTime, awakeMs());
+  }
+}
+
+const votersText = ({ voters, outgoing }: Pick<Membership, 'voters' | 'outgoing'>): string =>
+  `${voters.join()}/${outgoing?.join() ?? ''}`;
+
+const noVoters = votersText({ voters: [], outgoing: null });

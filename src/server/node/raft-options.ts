@@ -1,0 +1,33 @@
+import { limits, type Prng, unlimitedBudget } from '../../base/index.ts';
+import type { RaftOptions } from '../../core/raft/index.ts';
+import type { Recovered } from '../../io/interfaces/index.ts';
+import type { NodeOptions, Timing } from './options.ts';
+
+/** The core's options: the usual limits and what recovery found. */
+export const raftOptionsOf = (
+  {
+    id,
+    isLogCommitted = false,
+    memory = unlimitedBudget,
+    packedEntries = limits.packedEntries,
+  }: NodeOptions,
+  prng: Prng,
+  recovered: Recovered,
+  timing: Timing,
+): RaftOptions => ({
+  ...recovered,
+  ...timing,
+  id,
+  prng,
+  isLogCommitted,
+  packedEntries,
+  linkHintTicksMin: limits.linkHintTicksMin,
+  linkHintTicksMax: limits.linkHintTicksMax,
+  appendBytesMax: limits.appendBytesMax,
+  appendEntriesMax: limits.appendEntriesMax,
+  inFlightBytesMax: limits.inFlightBytesMax,
+  inFlightMessagesMax: limits.inFlightMessagesMax,
+  uncommittedBytesMax: memory.uncommittedBytes,
+  membersMax: limits.membersMax,
+  votersMax: limits.votersMax,
+});

@@ -1,0 +1,93 @@
+import { ClusterError, formatMembershipRefusal } from '../../base/index.ts';
+import { isSlot } from '../../core/paths/index.ts';
+import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
+import type { Command } from '../../core/tree/index.ts';
+
+export const overloaded = (what: string, max: number): ClusterError =>
+  new ClusterError('ERR_OVERLOADED', `Too many ${what} wait on this node: the limit is ${max}`);
+
+export const leaderOverloaded = (): ClusterError =>
+  new ClusterError(
+    'ERR_OVERLOADED',
+    'The leader has too many uncommitted bytes, or its log is waiting for a snapshot; retry',
+  );
+
+/** A request that certainly did nothing. */
+export const unserved = (why: 'stopped' | 'quorum' | 'empty'): ClusterError =>
+  why === 'stopped'
+    ? new ClusterError('ERR_STOPPED', 'This node is stopping')
+    : new ClusterError('ERR_NO_LEADER', noLeaderReasons[why]);
+
+const noLeaderReasons = {
+  quorum: 'No quorum: this node found no leader with a majority',
+  empty:
+    'This node has nothing of the cluster yet: it was just taken in, or its log says what it waits for',
+} as const;
+
+/** This node's state is known to be wrong. Another node has a right one. */
+export const diverged = (): ClusterError =>
+  new ClusterError(
+    'ERR_CONDEMNED',
+    'This node holds another state than a majority and fetches theirs; ask another node',
+  );
+
+/** A proposal that had no outcome within its time. */
+export const outcomeError = (sent: boolean, timeoutMs: number): ClusterError =>
+  sent
+    ? new ClusterError(
+        'ERR_OUTCOME_UNKNOWN',
+        `outcome unknown: the write was handed on and not decided within ${timeoutMs} ms`,
+      )
+    : new ClusterError(
+        'ERR_NO_LEADER',
+        `No quorum: no leader was found within ${timeoutMs} ms; the write was not taken`,
+      );
+
+/** Does this make the tree, or only the log, larger? Operators must be able to change slots. */
+export function grows(command: Command): boolean {
+  switch (command.kind) {
+    case 'set':
+      return !isSlot(command.path);
+    case 'create':
+    case 'count':
+    case 'takeKeys':
+      return true;
+    case 'grant':
+      // A session is what deletes are sent in.
+      return command.window === 0;
+    case 'transaction':
+      return [...command.ifTrue, ...command.ifFalse].some(
+        (operation) => operation.kind !== 'get' && grows(operation),
+      );
+    default:
+      return false;
+  }
+}
+
+/** Batches below this size cannot outrun a snapshot, so a full log still takes them. */
+const largeBatchBytes = 16 * 1024;
+
+export const isLargeBatch = (sizes: readonly number[]): boolean =>
+  sizes.reduce((sum, size) => sum + size, 0) >= largeBatchBytes;
+
+/** A write that a leader without room does not take. */
+export const diskFull = (): ClusterError =>
+  new ClusterError(
+    'ERR_DISK_FULL',
+    "disk full: the leader's disk has no room and no other voter took over; deletes are taken",
+  );
+
+/** Why a change of members or a transfer was refused. The leader is where to ask instead. */
+export function refusalError(
+  reason: RefusalReason,
+  detail: string,
+  { leader, membership }: Pick<RaftView, 'leader' | 'membership'>,
+): ClusterError {
+  if (reason === 'notLeader') {
+    const address = leader === null ? undefined : membership.addresses.get(leader);
+    return address === undefined
+      ? new ClusterError('ERR_NO_LEADER', 'No leader is known')
+      : new ClusterError('ERR_NOT_LEADER', address);
+  }
+  return new ClusterError('ERR_MEMBERSHIP_REFUSED', formatMembershipRefusal(reason, detail));
+}

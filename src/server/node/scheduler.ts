@@ -1,0 +1,174 @@
+import { limits } from '../../base/index.ts';
+import type { Scan } from '../../core/tree/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+
+/** The clock is read once in so many steps. The slowest step, one glob match, takes about a millisecond. */
+const stepsPerClockRead = 8;
+/** The cost of starting or resuming a task. */
+const taskSteps = 8;
+
+/**
+ * What a task may still do before it has to pause. Time limits a slice on a real node; steps limit it
+ * in the simulator, whose clock does not advance during a callback.
+ */
+export class Slice {
+  readonly #clock: Clock;
+  readonly #stepsMax: number;
+  readonly #startMs: number;
+  #steps = 0;
+  #clockReadAt = 0;
+  #isOver = false;
+
+  constructor(clock: Clock, stepsMax: number) {
+    this.#clock = clock;
+    this.#stepsMax = stepsMax;
+    this.#startMs = clock.now();
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** How much was used, where 1 is a whole slice. A slow step can make it more. */
+  get used(): number {
+    const time = (this.#clock.now() - this.#startMs) / limits.scanSliceMs;
+    return Math.max(time, this.#steps / this.#stepsMax);
+  }
+
+  spend(steps: number): void {
+    this.#steps += steps;
+    if (this.#steps >= this.#stepsMax) this.#isOver = true;
+    else if (this.#steps - this.#clockReadAt >= stepsPerClockRead) {
+      this.#clockReadAt = this.#steps;
+      this.#isOver ||= this.#clock.now() - this.#startMs >= limits.scanSliceMs;
+    }
+  }
+
+  /** Advances `scan` by at least one step, until it returns or the slice is over. */
+  run<T>(scan: Scan<T>): IteratorResult<number, T> {
+    for (;;) {
+      const step = scan.next();
+      // The last step has no stated cost, but its time counts.
+      this.spend(step.done === true ? stepsPerClockRead : step.value);
+      if (step.done === true) return step;
+      if (this.#isOver) return step;
+    }
+  }
+}
+
+/** Work that can pause. `slice` returns true if more remains, and must handle its own exceptions. */
+export type Task = { readonly slice: (slice: Slice) => boolean };
+
+/** The tasks of one connection. They take turns within that connection's share of the time. */
+export type Lane = {
+  /** Runs the first slice of `task` at once if the lane is idle and the iteration has time left. */
+  readonly start: (task: Task) => void;
+  /** Like `start`, but never runs anything before it returns. */
+  readonly enqueue: (task: Task) => void;
+  readonly cancel: (task: Task) => void;
+};
+
+/**
+ * Runs reads in slices, so that none holds the event loop. In one iteration, new tasks of idle lanes get
+ * `limits.scanSlices` slices, and lanes with unfinished tasks get as many, round-robin. So a short
+ * read does not queue behind long ones, and a lane with many tasks gets no more time than one with a single task.
+ */
+export class Scheduler {
+  readonly #clock: Clock;
+  readonly #sliceSteps: number;
+  /** Lanes with unfinished tasks, in the order of their next slices. */
+  readonly #waiting = new Set<Set<Task>>();
+  /** Slices that new tasks have used in this iteration. */
+  #startedSlices = 0;
+  #isRunning = false;
+  #isScheduled = false;
+
+  /** @param sliceSteps  lower than the default in the simulator, so that small trees need many slices. */
+  constructor(clock: Clock, sliceSteps: number = limits.scanSliceSteps) {
+    this.#clock = clock;
+    this.#sliceSteps = sliceSteps;
+  }
+
+  lane(): Lane {
+    const tasks = new Set<Task>();
+    return {
+      start: (task) => this.#start(tasks, task),
+      enqueue: (task) => this.#enqueue(tasks, task),
+      cancel: (task) => {
+        if (tasks.delete(task) && tasks.size === 0) this.#waiting.delete(tasks);
+      },
+    };
+  }
+
+  #start(tasks: Set<Task>, task: Task): void {
+    const hasTime = !this.#isRunning && this.#startedSlices < limits.scanSlices;
+    const runsNow = hasTime && tasks.size === 0;
+    this.#enqueue(tasks, task);
+    if (runsNow) this.#startedSlices += this.#run(tasks);
+  }
+
+  #enqueue(tasks: Set<Task>, task: Task): void {
+    this.#waiting.add(tasks.add(task));
+    this.#schedule();
+  }
+
+  /** Gives one slice to a lane, and returns how much of it was used. */
+  #run(tasks: Set<Task>): number {
+    const slice = new Slice(this.#clock, this.#sliceSteps);
+    this.#isRunning = true;
+    try {
+      for (const task of tasks) {
+        slice.spend(taskSteps);
+        const hasMore = task.slice(slice);
+        // A task that was cancelled during its own slice stays cancelled.
+        if (tasks.delete(task) && hasMore) tasks.add(task);
+        if (slice.isOver) break;
+      }
+    } finally {
+      this.#isRunning = false;
+    }
+    this.#waiting.delete(tasks);
+    if (tasks.size > 0) this.#waiting.add(tasks);
+    return slice.used;
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#clock.soon(() => this.#iterate());
+  }
+
+  #iterate(): void {
+    this.#isScheduled = false;
+    this.#startedSlices = 0;
+    let used = 0;
+    for (const tasks of this.#waiting) {
+      used += this.#run(tasks);
+      if (used >= limits.scanSlices) break;
+    }
+    if (this.#waiting.size > 0) this.#schedule();
+  }
+}
+
+/** Runs `scan` in `lane`. Exactly one callback is called, unless the returned function cancels it first. */
+export function runScan<T>(
+  lane: Lane,
+  scan: Scan<T>,
+  done: (result: T) => void,
+  threw: (error: unknown) => void,
+): () => void {
+  const task: Task = {
+    slice: (slice) => {
+      try {
+        const step = slice.run(scan);
+        if (step.done !== true) return true;
+        done(step.value);
+      } catch (error) {
+        threw(error);
+      }
+      return false;
+    },
+  };
+  lane.start(task);
+  return () => lane.cancel(task);
+}

@@ -1,0 +1,338 @@
+// Detects that the data directory is an older copy of itself, such as a restored volume, a snapshot of a virtual machine
+// or the result of `cp`. Every node records the latest start of each peer, and peers exchange these records first on
+// every link. A restarted node takes no part in Raft until enough peers have confirmed its start.
+import {
+  type BootNumber,
+  isMember,
+  isVoter,
+  limits,
+  type Membership,
+  membersOf,
+  type NodeId,
+  type Term,
+} from '../../base/index.ts';
+import { comparePositions, hasQuorum, type Position } from '../../core/raft/index.ts';
+import type { StartsStore } from '../../io/interfaces/index.ts';
+import { encodeStartsReport, type Start, type StartsReport } from '../../protocol/index.ts';
+import { BootHistory } from './boot-history.ts';
+import type { Common } from './common.ts';
+import { DuplicateIdDetector } from './duplicate-id-detector.ts';
+import type { OlderCopyPlan } from './older-copy-plan.ts';
+import { lacks, merged, ranLast, readReport } from './start-lists.ts';
+import { StartupConfirmation } from './startup-confirmation.ts';
+
+/** Exchanges start reports with peers, and decides from them whether this node may take part in Raft. */
+export class Starts {
+  readonly #parts: Common;
+  readonly #history: BootHistory;
+  readonly #confirmation: StartupConfirmation;
+  readonly #duplicates: DuplicateIdDetector;
+  /** What each peer said last on a link; `null`: it speaks an older version, and knows nothing. */
+  readonly #reports = new Map<NodeId, StartsReport | null>();
+  /** Where each peer was when it said so. By the membership it may still be somewhere else. */
+  readonly #metAt = new Map<NodeId, string>();
+  /** Peers that greeted last on an older copy, and whether a later start of them was heard since. */
+  readonly #olderPeers = new Map<NodeId, boolean>();
+
+  /** `hasPast`: this node may have promised something before this start. */
+  constructor(parts: Common, store: StartsStore, hasPast: boolean) {
+    this.#parts = parts;
+    this.#history = new BootHistory(store, (error) => parts.owner.failed(error));
+    this.#duplicates = new DuplicateIdDetector(() => parts.awakeMs());
+    const isAlone = this.#others(parts.core.membership).length === 0;
+    const mustWait = hasPast && (!isAlone || parts.options.isToldOfOthers === true);
+    this.#confirmation = new StartupConfirmation(parts.id, mustWait);
+  }
+
+  /** The core may hear and send: enough others have nothing against this start. */
+  get takesPart(): boolean {
+    return this.#confirmation.phase === 'active';
+  }
+
+  get isOlderCopy(): boolean {
+    return this.#confirmation.phase === 'olderCopy';
+  }
+
+  /** Frames of this peer may reach the core. */
+  mayHear(peer: NodeId): boolean {
+    if (this.#olderPeers.has(peer)) this.#olderPeers.set(peer, true);
+    const start = this.#history.pendingStart(peer);
+    if (start !== null) this.#history.record(peer, start);
+    return this.takesPart && !this.#history.isUnsaved(peer);
+  }
+
+  /** Members for whose word this node waits; `null`: it does not wait. */
+  get waitsFor(): NodeId[] | null {
+    if (!this.#confirmation.isUnconfirmed) return null;
+    return this.#confirmation.missing(this.#others(this.membership));
+  }
+
+  /** What is said to `peer` on a new link. `isElsewhere`: there is one with its id at another address. */
+  report(peer: NodeId, isElsewhere: boolean): Uint8Array {
+    const { term, membership, membershipAt, suspect } = this.#parts.core.view();
+    return encodeStartsReport({
+      own: this.#history.own,
+      yours: this.#history.peers.get(peer) ?? null,
+      // A copy may go by the address of the node that it was made of.
+      isElsewhere: isElsewhere || this.#olderPeers.get(peer) === true,
+      waitingElsewhere: isElsewhere ? this.#history.pendingStart(peer) : null,
+      isOlderCopy: this.isOlderCopy,
+      isInDoubt: suspect !== null,
+      isWaiting: this.#confirmation.isUnconfirmed,
+      term,
+      membership,
+      membershipAt,
+    });
+  }
+
+  /** What `peer`, which is at `address`, says on a new link; `null`: its version says nothing. @returns why there can be no link. */
+  heard(
+    peer: NodeId,
+    address: string,
+    isElsewhere: boolean,
+    bytes: Uint8Array | null,
+  ): string | null {
+    const report = bytes === null ? null : readReport(bytes);
+    if (typeof report === 'string') return report;
+    if (peer === this.#parts.id) return this.#metCopy(report);
+    this.#forgetStrangers();
+    this.#reports.set(peer, report);
+    this.#metAt.set(peer, address);
+    this.#heardElsewhere(peer, report);
+    this.#parts.owner.offer({ kind: 'toldOfMembership', at: this.#toldOfMembershipAt() });
+    const newest = report?.own.at(-1);
+    if (report !== null && newest !== undefined) {
+      if (report.yours !== null && lacks(this.#history.own, report.yours)) {
+        this.#foundOlder('this data folder is an older copy: the node ran on since');
+      }
+      if (this.#hasForgottenVoters(report)) {
+        this.#foundOlder('this data folder is an older copy: the node took in other voters since');
+      }
+      const known = this.#history.peers.get(peer);
+      // Of a start that goes on a beat may have come sooner, on another link.
+      if (known !== undefined && newest.nonce !== known.nonce && lacks(report.own, known)) {
+        this.#olderPeers.set(peer, false);
+        return `data folder: that of ${peer} is an older copy, without its start ${known.boot}`;
+      }
+    }
+    if (this.isOlderCopy) return "data folder: this node's is an older copy";
+    if (isElsewhere) return `data folder: a node on a copy of that of ${peer} is linked`;
+    if (report?.isElsewhere === true) {
+      this.#confirmation.revoke(peer);
+      return "data folder: a node on a copy of this node's is linked there";
+    }
+    if (report?.isOlderCopy === true) return `data folder: that of ${peer} is an older copy`;
+    this.#confirmation.confirm(peer);
+    this.#olderPeers.delete(peer);
+    if (newest !== undefined) {
+      if (report?.isWaiting === true) this.#history.setPending(peer, newest);
+      else this.#history.record(peer, newest);
+    }
+    return null;
+  }
+
+  /** No link with `peer` is left. What it hears meanwhile may speak against this start, so it is asked again. */
+  unlinked(peer: NodeId): void {
+    this.#confirmation.revoke(peer);
+  }
+
+  /** `peer` still runs; durable with the next beat of our own. */
+  beatOf(peer: NodeId, start: Start): void {
+    this.#history.recordHeartbeat(peer, start);
+  }
+
+  /** @returns how many members confirmed nothing that can be relied on, at the moment this node may take part; else `null`. */
+  tick(nowMs: number): number | null {
+    this.#history.tick(nowMs, this.takesPart, () => this.#tellBeat());
+    if (this.isOlderCopy) return null;
+    // One that holds nothing waits for nobody, and others may have taken it in for the node that its folder is a copy of.
+    const isNew = this.#parts.core.term === 0;
+    if ((this.#confirmation.isUnconfirmed || isNew) && this.#duplicates.isCertain) {
+      this.#foundOlder('a node on a copy of this data folder runs elsewhere');
+      return null;
+    }
+    if (!this.#confirmation.isUnconfirmed) return null;
+    const { membership } = this.#parts.core;
+    // A peer may know a later membership, in which there is a quorum.
+    const isConfirmed = [membership, this.membership].some((one) =>
+      this.#confirmation.hasQuorum(one),
+    );
+    const isEligible = isConfirmed && !this.#duplicates.isSuspected;
+    const others = this.#others(membership);
+    if (!this.#confirmation.tryActivate(nowMs, isEligible, others)) return null;
+    const missing = this.#confirmation.missing(others);
+    // Others write this start down before they hear anything else of it.
+    this.#tellBeat();
+    // One that is on an older copy itself may have forgotten what it knew of this node.
+    const forgetful = others.filter((id) => this.#reports.get(id)?.isInDoubt === true);
+    return new Set([...missing, ...forgetful]).size;
+  }
+
+  /**
+   * Whether those that are linked are to be asked anew for whom this node waits. They said once who votes, and since then
+   * others may have been taken in, with whom there would be a quorum.
+   */
+  asksAgain(nowMs: number): boolean {
+    return this.#confirmation.shouldAskAgain(nowMs);
+  }
+
+  /** What is to be done now that this folder is an older copy. */
+  plan(isStuck: boolean): OlderCopyPlan {
+    const { id } = this.#parts;
+    const membership = this.membership;
+    const reports = [...this.#reports.values()].filter((report) => report !== null);
+    if (this.#duplicates.isCertain) return { kind: 'yield' };
+    if (this.#duplicates.isSuspected) return { kind: 'wait', for: [] };
+    const isSound = (other: NodeId) => {
+      const report = other === id ? undefined : this.#reports.get(other);
+      return report !== undefined && !(report?.isOlderCopy || report?.isInDoubt);
+    };
+    const voters = this.#others(membership).filter((other) => isVoter(membership, other));
+    // A voter on a copy that nobody can tell goes by an earlier membership, and may want this node's vote.
+    const theirs = voters.flatMap((voter) => this.#reports.get(voter)?.membership ?? []);
+    const wanting = isStuck ? theirs.filter((one) => isVoter(one, id)) : [];
+    const isNeeded = [membership, ...wanting].some((one) => !hasQuorum(one, isSound));
+    // Who is overruled would be again if it went on.
+    if (this.#confirmation.isOverruled || !isMember(membership, id) || !isNeeded)
+      return { kind: 'leave' };
+    const unheard = voters.filter((other) => !this.#reports.has(other));
+    if (voters.length === 0) return { kind: 'wait', for: null };
+    if (unheard.length > 0) return { kind: 'wait', for: unheard };
+    const known = reports.flatMap(({ yours }) => (yours === null ? [] : [yours]));
+    return {
+      kind: 'resume',
+      term: this.newestTerm,
+      known: { own: merged(this.#history.own, known), peers: this.#history.peers },
+    };
+  }
+
+  /** The others have forgotten what is committed here, and decided without it. */
+  overruled(): void {
+    this.#foundOlder('the other voters have given up entries that are committed here', {
+      isOverruled: true,
+    });
+  }
+
+  /** The latest that anybody has told of, this node included. */
+  get newestTerm(): Term {
+    let newest = this.#parts.core.term;
+    for (const report of this.#reports.values()) {
+      if (report !== null && report.term > newest) newest = report.term;
+    }
+    return newest;
+  }
+
+  /** The newest that anybody has told of, ourselves included. */
+  get membership(): Membership {
+    let newest: { readonly membership: Membership; readonly membershipAt: Position } =
+      this.#parts.core.view();
+    for (const report of this.#reports.values()) {
+      if (report !== null && isLater(report.membershipAt, newest.membershipAt)) newest = report;
+    }
+    return newest.membership;
+  }
+
+  /** Where others may be asked, as far as anybody told. */
+  addresses(): string[] {
+    const { id } = this.#parts;
+    const all = new Map(this.#parts.core.membership.addresses);
+    for (const [other, address] of this.membership.addresses) all.set(other, address);
+    all.delete(id);
+    return [...new Set([...this.#metAt.values(), ...all.values()])];
+  }
+
+  /** Resolves once nothing is written any more. Peers may still be met. */
+  stop(): Promise<void> {
+    return this.#history.stop();
+  }
+
+  /** Of the memberships by which a peer votes that may lead, where the last one stands. This node may have left since. */
+  #toldOfMembershipAt(): Position | null {
+    let last: Position | null = null;
+    for (const [peer, report] of this.#reports) {
+      if (report === null || report.isOlderCopy) continue;
+      const { membership, membershipAt } = report;
+      if (!isVoter(membership, peer)) continue;
+      if (last === null || isLater(membershipAt, last)) last = membershipAt;
+    }
+    return last;
+  }
+
+  /**
+   * Whether somebody knows of other voters who came after this log ends, which says that this node votes alone: none came
+   * without its own durable consent. A joint membership may be one that it never saved.
+   */
+  #hasForgottenVoters({ membership, membershipAt }: StartsReport): boolean {
+    const { core, id } = this.#parts;
+    const { outgoing, voters } = core.membership;
+    // Who goes on in doubt counts on their logs already.
+    const isSure = core.view().suspect === null;
+    const isAlone = isSure && outgoing === null && voters.length === 1 && voters[0] === id;
+    const areOthers = membership.outgoing === null && membership.voters.some((one) => one !== id);
+    return isAlone && areOthers && isLater(membershipAt, core.last);
+  }
+
+  #foundOlder(why: string, { isOverruled = false } = {}): void {
+    if (!this.#confirmation.markOlderCopy(isOverruled)) return;
+    this.#parts.logger.error({}, `${why}. It takes no part until it has a new id`);
+    this.#parts.owner.olderCopy();
+  }
+
+  /** A node on a copy of this node's folder, or on what this one's is a copy of. */
+  #metCopy(report: StartsReport | null): null {
+    const waitingElsewhere = report?.isWaiting === true ? (report.own.at(-1) ?? null) : null;
+    if (report !== null && waitingElsewhere !== null) {
+      this.#duplicates.setRival(waitingElsewhere.nonce, this.#isNewerThan(report));
+    }
+    const isThere = report !== null && !report.isOlderCopy;
+    const theirs = isThere ? { ...report, isElsewhere: true, waitingElsewhere } : null;
+    this.#heardElsewhere(this.#parts.id, theirs);
+    return null;
+  }
+
+  /** Of two copies that wait the one goes on with which a node ran last: terms rise with what it took part in. */
+  #isNewerThan({ own, term }: StartsReport): boolean {
+    const { term: ours } = this.#parts.core;
+    return term === ours ? ranLast(this.#history.own, own) : term < ours;
+  }
+
+  #heardElsewhere(peer: NodeId, report: StartsReport | null): void {
+    this.#duplicates.observe(peer, report, this.#history.own.at(-1)?.nonce ?? '');
+  }
+
+  #others(membership: Membership): NodeId[] {
+    return membersOf(membership).filter((id) => id !== this.#parts.id);
+  }
+
+  /** Tells peers, which speak version 3 or later, that this start still runs. */
+  #tellBeat(): void {
+    const { core, outbox, owner } = this.#parts;
+    const start = this.#history.own.at(-1);
+    if (start === undefined) return;
+    for (const [peer, report] of this.#reports) {
+      if (report !== null) outbox.add(peer, { kind: 'beat', term: core.term, start });
+    }
+    owner.wake();
+  }
+
+  /** Bounds the per-peer state, since a peer can connect under any number of ids. */
+  #forgetStrangers(): void {
+    if (this.#reports.size < limits.peerLinksMax && this.#history.peers.size < limits.peerLinksMax)
+      return;
+    const { membership } = this.#parts.core;
+    const isStranger = (id: NodeId) => !isMember(membership, id);
+    for (const map of [this.#reports, this.#metAt, this.#olderPeers]) {
+      for (const id of map.keys()) if (isStranger(id)) map.delete(id);
+    }
+    for (const part of [this.#history, this.#confirmation, this.#duplicates])
+      part.evict(isStranger);
+  }
+}
+
+const isLater = (a: Position, b: Position): boolean => comparePositions(a, b) > 0;
+
+/** For nodes without a disk: whoever starts there is new. */
+export const startsInMemory = (boot: BootNumber, nonce: string): StartsStore => ({
+  found: { own: [{ boot, nonce, beats: 0 }], peers: new Map() },
+  save: async () => {},
+});

@@ -1,0 +1,367 @@
+import {
+  type BootNumber,
+  isMember,
+  limits,
+  type NodeId,
+  noSession,
+  type Prng,
+  type Term,
+} from '../../base/index.ts';
+import type { Receipt, RefusalReason } from '../../core/raft/index.ts';
+import {
+  type Author,
+  authorsVersion,
+  type Command,
+  type InSession,
+  type Reply,
+  type TreeState,
+} from '../../core/tree/index.ts';
+import { decodeEnvelope, encodeEnvelope } from '../../protocol/index.ts';
+import type { Common } from './common.ts';
+import { type Forward, Forwards, type Open } from './forwards.ts';
+import { GroupCommit } from './group-commit.ts';
+import { type Batch, Proposals } from './proposals.ts';
+import { mayGrow, type Quota } from './quota.ts';
+import {
+  diskFull,
+  diverged,
+  grows,
+  isLargeBatch,
+  leaderOverloaded,
+  outcomeError,
+  overloaded,
+  unserved,
+} from './refusals.ts';
+import type { ProposalWaiter } from './types.ts';
+
+export type WritesParts = Common & {
+  readonly chance: Prng;
+  readonly applier: { readonly state: TreeState };
+  readonly wallMs: (() => number) | null;
+  readonly quota: Quota;
+  readonly snapshotWriter: { readonly isLogFull: boolean };
+  /** While this node leads and its disk has no room, it takes nothing that grows. */
+  readonly diskRoom: { readonly isFull: boolean; readonly refusesGrowth: boolean };
+};
+
+type Arrived = { readonly from: NodeId; readonly boot: BootNumber; readonly forward: Forward };
+
+/** A batch that went to another node; the same goes again if nothing is heard of it. */
+type Handed = Batch & {
+  readonly to: NodeId;
+  readonly term: Term;
+  sentAtMs: number;
+  pauseMs: number;
+  /** A link with the leader has closed since it was sent. */
+  mayBeLost: boolean;
+};
+
+/** Small enough that the engine keeps what comes after it in whole numbers. */
+const firstNMax = 2 ** 29;
+/** A request in no session. */
+const alone: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
+/** Commands of one forward or one batch of our own, at most. One command always goes. */
+const batchBytesMax = limits.appendBytesMax;
+/** What a node that does not lead refused is handed on again after this. */
+const retryMs = limits.tickMs;
+/**
+ * A link that closed may have lost a forward. The same batch is appended once, however often it comes.
+ * The pause doubles: a leader that is only slow must not be given everything again and again.
+ */
+const resendMs = 500;
+/** The first version of the peer protocol with the refusal `quota`. */
+const quotaPeerVersion = 5;
+
+/**
+ * Commands on their way into the log: our own, to whoever leads, and those that other nodes hand to
+ * us. All that came since the last turn goes as one batch.
+ */
+export class Writes {
+  readonly #parts: WritesParts;
+  /** The term found on disk at this start. What this boot appended stands in later ones. */
+  readonly #bootTerm: Term;
+  readonly #proposals: Proposals;
+  readonly #forwards = new Forwards();
+  readonly #groupCommit: GroupCommit;
+  #arrived: Arrived[] = [];
+  #arrivedBytes = 0;
+  /** Of our own commands that wait here. */
+  #ownBytes = 0;
+  #handed: Handed[] = [];
+  #ref = 0;
+  #retryAtMs = 0;
+  /** Until then the leader is taken to be full: what grows is not handed on. */
+  #fullUntilMs = 0;
+
+  constructor(parts: WritesParts, bootTerm: Term) {
+    const { boot, chance, clock, counters, memory, owner } = parts;
+    this.#parts = parts;
+    this.#bootTerm = bootTerm;
+    this.#groupCommit = new GroupCommit((ms) => void clock.after(ms, owner.wake));
+    const bounds = { countMax: memory.pendingRequests, bytesMax: memory.proposalBytes };
+    this.#proposals = new Proposals(bounds, boot, counters, 1 + chance.below(firstNMax));
+  }
+
+  /** Commands of ours without an outcome. */
+  get waiting(): number {
+    return this.#proposals.size;
+  }
+
+  propose(
+    command: Command,
+    waiter: ProposalWaiter,
+    nowMs: number,
+    inSession: InSession = alone,
+    author: Author | null = null,
+  ): void {
+    if (this.#proposals.full) {
+      this.#parts.counters.proposalsFailed += 1;
+      waiter.failed(overloaded('proposals', this.#parts.memory.pendingRequests));
+      return;
+    }
+    // By which rules the cluster lives, and so who may use a lease, is not known here yet.
+    if (author !== null && this.#parts.applier.state.lineage === null) {
+      this.#parts.counters.proposalsFailed += 1;
+      waiter.failed(unserved('empty'));
+      return;
+    }
+    if (nowMs < this.#fullUntilMs && grows(command)) {
+      this.#parts.counters.proposalsFailed += 1;
+      waiter.failed(diskFull());
+      return;
+    }
+    const reserved = this.#parts.quota.admit(command, inSession, this.#proposals.reserved);
+    if (typeof reserved !== 'number') {
+      this.#parts.counters.proposalsFailed += 1;
+      waiter.failed(reserved);
+      return;
+    }
+    const { session, seq, ackedBelow } = inSession;
+    const { id, boot, options, applier, wallMs } = this.#parts;
+    const by = applier.state.behaviourVersion < authorsVersion ? null : author;
+    const wallSeconds = by === null || wallMs === null ? 0 : Math.floor(wallMs() / 1000);
+    const origin = { node: id, boot, n: this.#proposals.nextN };
+    // Spelled out: of spread fields and more the engine makes a new kind of object each time, at a microsecond.
+    const bytes = encodeEnvelope({
+      origin,
+      session,
+      seq,
+      ackedBelow,
+      by,
+      wallSeconds,
+      command,
+    });
+    this.#proposals.add(bytes, waiter, nowMs + options.requestTimeoutMs, nowMs, reserved);
+    this.#ownBytes += bytes.length;
+  }
+
+  /** Another node takes us for the leader. */
+  arrived(from: NodeId, boot: BootNumber, forward: Forward): void {
+    // Only while this node's disk stands still. It is sent again.
+    if (this.#arrivedBytes >= this.#parts.memory.arrivedBytes) return;
+    for (const bytes of forward.commands) this.#arrivedBytes += bytes.length;
+    this.#arrived.push({ from, boot, forward });
+  }
+
+  /** Hands what waits to the core, or to the leader. */
+  submit(nowMs: number): void {
+    const hasArrived = this.#arrived.length > 0;
+    const hasOwn = this.#proposals.hasUnsent && nowMs >= this.#retryAtMs;
+    if ((!hasArrived && !hasOwn) || !this.#isDue(nowMs)) return;
+    if (hasArrived) this.#submitArrived(nowMs);
+    if (hasOwn) this.#submitOwn(nowMs);
+  }
+
+  /** A leader waits for more to commit together; others hand on what they have. */
+  #isDue(nowMs: number): boolean {
+    const { core } = this.#parts;
+    if (core.role !== 'leader') return true;
+    let waiting = this.#proposals.unsent;
+    for (const { forward } of this.#arrived) waiting += forward.commands.length;
+    const bytes = this.#arrivedBytes + this.#ownBytes;
+    return this.#groupCommit.goes(waiting, bytes, core.last.index - core.commitIndex, nowMs);
+  }
+
+  /** The core's answer about a batch. */
+  receipt(receipt: Receipt, nowMs: number): void {
+    const forward = this.#forwards.closed(receipt.ref);
+    if (forward !== null && receipt.kind === 'refused') {
+      this.#refuse(forward, receipt.reason, nowMs);
+    }
+  }
+
+  /** None of this batch of ours was appended, nor will be. */
+  refused(batch: number, reason: RefusalReason, nowMs: number): void {
+    if (reason === 'overloaded') {
+      this.#proposals.failBatch(batch, leaderOverloaded());
+      return;
+    }
+    if (reason === 'diskFull') {
+      this.#fullUntilMs = nowMs + limits.diskLookMs;
+      this.#proposals.failBatch(batch, diskFull(), bytesGrow);
+    }
+    if (reason === 'quota')
+      this.#proposals.failBatch(batch, this.#parts.quota.exceeded(), bytesMayGrow);
+    this.#proposals.refused(batch);
+    this.#retryAtMs = nowMs + retryMs;
+  }
+
+  /** Our command `n` is applied here. */
+  applied(n: number, reply: Reply): void {
+    this.#proposals.applied(n, reply, this.#parts.clock.now());
+  }
+
+  /** The first entry of `term` is applied here. */
+  termApplied(term: Term): void {
+    this.#proposals.termApplied(term);
+  }
+
+  /** A snapshot took the place of entries that nobody here will see. */
+  jumped(): void {
+    this.#proposals.jumped(outcomeError(true, this.#parts.options.requestTimeoutMs));
+  }
+
+  /** This node's tree is wrong, and would answer wrongly. What was handed on goes on. */
+  diverged(): void {
+    this.#proposals.failAll((sent) =>
+      sent ? outcomeError(true, this.#parts.options.requestTimeoutMs) : diverged(),
+    );
+  }
+
+  forget(isKnown: (id: NodeId) => boolean): void {
+    this.#forwards.forget(isKnown);
+  }
+
+  linkClosed(peer: NodeId): void {
+    for (const handed of this.#handed) handed.mayBeLost ||= handed.to === peer;
+  }
+
+  /**
+   * From time to time. `term` is the core's: what was handed to an earlier one comes back by itself.
+   *
+   * @param progressAtMs  when a slow message to or from a peer last made progress.
+   */
+  expire(nowMs: number, term: Term, progressAtMs = Number.NEGATIVE_INFINITY): void {
+    this.#parts.quota.refresh();
+    const { requestTimeoutMs } = this.#parts.options;
+    const isTransferring = nowMs - progressAtMs < requestTimeoutMs;
+    this.#proposals.expire(nowMs, (sent) => outcomeError(sent, requestTimeoutMs), isTransferring);
+    if (this.#handed.length === 0) return;
+    this.#handed = this.#handed.filter((handed) => this.#proposals.isOpen(handed));
+    for (const handed of this.#handed) {
+      if (handed.term !== term) continue;
+      // A second copy would queue behind the first, and delay everything else on a slow link.
+      const waitsSinceMs = handed.mayBeLost
+        ? handed.sentAtMs
+        : Math.max(handed.sentAtMs, progressAtMs);
+      if (nowMs - waitsSinceMs < handed.pauseMs) continue;
+      handed.mayBeLost = false;
+      handed.sentAtMs = nowMs;
+      handed.pauseMs *= 2;
+      this.#forward(handed);
+    }
+  }
+
+  endAll(): void {
+    this.#arrived = [];
+    this.#proposals.failAll((sent) =>
+      sent ? outcomeError(true, this.#parts.options.requestTimeoutMs) : unserved('stopped'),
+    );
+  }
+
+  #submitOwn(nowMs: number): void {
+    const { id, core } = this.#parts;
+    const { term, leader } = core;
+    if (leader === null) return;
+    this.#ownBytes = 0;
+    // What is refused at once waits here again.
+    while (this.#proposals.hasUnsent && nowMs >= this.#retryAtMs) {
+      const { batch, commands, lastN } = this.#proposals.take(term, batchBytesMax);
+      if (leader === id) {
+        this.#append(id, { term, batch, commands }, nowMs);
+      } else {
+        const [sentAtMs, pauseMs] = [nowMs, resendMs];
+        const handed = {
+          batch,
+          commands,
+          lastN,
+          to: leader,
+          term,
+          sentAtMs,
+          pauseMs,
+          mayBeLost: false,
+        };
+        this.#handed.push(handed);
+        this.#forward(handed);
+      }
+    }
+  }
+
+  #forward({ to, term, batch, commands }: Handed): void {
+    this.#parts.outbox.add(to, { kind: 'forward', term, batch, commands });
+  }
+
+  #submitArrived(nowMs: number): void {
+    const arrived = this.#arrived;
+    this.#arrived = [];
+    this.#arrivedBytes = 0;
+    for (const { from, boot, forward } of arrived) {
+      if (forward.commands.length === 0 || this.#isPast(from, forward.term)) continue;
+      const seen = this.#forwards.look(from, boot, forward);
+      if (seen === 'new') this.#append(from, forward, nowMs);
+      else if (seen !== 'repeat') this.#sendRefusal(from, forward, seen.refused);
+    }
+  }
+
+  /** Asks the core to append a batch: another node's, or our own. */
+  #append(
+    from: NodeId,
+    { term, batch, commands }: Pick<Forward, 'term' | 'batch' | 'commands'>,
+    nowMs: number,
+  ): void {
+    const { id, core, diskRoom, links, quota, clusterTime } = this.#parts;
+    const forward = { from, term, batch };
+    if (core.role === 'leader' && diskRoom.isFull && commands.some(bytesGrow)) {
+      return this.#refuse(forward, diskRoom.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
+    }
+    if (from !== id && core.role === 'leader' && quota.rejectsForwarded(commands)) {
+      // Older followers cannot read the reason `quota`; they treat `diskFull` the same way.
+      const knowsQuota = (links.versionOf(from) ?? 0) >= quotaPeerVersion;
+      return this.#refuse(forward, knowsQuota ? 'quota' : 'diskFull', nowMs);
+    }
+    const isLogFull = core.role === 'leader' && this.#parts.snapshotWriter.isLogFull;
+    if (isLogFull && isLargeBatch(commands.map(({ length }) => length))) {
+      return this.#refuse(forward, 'overloaded', nowMs);
+    }
+    const ref = ++this.#ref;
+    this.#forwards.opened(ref, forward);
+    core.step({ kind: 'propose', ref, commands, time: clusterTime(), onlyInTerm: term });
+  }
+
+  #refuse(forward: Open, reason: RefusalReason, nowMs: number): void {
+    if (forward.from === this.#parts.id) return this.refused(forward.batch, reason, nowMs);
+    this.#forwards.refused(forward, reason);
+    this.#sendRefusal(forward.from, forward, reason);
+  }
+
+  #sendRefusal(
+    to: NodeId,
+    { term, batch }: Pick<Forward, 'term' | 'batch'>,
+    reason: RefusalReason,
+  ): void {
+    this.#parts.outbox.add(to, { kind: 'forwardRefused', term, batch, reason });
+  }
+
+  /**
+   * What may be a repeat of something that was appended is passed over in silence: "refused" would be a
+   * lie about the first. Of earlier terms, of what an earlier boot did, and of nodes that left, nothing
+   * is remembered here. Its sender hands it on anew once it sees an entry of a later term.
+   */
+  #isPast(from: NodeId, meantFor: Term): boolean {
+    const { core } = this.#parts;
+    return meantFor < core.term || meantFor <= this.#bootTerm || !isMember(core.membership, from);
+  }
+}
+
+const bytesGrow = (bytes: Uint8Array): boolean => grows(decodeEnvelope(bytes).command);
+const bytesMayGrow = (bytes: Uint8Array): boolean => mayGrow(decodeEnvelope(bytes).command);

@@ -1,0 +1,67 @@
+import type { BootNumber, Lineage, NodeId } from '../../base/index.ts';
+import { epochText, noBytes, sameLineage } from '../../base/index.ts';
+import type { PeerHello } from '../../protocol/index.ts';
+import { peerProtocol, peerVersionFor } from '../../protocol/index.ts';
+
+/** Whom a hello speaks for. */
+export type HelloOf = {
+  readonly nodeId: NodeId;
+  readonly boot: BootNumber;
+  readonly address: string;
+  readonly clusterName: string;
+  readonly lineage: () => Lineage | null;
+  /** Which rules the cluster follows, as far as this node has come. */
+  readonly behaviourVersion: () => number;
+};
+
+/** The hello this node says now: its lineage may have become known since the last. */
+export const helloOf = (of: HelloOf, nonce: Uint8Array): PeerHello => ({
+  version: peerProtocol.newest,
+  oldestVersion: peerVersionFor(of.behaviourVersion()),
+  lineage: of.lineage(),
+  clusterName: of.clusterName,
+  nodeId: of.nodeId,
+  boot: of.boot,
+  address: of.address,
+  secretHash: noBytes,
+  nonce,
+});
+
+/**
+ * Why a link between these two cannot be, or `null`. Names both values, for the log of whoever has to
+ * find the mistake. A joining node does not know its lineage yet; then the name must do.
+ */
+export function refusalOf(mine: PeerHello, theirs: PeerHello): string | null {
+  if (theirs.oldestVersion > mine.version || theirs.version < mine.oldestVersion) {
+    const their = `${theirs.oldestVersion} to ${theirs.version}`;
+    const words = `version: peer speaks ${their}, this node ${mine.oldestVersion} to ${mine.version}`;
+    return `${words}; the older one needs the release of the newer one`;
+  }
+  if (theirs.clusterName !== mine.clusterName) {
+    return `cluster name: peer has "${theirs.clusterName}", this node "${mine.clusterName}"`;
+  }
+  const lineage = lineageRefusal(mine, theirs);
+  if (lineage !== null) return lineage;
+  if (hasSecret(mine) !== hasSecret(theirs)) {
+    const [they, we] = [theirs, mine].map((hello) => (hasSecret(hello) ? 'has one' : 'has none'));
+    return `secret: peer ${they}, this node ${we}`;
+  }
+  return null;
+}
+
+function lineageRefusal(mine: PeerHello, theirs: PeerHello): string | null {
+  const [ours, other] = [mine.lineage, theirs.lineage];
+  if (ours === null || other === null || sameLineage(ours, other)) return null;
+  if (ours.clusterId !== other.clusterId) {
+    return `cluster id: peer has ${other.clusterId}, this node ${ours.clusterId}`;
+  }
+  if (other.epoch === ours.epoch) {
+    return `epoch: peer has ${epochText(other)}, this node ${epochText(ours)}`;
+  }
+  const [old, current] = other.epoch < ours.epoch ? [theirs, mine] : [mine, theirs];
+  const epochs = `${old.nodeId} has ${old.lineage?.epoch}, ${current.nodeId} ${current.lineage?.epoch}`;
+  // Both ends log this, and to empty the wrong folder would lose the cluster. 123 bytes at most.
+  return `epoch: ${epochs}; start ${old.nodeId} with an empty folder`;
+}
+
+const hasSecret = (hello: PeerHello): boolean => hello.nonce.length > 0;

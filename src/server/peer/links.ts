@@ -1,0 +1,430 @@
+import type { NodeId, Prng } from '../../base/index.ts';
+import { assert, limits, noBytes } from '../../base/index.ts';
+import type { Clock, Logger, PeerEvents, PeerLinks, Timer } from '../../io/interfaces/index.ts';
+import type { PeerFrame, PeerHello } from '../../protocol/index.ts';
+import { decodePeerFrame, encodePeerFrame, splitPeerFrame } from '../../protocol/index.ts';
+import { Dialler } from './dialler.ts';
+import type { Link, LinkEvents } from './link.ts';
+import { closeCodes } from './link.ts';
+import { LinkNews } from './link-news.ts';
+
+/** How long `stop` lets links close in order before it cuts them. */
+const graceMs = 250;
+
+export type LinksParts = {
+  readonly nodeId: NodeId;
+  /** host:port where others dial this node. */
+  readonly address: string;
+  /** Where members may be besides the addresses of the membership: they may all have moved. */
+  readonly elsewhere: () => readonly string[];
+  readonly clock: Clock;
+  /** For jitter. */
+  readonly prng: Prng;
+  readonly logger: Logger;
+  /** Opens a link; `expect` says why who greets there is not wanted. `null`: the address makes no URL. */
+  readonly dial: (
+    address: string,
+    expect: (theirs: PeerHello) => string | null,
+    events: LinkEvents,
+  ) => Link | null;
+  /** For tests; each `limits.<name>` unless given. */
+  readonly peerQuietMs?: number;
+  readonly unsentPeerBytesMax?: number;
+};
+
+/** What the links did since the start. */
+export type PeerCounts = {
+  readonly framesSent: number;
+  readonly bytesSent: number;
+  readonly framesReceived: number;
+  readonly bytesReceived: number;
+  /** Not sent: there was no link, or too much was unsent on it. */
+  readonly framesDropped: number;
+};
+
+/**
+ * The links of one node. It dials addresses, and learns from the greeting who is there: members may have moved, or
+ * have swapped their addresses. Each node dials each of its peers, so between two there are usually two links; a node
+ * sends on the one it dialled, and on the other only while that is missing.
+ */
+export class Links implements PeerLinks {
+  readonly #parts: LinksParts;
+  protected readonly news: LinkNews;
+  /** The other members, and their addresses by the membership. */
+  #peers: ReadonlyMap<NodeId, string> = new Map();
+  /** This node's own address by the membership. Where it was, another may be now. */
+  #formerAddress: string | null = null;
+  readonly #diallers = new Map<string, Dialler>();
+  /** Diallers whose link is still closing. */
+  readonly #leaving = new Set<Dialler>();
+  /** Of the links that we opened the one that is up, for each peer. */
+  readonly #dialledOf = new Map<NodeId, Link>();
+  /** Links that were opened to us, with or without a hello. At most `limits.peerLinksMax`. */
+  readonly #inbound = new Set<Link>();
+  /** Of these the one that is up, for each peer. */
+  readonly #inboundOf = new Map<NodeId, Link>();
+  /** Some peer had no link at the last beat. */
+  #wasMissing = false;
+  /** Nor at this one: it is looked for elsewhere, too. */
+  #isSearching = false;
+  #events: PeerEvents | null = null;
+  #beat: Timer | null = null;
+  #stopped: Promise<void> | null = null;
+  #idle: (() => void) | null = null;
+  #framesSent = 0;
+  #bytesSent = 0;
+  #framesReceived = 0;
+  #bytesReceived = 0;
+  #framesDropped = 0;
+
+  constructor(parts: LinksParts) {
+    this.#parts = parts;
+    this.news = new LinkNews(parts.logger);
+  }
+
+  readonly #sharedEvents: Pick<LinkEvents, 'report' | 'reported' | 'progress'> = {
+    progress: ({ peer }, direction) => {
+      if (peer !== null && this.#stopped === null) this.#events?.progress(peer.nodeId, direction);
+    },
+    report: (peer) => this.#events?.report(peer.nodeId, this.#isElsewhere(peer)) ?? noBytes,
+    reported: (peer, report) => {
+      if (this.#stopped !== null) return 'stopping';
+      const isElsewhere = this.#isElsewhere(peer);
+      const why = this.#events?.reported(peer.nodeId, peer.address, isElsewhere, report) ?? null;
+      const { nodeId } = this.#parts;
+      // It has said how it is by now, so that the one that runs on a copy of the other's folder can give way.
+      const isCopy = peer.nodeId === nodeId;
+      return why ?? (isCopy ? `node id: peer says it is ${nodeId}, as this node is` : null);
+    },
+  };
+
+  start(events: PeerEvents): void {
+    assert(this.#events === null, 'links are started once');
+    this.#events = events;
+    this.#scheduleBeat();
+  }
+
+  setPeers(addresses: ReadonlyMap<NodeId, string>): void {
+    assert(this.#events !== null, 'links are started before they are given peers');
+    if (this.#stopped !== null) return;
+    const { nodeId } = this.#parts;
+    const before = this.#peers;
+    const peers = new Map(addresses);
+    peers.delete(nodeId);
+    this.#peers = peers;
+    this.#formerAddress = addresses.get(nodeId) ?? null;
+    for (const dialler of this.#diallers.values()) {
+      const { peer } = dialler;
+      if (peer === null) continue;
+      const now = peers.get(peer.nodeId);
+      const isWhereItWas = now === before.get(peer.nodeId);
+      const isThere = isWhereItWas || now === dialler.address || now === peer.address;
+      if (now === undefined || !isThere) this.#drop(dialler);
+    }
+    this.#look();
+  }
+
+  send(to: NodeId, frame: PeerFrame): void {
+    const link = this.#linkTo(to);
+    if (link === null || link.unsentBytes >= this.#unsentBytesMax()) {
+      this.#framesDropped++;
+      return;
+    }
+    const bytes = encodePeerFrame(frame);
+    // The peer handles no message of a frame until all of the frame has arrived.
+    const isOne = frame.messages.length + frame.nodeMessages.length === 1;
+    if (bytes.length <= (isOne ? limits.frameBytesMax : limits.batchBytesMax)) {
+      this.#sendBytes(link, bytes);
+    } else this.#sendInParts(to, link, frame);
+  }
+
+  versionOf(peer: NodeId): number | null {
+    return this.#linkTo(peer)?.peer?.version ?? null;
+  }
+
+  unsentBytes(to: NodeId): number {
+    return this.#linkTo(to)?.unsentBytes ?? 0;
+  }
+
+  get isRunning(): boolean {
+    return this.#events !== null && this.#stopped === null;
+  }
+
+  /** No more links are taken that peers open. */
+  get isFull(): boolean {
+    return this.#inbound.size >= limits.peerLinksMax;
+  }
+
+  /** Takes a link that was opened to us, made with `inboundEvents`. */
+  accept(link: Link): void {
+    this.#inbound.add(link);
+  }
+
+  /** @param from  where it comes from, for people. */
+  inboundEvents(from: string): LinkEvents {
+    return {
+      ...this.#sharedEvents,
+      up: (link) => {
+        const hello = link.peer;
+        assert(hello !== null, 'a link that is up has heard a hello');
+        // The peer opened another: whatever became of the older one, it is done with.
+        this.#inboundOf.get(hello.nodeId)?.close(closeCodes.replaced, 'another link', true);
+        this.#inboundOf.set(hello.nodeId, link);
+        this.#heardOf(hello);
+        this.#onUp(hello.nodeId, link);
+      },
+      frame: (link, bytes) => {
+        if (link.peer !== null) this.#onFrame(link.peer.nodeId, link, bytes);
+      },
+      down: (link, reason, expected) => {
+        this.#inbound.delete(link);
+        const peer = link.peer?.nodeId ?? null;
+        if (peer !== null && this.#inboundOf.get(peer) === link) this.#inboundOf.delete(peer);
+        this.#onDown(peer, link, reason, expected, from);
+      },
+    };
+  }
+
+  /** What the links did so far. */
+  counts(): PeerCounts {
+    return {
+      framesSent: this.#framesSent,
+      bytesSent: this.#bytesSent,
+      framesReceived: this.#framesReceived,
+      bytesReceived: this.#bytesReceived,
+      framesDropped: this.#framesDropped,
+    };
+  }
+
+  /** Peers to which frames would be sent now. */
+  linked(): readonly NodeId[] {
+    const peers = new Set([...this.#dialledOf.keys(), ...this.#inboundOf.keys()]);
+    return [...peers].filter((peer) => this.#linkTo(peer) !== null).sort();
+  }
+
+  troubleWith(peer: NodeId): string | null {
+    return this.news.troubleWith(peer);
+  }
+
+  oldSecretPeers(): readonly { readonly id: NodeId; readonly address: string }[] {
+    const links = [...this.#dialledOf.values(), ...this.#inboundOf.values()].flatMap((link) =>
+      link.isUp && link.peer !== null ? [{ ...link.peer, isOld: link.usesOldSecret }] : [],
+    );
+    // One of the two links may be old by chance: it was refused by a peer that was started again since.
+    const known = new Set(links.flatMap(({ nodeId, isOld }) => (isOld ? [] : [nodeId])));
+    const old = links.filter(({ nodeId }) => !known.has(nodeId));
+    return [...new Map(old.map(({ nodeId, address }) => [nodeId, address]))].map(
+      ([id, address]) => ({ id, address }),
+    );
+  }
+
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  async #stop(): Promise<void> {
+    this.#beat?.cancel();
+    for (const dialler of this.#diallers.values()) {
+      dialler.stop(closeCodes.stopping, 'stopping');
+      if (!dialler.isIdle) this.#leaving.add(dialler);
+    }
+    this.#diallers.clear();
+    for (const link of this.#inbound) link.close(closeCodes.stopping, 'stopping', true);
+    if (this.#isIdle()) return;
+    const idle = new Promise<void>((resolve) => {
+      this.#idle = resolve;
+    });
+    const grace = this.#parts.clock.after(graceMs, () => {
+      for (const dialler of this.#leaving) dialler.end();
+      for (const link of this.#inbound) link.end('stopped');
+    });
+    await idle;
+    grace.cancel();
+  }
+
+  #isIdle(): boolean {
+    return this.#inbound.size === 0 && this.#leaving.size === 0;
+  }
+
+  /** A node listens at one address: two of them under one id run on copies of one data folder. */
+  #isElsewhere({ nodeId, address }: PeerHello): boolean {
+    const other = this.#linkTo(nodeId)?.peer ?? null;
+    return other !== null && other.address !== address;
+  }
+
+  #linkTo(peer: NodeId): Link | null {
+    const dialled = this.#dialledOf.get(peer);
+    if (dialled?.isUp === true) return dialled;
+    const inbound = this.#inboundOf.get(peer);
+    return inbound?.isUp === true ? inbound : null;
+  }
+
+  #unsentBytesMax(): number {
+    return this.#parts.unsentPeerBytesMax ?? limits.unsentPeerBytesMax;
+  }
+
+  #sendBytes(link: Link, bytes: Uint8Array): void {
+    link.send(bytes);
+    this.#framesSent++;
+    this.#bytesSent += bytes.length;
+  }
+
+  #sendInParts(to: NodeId, link: Link, frame: PeerFrame): void {
+    for (const part of splitPeerFrame(frame)) {
+      const bytes = encodePeerFrame(part);
+      if (bytes.length <= limits.frameBytesMax) this.#sendBytes(link, bytes);
+      else {
+        this.#framesDropped++;
+        this.#parts.logger.error({ peer: to, bytes: bytes.length }, 'message exceeds a frame');
+      }
+    }
+  }
+
+  // --- whom to dial -------------------------------------------------------------------------------
+
+  /** Dials where peers may be, and no longer where nobody is looked for. */
+  #look(): void {
+    const places = this.#places();
+    for (const dialler of this.#diallers.values()) {
+      if (dialler.peer === null && !places.has(dialler.address)) this.#drop(dialler);
+    }
+    for (const address of places) if (!this.#diallers.has(address)) this.#dial(address);
+  }
+
+  #places(): ReadonlySet<string> {
+    const { address, elsewhere } = this.#parts;
+    const places = new Set(this.#peers.values());
+    for (const [peer, { peer: hello }] of this.#inboundOf) {
+      const isSought = this.#peers.has(peer) && !this.#dialledOf.has(peer);
+      if (isSought && hello !== null) places.add(hello.address);
+    }
+    if (this.#isSearching) {
+      if (this.#formerAddress !== null) places.add(this.#formerAddress);
+      for (const other of elsewhere()) {
+        if (places.size < limits.peerPlacesMax) places.add(other);
+      }
+    }
+    places.delete(address);
+    return places;
+  }
+
+  #dial(address: string): void {
+    const { clock, prng, dial } = this.#parts;
+    const dialler: Dialler = new Dialler({
+      address,
+      clock,
+      prng,
+      dial: (to, events) => dial(to, (theirs) => this.#whyNot(theirs, to), events),
+      isWanted: () => dialler.lastPeer === null || !this.#dialledOf.has(dialler.lastPeer),
+      events: {
+        ...this.#sharedEvents,
+        up: (link) => {
+          const peer = link.peer?.nodeId;
+          assert(peer !== undefined, 'a link that is up has heard a hello');
+          this.#dialledOf.set(peer, link);
+          this.#onUp(peer, link);
+        },
+        frame: (link, bytes) => {
+          if (link.peer !== null) this.#onFrame(link.peer.nodeId, link, bytes);
+        },
+        down: (link, reason, expected) => {
+          this.#leaving.delete(dialler);
+          const peer = link.peer?.nodeId ?? this.#memberAt(address);
+          if (peer !== null && this.#dialledOf.get(peer) === link) this.#dialledOf.delete(peer);
+          this.#onDown(peer, link, reason, expected, address);
+        },
+      },
+      unusable: (reason) => this.news.down(this.#memberAt(address), reason, address),
+    });
+    this.#diallers.set(address, dialler);
+    dialler.start();
+  }
+
+  #drop(dialler: Dialler): void {
+    const { address, peer } = dialler;
+    this.#diallers.delete(address);
+    dialler.stop(closeCodes.replaced, 'no longer dialled here');
+    if (!dialler.isIdle) this.#leaving.add(dialler);
+    if (peer !== null) this.news.forget(peer.nodeId);
+  }
+
+  /** Who is at `address` by the membership; after moves that may be several, and one that is missed is meant. */
+  #memberAt(address: string): NodeId | null {
+    const ids = [...this.#peers].filter(([, at]) => at === address).map(([id]) => id);
+    return ids.find((id) => this.#linkTo(id) === null) ?? ids[0] ?? null;
+  }
+
+  #whyNot({ nodeId }: PeerHello, address: string): string | null {
+    // One with this node's own id is heard, so that the copy of the two can give way.
+    if (this.#peers.has(nodeId) || nodeId === this.#parts.nodeId) return null;
+    // All that this node knew may be gone, and those that came after them may not know where it is.
+    if (this.#isSearching && this.#parts.elsewhere().includes(address)) return null;
+    const member = this.#memberAt(address);
+    return `node id: ${address} is ${nodeId}, ${member === null ? 'no member' : `not ${member}`}`;
+  }
+
+  /** A peer dialled us: a link with an older life of it leads nowhere, and where it is now is known. */
+  #heardOf({ nodeId, boot, address }: PeerHello): void {
+    const dialled = this.#dialledOf.get(nodeId);
+    if ((dialled?.peer?.boot ?? boot) < boot) dialled?.end(`peer has restarted (boot ${boot})`);
+    if (this.#stopped !== null) return;
+    this.#look();
+    for (const at of [this.#peers.get(nodeId), address]) {
+      if (at !== undefined) this.#diallers.get(at)?.wake();
+    }
+  }
+
+  // --- what links tell ----------------------------------------------------------------------------
+
+  #onUp(peer: NodeId, link: Link): void {
+    this.news.up(peer, link.peer?.boot ?? 0, link.dialled);
+  }
+
+  #onFrame(peer: NodeId, link: Link, bytes: Uint8Array): void {
+    if (this.#stopped !== null) return;
+    this.#framesReceived++;
+    this.#bytesReceived += bytes.length;
+    const boot = link.peer?.boot;
+    assert(boot !== undefined, 'a frame comes after a hello');
+    let frame: PeerFrame;
+    try {
+      frame = decodePeerFrame(bytes);
+    } catch (error) {
+      link.close(closeCodes.badFrame, String(error), false);
+      return;
+    }
+    this.#events?.frame(peer, boot, frame);
+  }
+
+  /** `peer` is `null` when a link ended before its hello, and nobody is known to be there. */
+  #onDown(peer: NodeId | null, link: Link, reason: string, expected: boolean, from: string): void {
+    if (this.#stopped !== null) {
+      if (this.#isIdle()) this.#idle?.();
+      return;
+    }
+    // That a peer is no longer where it was is no news while it is linked where it is.
+    const isElsewhere = link.peer === null && peer !== null && this.#dialledOf.has(peer);
+    if (!expected && !isElsewhere) this.news.down(peer, reason, from, link.isUnreachable);
+    if (peer === null || expected) return;
+    // A link that was up is a sign in any case: of a killed peer both close, and the first counts.
+    // One that could not be opened is a sign only when there is no other.
+    if (link.peer !== null || this.#linkTo(peer) === null) this.#events?.closed(peer);
+  }
+
+  #scheduleBeat(): void {
+    const everyMs = this.#parts.peerQuietMs ?? limits.peerQuietMs;
+    this.#beat = this.#parts.clock.after(everyMs, () => {
+      for (const dialler of this.#diallers.values()) dialler.beat();
+      for (const link of this.#inbound) link.beat();
+      // A member that knows of no other may have been put back on a data folder from before the others came.
+      const isMissing =
+        (this.#peers.size === 0 && this.#formerAddress !== null) ||
+        [...this.#peers.keys()].some((peer) => this.#linkTo(peer) === null);
+      this.#isSearching = isMissing && this.#wasMissing;
+      this.#wasMissing = isMissing;
+      this.#look();
+      this.#scheduleBeat();
+    });
+  }
+}

@@ -1,0 +1,116 @@
+import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { WebSocket, WebSocketServer } from 'ws';
+import { Guesses, limits } from '../../../base/index.ts';
+import { connectionOptions, peerNameRefusal, peerRefusal } from '../../../io/tls/index.ts';
+import { helloOf, type LinkEvents, Links, type PeerLink, type Proofs } from '../index.ts';
+import { nonceFor, proofsOf } from './greeting.ts';
+import { linkOver } from './link.ts';
+import type { PeerTls, PeerTransportOptions } from './options.ts';
+
+/** Where peers' links are asked for. */
+export const peerUrlPath = '/peer';
+
+/** Links over WebSocket, on the node's one listening port. */
+export class PeerTransport extends Links {
+  readonly #options: PeerTransportOptions;
+  /** What each new link begins with. */
+  readonly #greeting: () => ReturnType<typeof greetingOf>;
+  readonly #guesses = new Guesses();
+  readonly #server = new WebSocketServer({
+    noServer: true,
+    clientTracking: false,
+    perMessageDeflate: false,
+    maxPayload: limits.frameBytesMax,
+  });
+
+  constructor(options: PeerTransportOptions) {
+    const { tls = null } = options;
+    const proofs = proofsOf(options.secret, options.oldSecret ?? '', options.clusterName);
+    /** Where the new secret was refused just now: the old one is shown there next. */
+    const refusing = new Set<string>();
+    super({
+      ...options,
+      dial: (address, expect, events) => {
+        const socket = dialSocket(address, tls);
+        if (socket === null) return null;
+        const shown = refusing.delete(address) ? proofs.slice(1) : proofs;
+        const down: LinkEvents['down'] = (_, reason, isExpected) => {
+          const hasOther = link.isProofRefused && shown.length > 1;
+          if (hasOther && refusing.size < limits.peerPlacesMax) refusing.add(address);
+          events.down(link, reason, isExpected || hasOther);
+        };
+        const link: PeerLink = linkOver(socket, null, {
+          ...greetingOf(options, shown),
+          dialled: true,
+          // A wrong proof is told at once: who is dialled cannot guess.
+          wrongProof: () => 0,
+          expect,
+          events: { ...events, down },
+        });
+        return link;
+      },
+    });
+    this.#options = options;
+    this.#greeting = () => greetingOf(options, proofs);
+  }
+
+  /**
+   * Takes over a connection whose HTTP request asks for the path `/peer`; or returns the HTTP status with
+   * which the caller has to refuse it.
+   */
+  handleUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): string | null {
+    const from = request.socket.remoteAddress ?? 'somewhere';
+    const events = this.inboundEvents(from);
+    // Whoever guesses here is only slowed down: a peer may share its address, and must get in.
+    if (this.isFull) return '503 too many links to this node';
+    if (!this.isRunning) {
+      socket.destroy();
+      return null;
+    }
+    const mutual = this.#options.tls?.mutual === true;
+    const refusal = mutual ? peerRefusal(socket) : null;
+    if (refusal !== null) {
+      this.news.down(null, refusal, from);
+      return `403 ${refusal}`;
+    }
+    this.#server.handleUpgrade(request, socket, head, (webSocket) => {
+      const link = linkOver(webSocket, socket, {
+        ...this.#greeting(),
+        wrongProof: () => this.#guesses.failed(from, this.#options.clock.now()),
+        dialled: false,
+        expect: ({ address }) => (mutual ? peerNameRefusal(socket, address) : null),
+        events,
+      });
+      this.accept(link);
+    });
+    return null;
+  }
+}
+
+function greetingOf(options: PeerTransportOptions, proofs: readonly Proofs[]) {
+  const nonce = nonceFor(proofs);
+  return {
+    clock: options.clock,
+    hello: () => helloOf(options, nonce),
+    proofs,
+    helloTimeoutMs: options.peerHelloTimeoutMs,
+  };
+}
+
+/** `null` when the address makes no URL. */
+function dialSocket(address: string, tls: PeerTls | null): WebSocket | null {
+  try {
+    return new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${peerUrlPath}`, {
+      ...connectionOptions(tls?.dialTexts() ?? null),
+      perMessageDeflate: false,
+      maxPayload: limits.frameBytesMax,
+      followRedirects: false,
+      // Masking keeps browsers from being used against proxies. There is neither between peers, and
+      // a mask of zeros, which costs nothing, is a mask.
+      generateMask: () => {},
+    });
+  } catch {
+    return null;
+  }
+}

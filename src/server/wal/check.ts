@@ -1,0 +1,252 @@
+// Checks a data directory for an operator. Uses the same code as recovery, but modifies nothing.
+import type { Lineage } from '../../base/index.ts';
+import type { Position } from '../../core/raft/index.ts';
+import type { Disk } from '../../io/interfaces/index.ts';
+import { readAgain } from './again.ts';
+import { CorruptError, comeBackAsNew, type Damage } from './corrupt.ts';
+import { type Examined, examine } from './examine.ts';
+import { openExisting, withFile } from './files.ts';
+import { readHardState, type SavedState } from './hard-state.ts';
+import { readIdentity } from './identity.ts';
+import { againPath, names } from './layout.ts';
+import { type RejoinNote, readRejoinNote } from './rejoin.ts';
+import { isGap, listSegments } from './segments.ts';
+import { type HeldSnapshot, listSnapshots } from './snapshot-list.ts';
+import { wasUsed } from './used.ts';
+
+/**
+ * `sound`: intact. `damaged`: a node can still start. `unusable`: a node cannot start under this
+ * id.
+ */
+export type Verdict = 'sound' | 'damaged' | 'unusable';
+
+export type Problem = Damage & {
+  /** Whether a node can still start. */
+  readonly verdict: Exclude<Verdict, 'sound'>;
+  /** The consequence and the recommended action. */
+  readonly means: string;
+};
+
+export type SegmentReport = {
+  readonly path: string;
+  readonly bytes: number;
+  /** The last log position before this segment, or `null` if the header is unreadable. */
+  readonly from: Position | null;
+  /** The last log position at the end of this segment, or `null` if it is unknown. */
+  readonly to: Position | null;
+};
+
+export type SnapshotReport = Position & {
+  readonly path: string;
+  readonly bytes: number;
+  /** True if the log contained the snapshot's position or was restarted from it. */
+  readonly vouched: boolean;
+};
+
+export type FolderReport = {
+  readonly folder: string;
+  readonly verdict: Verdict;
+  readonly nodeId: string | null;
+  readonly clusterName: string | null;
+  readonly lineage: Lineage | null;
+  /** The term, vote, boot number and suspect position. */
+  readonly vows: SavedState | null;
+  /** The last readable position, or `null` if the log could not be examined. */
+  readonly last: Position | null;
+  readonly segments: readonly SegmentReport[];
+  readonly snapshots: readonly SnapshotReport[];
+  readonly rejoin: RejoinNote | null;
+  /**
+   * Paths of the directory's earlier contents and of copies of corrupt files, retained for
+   * diagnosis.
+   */
+  readonly aside: readonly string[];
+  readonly damagedCopies: readonly string[];
+  readonly problems: readonly Problem[];
+};
+
+/**
+ * Reads everything that recovery would read. The caller must hold the directory's lock.
+ *
+ * @throws ERR_DISK_FAILED on an I/O error.
+ */
+export async function checkFolder(disk: Disk): Promise<FolderReport> {
+  const problems: Problem[] = [];
+  const tried = async <T>(run: () => Promise<T>): Promise<T | null> => {
+    try {
+      return await run();
+    } catch (error) {
+      if (!(error instanceof CorruptError)) throw error;
+      problems.push({ ...error.damage, verdict: 'unusable', means: error.advice });
+      return null;
+    }
+  };
+  const identity = await tried(() => readIdentity(disk));
+  const rejoin = await tried(() => readRejoinNote(disk));
+  const known = identity !== null || problems.length > 0;
+  if (!known && rejoin === null)
+    await tried(async () => problems.push(await withoutIdentity(disk)));
+  const hardState = identity && (await tried(() => readHardState(disk, identity.nodeId)));
+  if (hardState?.damage) problems.push({ ...hardState.damage, ...oneSlot });
+  const state = hardState?.newest.state ?? null;
+  const again = await tried(() => readAgain(disk));
+  if (again !== null) problems.push(interrupted(again));
+  // The tail of the log may be half rewritten, so it cannot be checked until the next start
+  // completes the rewrite.
+  const isReadable = again === null || typeof again === 'string';
+  const found =
+    identity && state && isReadable ? await tried(() => examine(disk, identity, state)) : null;
+  problems.push(...(found === null ? [] : problemsIn(found)));
+  const segments = (await tried(() => segmentReports(disk, found))) ?? [];
+  const snapshots =
+    found?.snapshots ?? (await tried(() => listSnapshots(disk, identity?.nodeId ?? null)));
+  if (found === null) {
+    for (const { error } of snapshots?.damaged ?? []) {
+      problems.push({ ...error.damage, verdict: 'unusable', means: error.advice });
+    }
+  }
+  return {
+    folder: disk.name,
+    verdict: worst(problems),
+    nodeId: identity?.nodeId ?? null,
+    clusterName: identity?.clusterName ?? null,
+    lineage: identity?.lineage ?? null,
+    vows: state && { ...state, suspect: found?.suspect ?? state.suspect },
+    last: found && endOf(found),
+    segments,
+    snapshots: await Promise.all((snapshots?.held ?? []).map((one) => snapshotReport(disk, one))),
+    rejoin,
+    aside: (await disk.list(names.aside)).map((name) => `${names.aside}/${name}`),
+    damagedCopies: (await disk.list(names.damaged)).map((name) => `${names.damaged}/${name}`),
+    problems: withoutRepeats(problems),
+  };
+}
+
+const oneSlot = {
+  verdict: 'damaged',
+  means: 'the other slot is intact, so nothing is lost; the next start rewrites both',
+} as const;
+
+const interrupted = (again: object | string): Problem => ({
+  file: againPath,
+  offset: 0,
+  expected: 'no file',
+  found: typeof again === 'string' ? again : 'a copy of the end of the log',
+  verdict: 'damaged',
+  means:
+    typeof again === 'string'
+      ? 'a start was interrupted and its copy of the end of the log is damaged; any data loss is detected in the log itself, and the next start removes the copy'
+      : 'a start was interrupted while rewriting the end of the log; nothing is lost; start the node to complete the rewrite',
+});
+
+async function withoutIdentity(disk: Disk): Promise<Problem> {
+  const used = await wasUsed(disk);
+  return {
+    file: names.identity,
+    offset: 0,
+    expected: 'the identity of a node',
+    found: 'no file',
+    verdict: 'unusable',
+    means: used
+      ? `this directory was used by a node, but its identity file is missing: restore "${names.identity}"; otherwise ${comeBackAsNew}`
+      : 'this is not a data directory, or no node has ever started in it',
+  };
+}
+
+function problemsIn({ image, snapshots, suspect }: Examined): Problem[] {
+  const { covered, damage, dirtyTo, mark, last } = image;
+  const problems: Problem[] = covered.map(({ resumedAt: _, ...place }) => ({
+    ...place,
+    verdict: 'damaged',
+    means: 'a snapshot covers this range, so nothing is lost; the next compaction removes it',
+  }));
+  for (const { error } of snapshots.damaged) {
+    const means = 'the log covers this snapshot; the next start moves it to "damaged"';
+    problems.push({ ...error.damage, verdict: 'damaged', means });
+  }
+  if (damage !== null) {
+    const isKnown = image.suspect === null || suspect === null;
+    const means = isKnown ? knownEnd : suspicion(suspect);
+    problems.push({ ...damage, verdict: 'damaged', means });
+  } else if (dirtyTo > mark.offset) {
+    problems.push({
+      file: last.path,
+      offset: mark.offset,
+      expected: 'zeros after the end of the log',
+      found: `${dirtyTo - mark.offset} bytes of an incomplete sync`,
+      verdict: 'damaged',
+      means: 'a crash interrupted a write that was never acknowledged; the next start truncates it',
+    });
+  }
+  if (suspect !== null && image.suspect === null) {
+    problems.push({
+      file: names.hardState,
+      offset: 0,
+      expected: `a log that reaches index ${suspect.index} of term ${suspect.term}`,
+      found: `a log that ends at index ${image.replay.extent.last.index}`,
+      verdict: 'damaged',
+      means: suspicion(suspect),
+    });
+  }
+  return problems;
+}
+
+const knownEnd =
+  'the end of the log is known from other records, so nothing is lost; the next start repairs it';
+
+const suspicion = ({ index, term }: Position): string =>
+  `some durable entries up to index ${index} of term ${term} are unreadable; the node can start, but cannot lead or acknowledge them until its peers have restored them; a sole voter refuses to start`;
+
+const endOf = ({ entries, snapshot }: Examined): Position => {
+  const { index, term } = entries.at(-1) ?? snapshot;
+  return { index, term };
+};
+
+async function segmentReports(disk: Disk, found: Examined | null): Promise<SegmentReport[]> {
+  const places = found?.places ?? (await listSegments(disk));
+  const reports: SegmentReport[] = [];
+  for (const [i, place] of places.entries()) {
+    if (isGap(place) && !place.isThere) continue;
+    const next = places[i + 1];
+    const isLast = found?.image.last === place;
+    reports.push({
+      path: place.path,
+      bytes: await sizeOf(disk, place.path),
+      from: isGap(place) ? null : place.header.previous,
+      to: isLast
+        ? (found?.image.replay.extent.last ?? null)
+        : next === undefined || isGap(next)
+          ? null
+          : next.header.previous,
+    });
+  }
+  return reports;
+}
+
+async function snapshotReport(
+  disk: Disk,
+  { path, meta: { index, term }, confirmed }: HeldSnapshot,
+): Promise<SnapshotReport> {
+  return { path, index, term, vouched: confirmed, bytes: await sizeOf(disk, path) };
+}
+
+const sizeOf = async (disk: Disk, path: string): Promise<number> =>
+  withFile(await openExisting(disk, path, 'read'), (file) => file.size());
+
+const worst = (problems: readonly Problem[]): Verdict =>
+  problems.some(({ verdict }) => verdict === 'unusable')
+    ? 'unusable'
+    : problems.length > 0
+      ? 'damaged'
+      : 'sound';
+
+/** Each place once, with the graver problem, which came first. */
+function withoutRepeats(problems: readonly Problem[]): Problem[] {
+  const seen = new Set<string>();
+  return problems.filter(({ file, offset, found }) => {
+    const key = `${file}\n${offset}\n${found}`;
+    if (seen.has(key)) return false;
+    seen.add(key);
+    return true;
+  });
+}

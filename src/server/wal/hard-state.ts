@@ -1,0 +1,182 @@
+import {
+  assert,
+  type BootNumber,
+  bootNumber,
+  joined,
+  logIndex,
+  type NodeId,
+  parseNodeId,
+  term,
+} from '../../base/index.ts';
+import type { HardState, Position } from '../../core/raft/index.ts';
+import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
+import { Reader } from '../../protocol/index.ts';
+import { type Damage, decodeVerified, lost } from './corrupt.ts';
+import { unwrap, wrap } from './envelope.ts';
+import { flag, position, text, whole } from './fields.ts';
+import { createFile, openExisting, withFile } from './files.ts';
+import { names } from './layout.ts';
+import { readOr, unreadable } from './unreadable.ts';
+
+/** The durable state of a node apart from its log. */
+export type SavedState = HardState & {
+  readonly boot: BootNumber;
+  /**
+   * A position that the node may have acknowledged but can no longer read. Retained until the log
+   * reaches it.
+   */
+  readonly suspect: Position | null;
+};
+
+/**
+ * Version 1: generation, node id, term, vote (empty for none), boot number, and a flag followed by
+ * the suspect index and term if set. Stored in two slots, one page apart.
+ */
+const format = { magic: 'dzr-vows', version: 1 };
+const slotBytes = 4096;
+
+type Slot = { readonly generation: number; readonly state: SavedState };
+
+type Found = {
+  readonly newest: Slot;
+  /** The slot that contains `newest`. */
+  readonly at: 0 | 1;
+  /** The corruption in the other slot, if any. */
+  readonly damage: Damage | null;
+};
+
+/**
+ * Stores the term, vote and boot number in two slots. Both are written and synced, one after the
+ * other, before any dependent message is sent, so a single corrupt slot loses nothing.
+ */
+export class HardStateFile {
+  readonly #file: DiskFile;
+  readonly #nodeId: NodeId;
+  readonly #newestAt: 0 | 1;
+  #generation: number;
+  #state: SavedState;
+
+  constructor(file: DiskFile, nodeId: NodeId, { newest, at }: Found) {
+    this.#file = file;
+    this.#nodeId = nodeId;
+    this.#newestAt = at;
+    this.#generation = newest.generation;
+    this.#state = newest.state;
+  }
+
+  get state(): SavedState {
+    return this.#state;
+  }
+
+  async save(state: SavedState): Promise<void> {
+    assert(state.term >= this.#state.term, 'R3: the current term must not decrease');
+    const bytes = encodeSlot(this.#generation + 1, this.#nodeId, state);
+    // Write the newest slot last. It may be the only intact one, so tearing it first would lose
+    // both.
+    for (const slot of [1 - this.#newestAt, this.#newestAt]) {
+      await this.#file.write(slot * slotBytes, [bytes]);
+      await this.#file.sync();
+    }
+    this.#generation++;
+    this.#state = state;
+  }
+
+  close(): Promise<void> {
+    return this.#file.close();
+  }
+}
+
+/** Creates the file. The caller must sync the directory to make its name durable. */
+export async function createHardState(disk: Disk, nodeId: NodeId): Promise<void> {
+  const state = { term: term(0), votedFor: null, boot: bootNumber(0), suspect: null };
+  const slot = encodeSlot(1, nodeId, state);
+  await withFile(await createFile(disk, names.hardState), async (file) => {
+    await file.write(0, [slot, slot]);
+    await file.sync();
+  });
+}
+
+export async function openHardState(disk: Disk, nodeId: NodeId): Promise<HardStateFile> {
+  const found = await readHardState(disk, nodeId);
+  return new HardStateFile(await openExisting(disk, names.hardState, 'write'), nodeId, found);
+}
+
+/**
+ * @throws ERR_DISK_CORRUPT if neither slot is readable, in which case the term and vote are lost.
+ */
+export async function readHardState(disk: Disk, nodeId: NodeId): Promise<Found> {
+  const [a, b] = (await readSlots(disk, nodeId)) ?? ['no file', 'no file'];
+  if (typeof a === 'string') {
+    if (typeof b !== 'string') return { newest: b, at: 1, damage: damageAt(0, a) };
+    const found = a === 'no file' ? a : `${a}; and in the second slot ${b}`;
+    throw lost(damageAt(0, found), 'the term and vote of this node are lost');
+  }
+  if (typeof b === 'string') return { newest: a, at: 0, damage: damageAt(slotBytes, b) };
+  return a.generation > b.generation
+    ? { newest: a, at: 0, damage: null }
+    : { newest: b, at: 1, damage: null };
+}
+
+const damageAt = (offset: number, found: string): Damage => ({
+  file: names.hardState,
+  offset,
+  expected: 'the term and vote of this node',
+  found,
+});
+
+/** Returns true unless the file is missing or unchanged since `createHardState`. */
+export async function wasEverStarted(disk: Disk): Promise<boolean> {
+  const slots = await readSlots(disk, null);
+  return slots?.some((slot) => typeof slot === 'string' || slot.state.boot > 0) === true;
+}
+
+/**
+ * Returns each slot or a description of its corruption, or `null` if the file does not exist.
+ * `nodeId` is the expected owner.
+ */
+async function readSlots(
+  disk: Disk,
+  nodeId: NodeId | null,
+): Promise<readonly [Slot | string, Slot | string] | null> {
+  const file = await disk.open(names.hardState, 'read');
+  if (file === null) return null;
+  const slotAt = async (at: number) => {
+    const bytes = await readOr(() => file.read(at, slotBytes));
+    return bytes === unreadable
+      ? bytes
+      : decodeVerified(names.hardState, () => decodeSlot(bytes, nodeId));
+  };
+  return withFile(file, async () => [await slotAt(0), await slotAt(slotBytes)]);
+}
+
+function encodeSlot(generation: number, nodeId: NodeId, state: SavedState): Uint8Array {
+  const { suspect } = state;
+  const fields = [
+    whole(generation),
+    text(nodeId),
+    whole(state.term),
+    text(state.votedFor ?? ''),
+    whole(state.boot),
+    flag(suspect !== null),
+    ...(suspect === null ? [] : [position(suspect)]),
+  ];
+  const slot = new Uint8Array(slotBytes);
+  slot.set(wrap(format, joined(fields)));
+  return slot;
+}
+
+function decodeSlot(bytes: Uint8Array, nodeId: NodeId | null): Slot | string {
+  const unwrapped = unwrap(format, bytes);
+  if (typeof unwrapped === 'string') return unwrapped;
+  const reader = new Reader(unwrapped.body, names.hardState);
+  const generation = reader.whole();
+  const owner = reader.text();
+  if (nodeId !== null && owner !== nodeId) return `the state of node ${owner}`;
+  const state = {
+    term: term(reader.whole()),
+    votedFor: parseNodeId(reader.text()),
+    boot: bootNumber(reader.whole()),
+    suspect: reader.flag() ? { index: logIndex(reader.whole()), term: term(reader.whole()) } : null,
+  };
+  return { generation, state };
+}

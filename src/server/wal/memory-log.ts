@@ -1,0 +1,82 @@
+import { assert, bootNumber, joined, noTerm } from '../../base/index.ts';
+import type { SnapshotMeta } from '../../core/raft/index.ts';
+import type {
+  LogStore,
+  Recovered,
+  SnapshotSink,
+  SnapshotSource,
+  SnapshotStore,
+} from '../../io/interfaces/index.ts';
+import { noSnapshot } from './recovery.ts';
+
+/**
+ * The log of a node without a disk. Nothing survives the process, so the node uses a new id on
+ * every start.
+ */
+export type MemoryLog = {
+  /** The empty initial state. */
+  readonly recovered: Recovered;
+  readonly log: LogStore;
+  readonly snapshots: SnapshotStore;
+};
+
+export const memoryLog = (): MemoryLog => ({
+  recovered: {
+    hardState: { term: noTerm, votedFor: null },
+    boot: bootNumber(1),
+    snapshot: noSnapshot,
+    entries: [],
+    suspect: null,
+  },
+  // Raft already keeps the entries in memory.
+  log: { save: async () => {}, compact: async () => {}, stop: async () => {} },
+  snapshots: new MemorySnapshots(),
+});
+
+class MemorySnapshots implements SnapshotStore {
+  #held: SnapshotSource | null = null;
+  #writing = false;
+
+  async begin(meta: SnapshotMeta): Promise<SnapshotSink> {
+    assert(!this.#writing, 'only one snapshot may be written at a time');
+    this.#writing = true;
+    const parts: Uint8Array[] = [];
+    return {
+      write: async (bytes) => {
+        parts.push(bytes.slice());
+      },
+      finish: async () => {
+        assert(this.#writing, 'a snapshot must be finished only once');
+        this.#writing = false;
+        if (this.#held !== null && this.#held.meta.index > meta.index) return;
+        this.#held = sourceOf(meta, parts);
+      },
+      abort: async () => {
+        this.#writing = false;
+      },
+    };
+  }
+
+  async newest(): Promise<SnapshotSource | null> {
+    return this.#held;
+  }
+}
+
+/** Reads from the chunks as they were written: joining them would briefly need the memory twice. */
+function sourceOf(meta: SnapshotMeta, chunks: readonly Uint8Array[]): SnapshotSource {
+  let bytes = 0;
+  const ends = chunks.map((chunk) => (bytes += chunk.length));
+  const read = async (position: number, length: number): Promise<Uint8Array> => {
+    const first = ends.findIndex((end) => end > position);
+    const wanted: Uint8Array[] = [];
+    for (let i = first, at = position; first >= 0 && at < position + length; i++) {
+      const [chunk, end] = [chunks[i], ends[i]];
+      if (chunk === undefined || end === undefined) break;
+      const start = end - chunk.length;
+      wanted.push(chunk.slice(at - start, position + length - start));
+      at = end;
+    }
+    return joined(wanted);
+  };
+  return { meta, bytes, read, close: async () => {} };
+}

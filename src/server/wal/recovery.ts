@@ -1,0 +1,395 @@
+// Reads the log at startup without modifying it. The caller records any loss durably before repair
+// removes the evidence of it.
+import { assert, emptyMembership, logIndex, nextIndex, noTerm, noTime } from '../../base/index.ts';
+import type { Entry, Position, SnapshotMeta } from '../../core/raft/index.ts';
+import type { Disk, ReadableFile } from '../../io/interfaces/index.ts';
+import { decodeEntry } from '../../protocol/index.ts';
+import {
+  type CorruptError,
+  corrupt,
+  type Damage,
+  decodeVerified,
+  lost,
+  unknownContents,
+} from './corrupt.ts';
+import { openExisting, withFile } from './files.ts';
+import type { Identity } from './identity.ts';
+import { names, recordsFrom } from './layout.ts';
+
+import { furthest, reaches } from './position.ts';
+import { Replay } from './replay.ts';
+import { type Cover, salvage } from './salvage.ts';
+import { type ChainEnd, type Mark, Scanner } from './scanner.ts';
+import { readRing } from './segment.ts';
+import { type Gap, isGap, type Segment } from './segments.ts';
+import type { HeldSnapshot } from './snapshot-list.ts';
+import { Stretches } from './stretches.ts';
+import { PatchedFile, unreadable } from './unreadable.ts';
+
+const pieceBytes = 1024 * 1024;
+
+const origin: Position = { index: logIndex(0), term: noTerm };
+
+/** The placeholder used when there is no snapshot. */
+export const noSnapshot: SnapshotMeta = {
+  ...origin,
+  time: noTime,
+  membership: emptyMembership,
+  membershipAt: origin,
+};
+
+/** Corruption that is harmless because a snapshot covers the unreadable range. */
+export type CoveredDamage = Damage & {
+  /** The offset at which reading resumed, or `null` if no part of the file is needed. */
+  readonly resumedAt: number | null;
+};
+
+/** The readable part of the log, and the corruption found while reading it. */
+export type LogImage = {
+  readonly replay: Replay;
+  /** The segment in which the log ends. `mark` is the end within that segment. */
+  readonly last: Segment;
+  readonly mark: Mark;
+  /** The offset at which the last sync starts. */
+  readonly lastFrom: number;
+  /** The segments up to and including `last`. */
+  readonly segments: readonly Segment[];
+  /**
+   * The number of leading segments that were skipped. A snapshot covers them, so only log readers
+   * need them.
+   */
+  readonly old: number;
+  readonly stretches: Stretches;
+  /** The files after `last`, which contain no usable data. */
+  readonly unusable: readonly (Segment | Gap)[];
+  /** Files that a gap separates from the start of `segments`. A snapshot covers them. */
+  readonly dead: readonly string[];
+  readonly covered: readonly CoveredDamage[];
+  /**
+   * The end of the non-zero bytes in `last`. The bytes between `mark` and this offset are unusable.
+   */
+  readonly dirtyTo: number;
+  /** The syncs that have a ring slot but whose records are unreadable. */
+  readonly staleSyncs: readonly number[];
+  /** Where and why reading stopped, unless it stopped at unwritten space. */
+  readonly broken: ChainEnd['broken'];
+  /** The first missing or unreadable data for which there is evidence that it was written. */
+  readonly damage: Damage | null;
+  /**
+   * The position to which the unreadable syncs truncated the log, or `null` if they are not known
+   * to have done so.
+   */
+  readonly truncatedTo: Position | null;
+  readonly suspect: Position | null;
+};
+
+/**
+ * Reads the log, starting at the latest segment that still yields every entry after the latest
+ * intact, confirmed snapshot.
+ *
+ * @throws CorruptError if even the evidence of what the node acknowledged is unreadable.
+ */
+export async function readLog(
+  disk: Disk,
+  places: readonly (Segment | Gap)[],
+  cover: Cover,
+): Promise<LogImage> {
+  const { through } = cover;
+  const end = places.at(-1);
+  if (end === undefined) throw noLog();
+  // The last segment contains the latest acknowledged entries. Without it, their extent is unknown.
+  if (isGap(end))
+    throw lost(end.damage, 'the end of the log, including acknowledged entries, is lost');
+  // All surviving entries after `through` were written after a segment that started at or before
+  // `through`, so reading can start at the last such segment.
+  const found = places.findLastIndex(
+    (place) => !isGap(place) && place.header.previous.index <= through.index,
+  );
+  const startAt = Math.max(0, found);
+  const first = places[startAt];
+  assert(first !== undefined, 'the log must have a segment');
+  if (isGap(first)) throw lost(first.damage, 'part of the log is lost');
+  const covered: CoveredDamage[] = places
+    .slice(0, startAt)
+    .filter(isGap)
+    .map(({ damage }) => ({ ...damage, resumedAt: null }));
+  const begins = places.findLastIndex((place, i) => i < startAt && isGap(place)) + 1;
+  const old = places.slice(begins, startAt).filter((place): place is Segment => !isGap(place));
+  const stretches = new Stretches();
+  for (const [i, segment] of old.entries()) {
+    stretches.addClosed(segment, (old[i + 1] ?? first).header.previous);
+  }
+  const { previous, base, previousSync, previousChecksum } = first.header;
+  let replay = new Replay(previous, base, through.index);
+  let mark: Mark = { offset: recordsFrom, sync: previousSync, chain: previousChecksum };
+  for (let at = startAt; ; at++) {
+    const segment = places[at];
+    assert(segment !== undefined && !isGap(segment), 'reading must continue in a readable segment');
+    const after = places[at + 1];
+    const next = after === undefined || isGap(after) ? null : after;
+    const start = { ...mark, offset: recordsFrom };
+    stretches.begin(segment, start, replay.extent.last);
+    const read = await readSegment({ disk, cover, stretches }, segment, next, start, replay);
+    if (read.damage !== null) covered.push(read.damage);
+    ({ replay } = read);
+    const { end: ended } = read;
+    mark = ended.mark;
+    if (follows(next, mark, replay)) continue;
+    const before = places.slice(0, begins);
+    return finishImage(disk, through, {
+      replay,
+      last: segment,
+      mark,
+      lastFrom: ended.lastFrom,
+      segments: places.slice(begins, at + 1).filter((place): place is Segment => !isGap(place)),
+      old: old.length,
+      stretches,
+      unusable: places.slice(at + 1),
+      dead: before.filter((place) => !isGap(place) || place.isThere).map(({ path }) => path),
+      covered,
+      broken: ended.broken,
+    });
+  }
+}
+
+/**
+ * A segment is only started once everything before it is durable, so a mismatch means that data was
+ * lost.
+ */
+const follows = (next: Segment | null, mark: Mark, { extent }: Replay): boolean =>
+  next !== null &&
+  next.header.previousSync === mark.sync &&
+  next.header.previousChecksum === mark.chain &&
+  next.header.previous.index === extent.last.index;
+
+type ReadSegment = {
+  readonly replay: Replay;
+  readonly end: ChainEnd;
+  readonly damage: CoveredDamage | null;
+};
+
+type ReadingParts = {
+  readonly disk: Disk;
+  readonly cover: Cover;
+  readonly stretches: Stretches;
+};
+
+/** Follows the checksum chain through `segment`, skipping corruption that a snapshot covers. */
+async function readSegment(
+  { disk, cover, stretches }: ReadingParts,
+  segment: Segment,
+  next: Segment | null,
+  start: Mark,
+  replay: Replay,
+): Promise<ReadSegment> {
+  return withFile(await openExisting(disk, segment.path, 'read'), async (opened) => {
+    const file = new PatchedFile(opened);
+    const scanner = new Scanner(file, await file.size(), segment.seed);
+    const end = await scanner.chain(start, (records, mark) => {
+      for (const record of records) replay.take(record, segment.path);
+      stretches.take(records, mark, replay.extent.last);
+    });
+    const saved = follows(next, end.mark, replay)
+      ? null
+      : await salvage(file, scanner, segment, end, cover, next);
+    if (saved === null) return { replay, end, damage: null };
+    const damage = {
+      file: segment.path,
+      offset: end.broken?.offset ?? end.mark.offset,
+      expected: `a record of sync ${end.mark.sync + 1}`,
+      found: file.badAt === null ? (end.broken?.reason ?? 'zeros') : unreadable,
+      resumedAt: saved.resumedAt,
+    };
+    stretches.forget();
+    stretches.synced(saved.end.mark, saved.replay.extent.last);
+    return { replay: saved.replay, end: saved.end, damage };
+  });
+}
+
+/** Determines whether the data after the readable end is a torn write or was once durable. */
+async function finishImage(
+  disk: Disk,
+  through: Position,
+  image: Omit<LogImage, 'dirtyTo' | 'staleSyncs' | 'suspect' | 'truncatedTo' | 'damage'>,
+): Promise<LogImage> {
+  const { last, mark, broken, unusable } = image;
+  const unread = mark.sync + 1;
+  const { ring, dirtyTo, badAt } = await withFile(
+    await openExisting(disk, last.path, 'read'),
+    async (opened) => {
+      const file = new PatchedFile(opened);
+      const ring = (await readRing(file, last.seed)).filter(({ sync }) => sync >= unread);
+      return { ring, dirtyTo: await endOfBytes(file, mark.offset), badAt: file.badAt };
+    },
+  );
+  const bad = unreadableBehind(last, badAt, unusable);
+  if (bad !== undefined) throw lost(bad, 'some data of this node is lost');
+  const traces: Trace[] = [...ring];
+  for (const place of unusable) {
+    if (isGap(place)) continue;
+    const { previous, previousSync } = place.header;
+    const file = await openExisting(disk, place.path, 'read');
+    traces.push({ sync: previousSync, last: previous });
+    traces.push(...(await withFile(file, () => readRing(file, place.seed))));
+  }
+  const [after] = unusable;
+  const isGone = broken === null && after !== undefined && isGap(after);
+  const damage = isGone
+    ? after.damage
+    : {
+        file: last.path,
+        offset: broken?.offset ?? mark.offset,
+        expected: `sync ${unread}, which other records refer to`,
+        found: broken?.reason ?? 'no records',
+      };
+  return {
+    ...image,
+    dirtyTo,
+    staleSyncs: ring.map(({ sync }) => sync),
+    damage: traces.length === 0 ? null : damage,
+    ...lostAfter(image, traces, through),
+  };
+}
+
+/**
+ * Finds a read error after the end of the log. Other corruption there is permanent and gets
+ * cleared, but a read error may be temporary, and the data may be the only remaining copy of
+ * acknowledged entries.
+ */
+function unreadableBehind(
+  last: Segment,
+  badAt: number | null,
+  unusable: readonly (Segment | Gap)[],
+): Damage | undefined {
+  if (badAt !== null) {
+    return { file: last.path, offset: badAt, expected: 'the end of the log', found: unreadable };
+  }
+  const damages = unusable.filter(isGap).map(({ damage }) => damage);
+  return damages.find(({ found }) => found === unreadable);
+}
+
+/** Returns the end of the non-zero bytes, or `from` if there are only zeros after it. */
+async function endOfBytes(file: ReadableFile, from: number): Promise<number> {
+  const size = await file.size();
+  let end = from;
+  for (let at = from; at < size; at += pieceBytes) {
+    const bytes = await file.read(at, Math.min(pieceBytes, size - at));
+    let used = bytes.length;
+    while (used > 0 && bytes[used - 1] === 0) used--;
+    if (used > 0) end = at + used;
+  }
+  return end;
+}
+
+/** The last log position after a sync, as recorded in a ring slot or a segment header. */
+type Trace = { readonly sync: number; readonly last: Position };
+
+/** Infers the effect of the unreadable syncs on the log. */
+function lostAfter(
+  { replay: { extent }, mark }: Pick<LogImage, 'replay' | 'mark'>,
+  traces: readonly Trace[],
+  through: Position,
+): Pick<LogImage, 'truncatedTo' | 'suspect'> {
+  const suspect = furthest(traces.map((trace) => trace.last));
+  const [first, ...others] = traces;
+  if (suspect === null || first === undefined) return { truncatedTo: null, suspect: null };
+  const { last } = extent;
+  if (!reaches(last, suspect)) return { truncatedTo: null, suspect };
+  const newest = others.reduce((most, one) => (one.sync > most.sync ? one : most), first);
+  // Two logs that contain an entry with the same index and term are identical up to it (R5). The
+  // resulting log is therefore fully known, and everything after it was truncated (D2).
+  const isKnown =
+    newest.sync >= mark.sync && newest.last.index >= through.index && extent.holds(newest.last);
+  if (isKnown) {
+    return { truncatedTo: newest.last.index < last.index ? newest.last : null, suspect: null };
+  }
+  // A later leader replaced the tail with entries from earlier terms. The readable tail is either
+  // the replaced one or, if a power failure lost the replacement, the last one acknowledged. Only
+  // an entry from a later term resolves the doubt.
+  return { truncatedTo: null, suspect: { index: nextIndex(last.index), term: last.term } };
+}
+
+/**
+ * Returns the latest snapshot that belongs to this log, and the snapshots that do not belong to it.
+ */
+export function chooseSnapshot(
+  held: readonly HeldSnapshot[],
+  replay: Replay,
+): { readonly chosen: HeldSnapshot | null; readonly unwanted: readonly HeldSnapshot[] } {
+  const belongs = ({ meta, confirmed }: HeldSnapshot): boolean =>
+    confirmed ||
+    (meta.index === replay.base.index && meta.term === replay.base.term) ||
+    replay.extent.holds(meta);
+  const chosen = held.findLast(belongs) ?? null;
+  // A snapshot from a leader is ignored if it arrived completely but the log was never restarted
+  // from it.
+  return { chosen, unwanted: held.filter((snapshot) => !belongs(snapshot)) };
+}
+
+/**
+ * Returns the entries after the snapshot. `damaged` describes a newer, corrupt snapshot, if there
+ * is one.
+ *
+ * @throws CorruptError if entries are missing between the snapshot and the start of the log.
+ */
+export function entriesAfter(
+  snapshot: SnapshotMeta,
+  image: LogImage,
+  damaged: Damage | null,
+): Entry[] {
+  const { replay, last } = image;
+  const { floor } = replay.extent;
+  if (floor.index > snapshot.index) {
+    const damage = {
+      file: image.segments[0]?.path ?? last.path,
+      offset: 0,
+      expected: `a log that starts at index ${snapshot.index + 1}, after the latest intact snapshot`,
+      found: `a log that starts at index ${floor.index + 1}`,
+    };
+    throw lost(damaged ?? damage, 'some data of this node is lost');
+  }
+  // The log ends before the snapshot or diverges from it, so none of its entries follow the
+  // snapshot.
+  if (!replay.extent.holds(snapshot)) return [];
+  const skip = snapshot.index + 1 - replay.bodiesFrom;
+  assert(
+    skip >= 0 || replay.bodies.length === 0,
+    'the entries after a snapshot must be consecutive',
+  );
+  return replay.bodies.slice(Math.max(0, skip)).map((body, i) => {
+    const entry = decodeVerified(names.log, () => decodeEntry(body));
+    const index = logIndex(snapshot.index + 1 + i);
+    if (entry.index === index && entry.term === replay.extent.termAt(index)) return entry;
+    const reason = `record ${index} contains entry ${entry.index} of term ${entry.term}`;
+    throw unknownContents(names.log, reason);
+  });
+}
+
+/** @throws ERR_DISK_CORRUPT when a segment belongs to another node. */
+export function checkOwner(places: readonly (Segment | Gap)[], identity: Identity): void {
+  for (const place of places) {
+    if (isGap(place)) continue;
+    const { header, path } = place;
+    const { nodeId, lineage } = header;
+    const wrongNode = nodeId !== identity.nodeId;
+    const wrongCluster =
+      lineage !== null &&
+      identity.lineage !== null &&
+      lineage.clusterId !== identity.lineage.clusterId;
+    if (!wrongNode && !wrongCluster) continue;
+    const name = (id: string, cluster: string | undefined) =>
+      `a log of node ${id} in cluster ${cluster ?? 'unknown'}`;
+    throw corrupt({
+      file: path,
+      offset: 0,
+      expected: name(identity.nodeId, identity.lineage?.clusterId),
+      found: name(nodeId, lineage?.clusterId),
+    });
+  }
+}
+
+const noLog = (): CorruptError =>
+  lost(
+    { file: names.log, offset: 0, expected: 'a segment', found: 'none' },
+    'the log, including acknowledged entries, is lost',
+  );

@@ -1,0 +1,101 @@
+import { assert, joined, type Lineage, type NodeId } from '../../base/index.ts';
+import type { Disk } from '../../io/interfaces/index.ts';
+import { Reader } from '../../protocol/index.ts';
+import { corrupt, decodeVerified } from './corrupt.ts';
+import { readWrapped, writeWrapped } from './envelope.ts';
+import { readNodeId, text } from './fields.ts';
+import { lineageFields, readLineage } from './identity.ts';
+import { names } from './layout.ts';
+
+/**
+ * The note that a removed node writes before it moves its data aside. While the note exists, the
+ * node may only attach to this cluster under the new id, and can never bootstrap a new cluster.
+ */
+export type RejoinNote = {
+  readonly lineage: Lineage;
+  readonly clusterName: string;
+  /** The last known member addresses, as host:port. */
+  readonly addresses: readonly string[];
+  /** The id to rejoin under. */
+  readonly nodeId: NodeId;
+};
+
+/** Version 1: lineage, cluster name, new node id, address count, addresses. */
+const format = { magic: 'dzr-rejn', version: 1 };
+
+/** @throws ERR_DISK_CORRUPT */
+export async function readRejoinNote(disk: Disk): Promise<RejoinNote | null> {
+  const body = await readWrapped(disk, names.rejoin, format);
+  if (body === null) return null;
+  if (typeof body === 'string') {
+    throw corrupt(
+      { file: names.rejoin, offset: 0, expected: 'the rejoin note of a removed node', found: body },
+      'move the whole data directory aside and attach a new node',
+    );
+  }
+  return decodeVerified(names.rejoin, () => readNote(new Reader(body, names.rejoin)));
+}
+
+function readNote(reader: Reader): RejoinNote {
+  const lineage = readLineage(reader) ?? reader.fail('the cluster is missing');
+  const clusterName = reader.text();
+  const id = readNodeId(reader);
+  const addresses = Array.from({ length: reader.u8() }, () => reader.text());
+  return { lineage, clusterName, addresses, nodeId: id };
+}
+
+export async function writeRejoinNote(disk: Disk, note: RejoinNote): Promise<void> {
+  const { lineage, clusterName, addresses } = note;
+  assert(addresses.length < 256, 'a rejoin note must not have more than 255 addresses');
+  const count = Uint8Array.of(addresses.length);
+  const fields = [lineageFields(lineage), text(clusterName), text(note.nodeId), count];
+  await writeWrapped(disk, names.rejoin, format, joined([...fields, ...addresses.map(text)]));
+}
+
+export async function clearRejoinNote(disk: Disk): Promise<void> {
+  await disk.remove(names.rejoin);
+  await disk.syncFolder('');
+}
+
+/** The identity moves last, so its presence shows that the move is incomplete. */
+const moved = [
+  names.log,
+  names.snapshots,
+  names.damaged,
+  names.starts,
+  names.hardState,
+  names.identity,
+];
+
+/**
+ * Durably moves the node's data to `aside/<n>`, leaving the lock and the note. Idempotent: after a
+ * crash, calling it again completes the move.
+ */
+export async function setAside(disk: Disk): Promise<void> {
+  const there: string[] = [];
+  for (const name of moved) if (await disk.exists(name)) there.push(name);
+  if (there.length === 0) return;
+  const target = `${names.aside}/${await nextAside(disk, there)}`;
+  await disk.makeFolder(target);
+  for (const name of there) {
+    await disk.rename(name, `${target}/${name}`);
+    await disk.syncFolder(target);
+    await disk.syncFolder('');
+  }
+}
+
+/**
+ * Returns the number of the target directory. An incomplete one is reused. It is recognised by
+ * containing neither an identity nor any of the files still to be moved.
+ */
+async function nextAside(disk: Disk, left: readonly string[]): Promise<number> {
+  const newest = (await disk.list(names.aside))
+    .map(Number)
+    .filter(Number.isSafeInteger)
+    .reduce((most, n) => Math.max(most, n), 0);
+  if (newest === 0) return 1;
+  for (const name of [names.identity, ...left]) {
+    if (await disk.exists(`${names.aside}/${newest}/${name}`)) return newest + 1;
+  }
+  return newest;
+}

@@ -1,0 +1,73 @@
+// Lists the snapshots in a data directory. Each is verified in full, because recovery must only
+// build on an intact snapshot.
+import type { NodeId } from '../../base/index.ts';
+import type { SnapshotMeta } from '../../core/raft/index.ts';
+import type { Disk, ReadableFile } from '../../io/interfaces/index.ts';
+import { CorruptError, corrupt } from './corrupt.ts';
+import { withFile } from './files.ts';
+import { isSnapshotName, names } from './layout.ts';
+import { readLayout, readPiece, type SnapshotLayout } from './snapshot-format.ts';
+import { readOr, unreadable } from './unreadable.ts';
+
+/** An intact, durable snapshot. */
+export type HeldSnapshot = {
+  readonly path: string;
+  readonly meta: SnapshotMeta;
+  /**
+   * True if the log is known to contain the snapshot's position or to have been restarted from it.
+   */
+  confirmed: boolean;
+};
+
+export type SnapshotList = {
+  /** In ascending order of index. */
+  readonly held: readonly HeldSnapshot[];
+  readonly damaged: readonly { readonly path: string; readonly error: CorruptError }[];
+};
+
+/**
+ * Verifies every snapshot without modifying anything. Snapshots of a node other than `owner` are
+ * reported as damaged.
+ */
+export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<SnapshotList> {
+  const held: HeldSnapshot[] = [];
+  const damaged: { path: string; error: CorruptError }[] = [];
+  for (const name of await disk.list(names.snapshots)) {
+    if (!isSnapshotName(name)) continue;
+    const path = `${names.snapshots}/${name}`;
+    try {
+      const layout = await readOr(async () => {
+        const file = await disk.open(path, 'read');
+        return file && withFile(file, () => readThrough(file, path));
+      });
+      if (layout === null) continue;
+      if (layout === unreadable) {
+        throw corrupt({ file: path, offset: 0, expected: 'a snapshot', found: layout });
+      }
+      const { nodeId, meta, confirmed } = layout;
+      if (owner !== null && nodeId !== owner) {
+        const [expected, found] = [`a snapshot of node ${owner}`, `a snapshot of node ${nodeId}`];
+        throw corrupt({ file: path, offset: 0, expected, found });
+      }
+      held.push({ path, meta, confirmed });
+    } catch (error) {
+      // A snapshot from a later release is not corrupt, so it must not be moved aside or skipped.
+      if (!(error instanceof CorruptError) || error.isLaterRelease) throw error;
+      damaged.push({ path, error });
+    }
+  }
+  return { held, damaged };
+}
+
+/**
+ * Verifies the header, the trailer and every chunk.
+ *
+ * @throws CorruptError at the first corruption.
+ */
+export async function readThrough(file: ReadableFile, path: string): Promise<SnapshotLayout> {
+  const layout = await readLayout(file, path);
+  for (let i = 0; i * layout.pieceBytes < layout.bodyBytes; i++) {
+    await readPiece(file, path, layout, i);
+  }
+  return layout;
+}

@@ -1,0 +1,32 @@
+import { joined, limits, type NodeId, textOf, utf8 } from '../../base/index.ts';
+import type { Disk } from '../../io/interfaces/index.ts';
+import { decodeKnownStarts, encodeKnownStarts, type KnownStarts } from '../../protocol/index.ts';
+import { decodeVerified } from './corrupt.ts';
+import { readWrapped, writeWrapped } from './envelope.ts';
+import { names } from './layout.ts';
+
+/** Version 1: 16 characters of node id, then `encodeKnownStarts`. */
+const format = { magic: 'dzr-strt', version: 1 };
+const idLength = 16;
+
+/**
+ * Reads the boot history. A missing or corrupt file yields an empty history. So does another node's
+ * file, because releases that predate this file leave it in place when they move the data aside.
+ */
+export async function readStarts(disk: Disk, nodeId: NodeId): Promise<KnownStarts> {
+  const nothing = { own: [], peers: new Map() };
+  const body = await readWrapped(disk, names.starts, format);
+  if (body === null || typeof body === 'string') return nothing;
+  if (textOf(body.subarray(0, idLength)) !== nodeId) return nothing;
+  return decodeVerified(names.starts, () => decodeKnownStarts(body.subarray(idLength)));
+}
+
+/** Durably writes the boot history. */
+export async function writeStarts(
+  disk: Disk,
+  nodeId: NodeId,
+  { own, peers }: KnownStarts,
+): Promise<void> {
+  const kept = { own: own.slice(-limits.startsKept), peers };
+  await writeWrapped(disk, names.starts, format, joined([utf8(nodeId), encodeKnownStarts(kept)]));
+}

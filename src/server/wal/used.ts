@@ -1,0 +1,21 @@
+import type { Disk } from '../../io/interfaces/index.ts';
+import { openExisting, withFile } from './files.ts';
+import { wasEverStarted } from './hard-state.ts';
+import { names } from './layout.ts';
+import { readRing } from './segment.ts';
+import { isGap, listSegments } from './segments.ts';
+
+/**
+ * Returns true if a node has run in this directory although its identity is missing. The identity
+ * is written last, so an interrupted first start leaves at most an empty segment and a state file
+ * that has never booted (or no state file). Only those may be cleared.
+ */
+export async function wasUsed(disk: Disk): Promise<boolean> {
+  if ((await disk.list(names.snapshots)).length > 0) return true;
+  const [first, ...others] = await listSegments(disk);
+  if (first === undefined) return false;
+  if (others.length > 0 || isGap(first) || first.header.number !== 1) return true;
+  if (await wasEverStarted(disk)) return true;
+  const file = await openExisting(disk, first.path, 'read');
+  return (await withFile(file, () => readRing(file, first.seed))).length > 0;
+}

@@ -1,0 +1,399 @@
+import {
+  anyIndex,
+  assert,
+  type BootNumber,
+  bootNumber,
+  isDiskFull,
+  limits,
+  logIndex,
+  noBytes,
+  noTerm,
+  type Term,
+  term as termOf,
+} from '../../base/index.ts';
+import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
+import type {
+  Clock,
+  Disk,
+  DiskLock,
+  Logger,
+  LogStore,
+  Recovered,
+  SnapshotStore,
+  StartsStore,
+} from '../../io/interfaces/index.ts';
+import type { KnownStarts } from '../../protocol/index.ts';
+import { finishWriteAgain, writeAgain } from './again.ts';
+import { corrupt } from './corrupt.ts';
+import { examine, newestMembership } from './examine.ts';
+import { openExisting, writeAside } from './files.ts';
+import { clearForRestore, refuseForeign } from './foreign.ts';
+import { createHardState, type HardStateFile, openHardState } from './hard-state.ts';
+import { type Identity, readIdentity, writeIdentity } from './identity.ts';
+import { names, preparingPath, segmentBytesMin, snapshotPartPath } from './layout.ts';
+import { Log } from './log.ts';
+import { Preparer } from './preparer.ts';
+import type { LogImage } from './recovery.ts';
+import {
+  clearRejoinNote,
+  type RejoinNote,
+  readRejoinNote,
+  setAside,
+  writeRejoinNote,
+} from './rejoin.ts';
+import { repair } from './repair.ts';
+import { logFound } from './report.ts';
+import { beginSegment, writeNext } from './segments.ts';
+import { Snapshots } from './snapshots.ts';
+import { readStarts, writeStarts } from './starts.ts';
+import { wasUsed } from './used.ts';
+
+export type WalOptions = {
+  /** The maximum segment size, at least 16 KiB. */
+  readonly segmentBytes: number;
+  /** The size of the first segment. Later ones double until they reach `segmentBytes`. */
+  readonly firstSegmentBytes: number;
+  /** Space reserved for use when the disk is full. 0 disables the reserve. */
+  readonly reserveBytes: number;
+  /**
+   * The limit on segments retained only for log readers. They also never use more than a tenth of
+   * the available space.
+   */
+  readonly readableBytes: number;
+};
+
+export const walDefaults: WalOptions = {
+  segmentBytes: limits.segmentBytes,
+  firstSegmentBytes: 1024 * 1024,
+  reserveBytes: limits.diskReserveBytes,
+  readableBytes: limits.logReadableBytes,
+};
+
+export type WalParts = {
+  readonly disk: Disk;
+  readonly logger: Logger;
+  /** Paces the background scrubber, which is disabled without a clock. */
+  readonly clock?: Clock;
+  readonly options?: Partial<WalOptions>;
+  /** Opens the directory for a restore. It must be empty or contain only an interrupted restore. */
+  readonly isRestore?: boolean;
+};
+
+/**
+ * Locks the data directory and opens it. Call `recover` before using the log.
+ *
+ * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED
+ */
+export async function openWal(parts: WalParts): Promise<Wal> {
+  const lock = await parts.disk.lock(names.lock).catch(async (error: unknown) => {
+    if (!isDiskFull(error)) throw error;
+    // Startup needs some space too. Free the reserve, which is refilled once there is space again.
+    await parts.disk.remove(names.reserve);
+    return parts.disk.lock(names.lock);
+  });
+  try {
+    const wal = new Wal(parts, lock);
+    if (parts.isRestore) await clearForRestore(parts.disk);
+    else await wal.open();
+    return wal;
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
+}
+
+/**
+ * The data directory of one node. It provides the identity, the rejoin note and, after `recover`,
+ * the log and snapshots. Calls must not overlap, except for `log.save`, `log.compact`, `log.read`
+ * and `snapshots`.
+ */
+export class Wal {
+  readonly #disk: Disk;
+  readonly #logger: Logger;
+  readonly #options: WalOptions;
+  readonly #clock: Clock | null;
+  readonly #lock: DiskLock;
+  #identity: Identity | null = null;
+  #open: { readonly log: Log; readonly snapshots: Snapshots } | null = null;
+
+  constructor(parts: WalParts, lock: DiskLock) {
+    this.#disk = parts.disk;
+    this.#logger = parts.logger;
+    const options = { ...walDefaults, ...parts.options };
+    const { segmentBytes, firstSegmentBytes } = options;
+    assert(
+      segmentBytes >= segmentBytesMin,
+      `a segment must have at least ${segmentBytesMin} bytes`,
+    );
+    this.#clock = parts.clock ?? null;
+    this.#options = {
+      ...options,
+      firstSegmentBytes: Math.min(firstSegmentBytes, segmentBytes),
+    };
+    this.#lock = lock;
+  }
+
+  async open(): Promise<void> {
+    this.#identity = await readIdentity(this.#disk);
+    if (this.#identity === null) await refuseForeign(this.#disk);
+  }
+
+  /** `null` if no node owns the directory yet. */
+  get identity(): Identity | null {
+    return this.#identity;
+  }
+
+  /** Returns true if a node has run here but its identity is missing. */
+  async wasUsedByUnknown(): Promise<boolean> {
+    return this.#identity === null && (await wasUsed(this.#disk));
+  }
+
+  isReplica(): Promise<boolean> {
+    return this.#disk.exists(names.replica);
+  }
+
+  /** Durably marks or unmarks the directory as belonging to a replica. */
+  async setReplica(isReplica: boolean): Promise<void> {
+    if (isReplica) return writeAside(this.#disk, names.replica, noBytes);
+    await this.#disk.remove(names.replica);
+    await this.#disk.syncFolder('');
+  }
+
+  /**
+   * Durably assigns the directory to a node. Must complete before that node sends anything. The
+   * identity is written last, so after a crash the directory has no owner and the next call starts
+   * over.
+   */
+  async createIdentity(identity: Identity): Promise<void> {
+    assert(this.#identity === null, 'the directory must not already have an identity');
+    await this.#clearUnused();
+    const disk = this.#disk;
+    // Mark a restore first, so that its leftovers cannot be mistaken for a node's data.
+    if (identity.isUnfinished) await writeIdentity(disk, identity);
+    await disk.makeFolder(names.log);
+    await disk.makeFolder(names.snapshots);
+    await createHardState(disk, identity.nodeId);
+    // These names must be durable before the identity is.
+    await disk.syncFolder('');
+    const preparer = new Preparer(disk, this.#logger);
+    const prepared = await preparer.take(this.#options.firstSegmentBytes);
+    const origin: Position = { index: logIndex(0), term: noTerm };
+    const { nodeId, lineage } = identity;
+    const place = {
+      number: 1,
+      previous: origin,
+      base: origin,
+      previousSync: 0,
+      previousChecksum: 0,
+    };
+    await beginSegment(disk, prepared, { nodeId, lineage, ...place });
+    await prepared.file.close();
+    await writeIdentity(disk, identity);
+    this.#identity = identity;
+  }
+
+  /**
+   * Durably updates the identity. The node id cannot change, and a known lineage cannot be cleared.
+   */
+  async updateIdentity(change: Partial<Omit<Identity, 'nodeId'>>): Promise<void> {
+    const identity = { ...this.#known(), ...change };
+    assert(
+      this.#known().lineage === null || identity.lineage !== null,
+      'a known lineage must not be cleared',
+    );
+    await writeIdentity(this.#disk, identity);
+    this.#identity = identity;
+  }
+
+  /**
+   * Reads the log and snapshots, repairs the effects of a crash, and durably increments the boot
+   * number.
+   */
+  async recover(): Promise<Recovered> {
+    assert(this.#open === null, 'an open log must not be recovered again');
+    const identity = this.#known();
+    const disk = this.#disk;
+    const free = (await disk.free?.()) ?? null;
+    if (free !== null && free < limits.diskLowBytes) await disk.remove(names.reserve);
+    // File contents and directory entries may exist only in the page cache (see `rewrite-tail.ts`).
+    await writeIdentity(disk, identity);
+    for (const folder of [names.log, names.snapshots]) await disk.syncFolder(folder);
+    await finishWriteAgain(disk);
+    for (const draft of [preparingPath, snapshotPartPath]) await disk.remove(draft);
+    const hardState = await openHardState(disk, identity.nodeId);
+    const found = await examine(disk, identity, hardState.state).catch(async (error: unknown) => {
+      await hardState.close();
+      throw error;
+    });
+    const { image, snapshot, entries, suspect } = found;
+    const { nodeId } = identity;
+    const { extent } = image.replay;
+    const parts = { disk, logger: this.#logger, nodeId, extent };
+    const snapshots = new Snapshots(parts, found.snapshots);
+    // After a crash between the two writes, the snapshot's term may be ahead of the hard state. No
+    // vote was cast in that term.
+    const raised = snapshot.term > hardState.state.term;
+    const term = raised ? snapshot.term : hardState.state.term;
+    const votedFor = raised ? null : hardState.state.votedFor;
+    const boot = bootNumber(hardState.state.boot + 1);
+    await hardState.save({ term, votedFor, boot, suspect });
+    logFound(this.#logger, found);
+    await repair(disk, image);
+    await this.#nameLast(image);
+    await writeAgain(disk, image);
+    await snapshots.drop(found.unwanted);
+    await snapshots.clear(found.snapshots);
+    await this.#openLog(image, hardState, snapshots, snapshot);
+    const end = entries.at(-1) ?? snapshot;
+    this.#logger.info(
+      { boot, term, snapshotIndex: snapshot.index, lastIndex: end.index, entries: entries.length },
+      'log recovered',
+    );
+    return { hardState: { term, votedFor }, boot, snapshot, entries, suspect };
+  }
+
+  /**
+   * Durably records this start in the boot history, after `recover`. The 16-character `nonce`
+   * distinguishes it from a start on a copy of the directory.
+   */
+  async begin(boot: BootNumber, nonce: string): Promise<StartsStore> {
+    const { nodeId } = this.#known();
+    const { own, peers } = await readStarts(this.#disk, nodeId);
+    const found = { own: [...own, { boot, nonce, beats: 0 }], peers };
+    const save = (known: KnownStarts) => writeStarts(this.#disk, nodeId, known);
+    await save(found);
+    return { found, save };
+  }
+
+  /**
+   * Prepares to continue on an older copy of the directory. The node's votes and acknowledgements
+   * up to the end of `term` are unknown. The next start therefore gets a boot number above all
+   * `known` ones, votes only in later terms, and treats its log as suspect.
+   */
+  async resumeAfter(term: Term, known: KnownStarts): Promise<void> {
+    await this.#close();
+    const { nodeId } = this.#known();
+    const hardState = await openHardState(this.#disk, nodeId);
+    try {
+      const boots = [hardState.state.boot, ...known.own.map(({ boot }) => boot)];
+      await hardState.save({
+        term: termOf(term + 1),
+        votedFor: null,
+        boot: bootNumber(Math.max(...boots)),
+        suspect: { index: anyIndex, term },
+      });
+    } finally {
+      await hardState.close();
+    }
+    // Write the history last. It stops peers from detecting the older copy, so the log must already
+    // be marked as suspect.
+    await writeStarts(this.#disk, nodeId, known);
+  }
+
+  get log(): LogStore {
+    return this.#opened().log;
+  }
+
+  get snapshots(): SnapshotStore {
+    return this.#opened().snapshots;
+  }
+
+  readRejoinNote(): Promise<RejoinNote | null> {
+    return readRejoinNote(this.#disk);
+  }
+
+  writeRejoinNote(note: RejoinNote): Promise<void> {
+    return writeRejoinNote(this.#disk, note);
+  }
+
+  clearRejoinNote(): Promise<void> {
+    return clearRejoinNote(this.#disk);
+  }
+
+  /**
+   * Returns the addresses of other members that can still be read from the directory. They are only
+   * hints.
+   */
+  async knownAddresses(): Promise<string[]> {
+    const { nodeId } = this.#known();
+    const { membership } = await newestMembership(this.#disk, this.#known());
+    return [...membership.addresses].filter(([id]) => id !== nodeId).map(([, address]) => address);
+  }
+
+  /** Moves all data into a new numbered subdirectory. Afterwards the directory has no owner. */
+  async setAside(): Promise<void> {
+    await this.#close();
+    await setAside(this.#disk);
+    this.#identity = null;
+  }
+
+  /** Closes the log and releases the lock. Idempotent. */
+  async stop(): Promise<void> {
+    await this.#close();
+    await this.#lock.release();
+  }
+
+  async #close(): Promise<void> {
+    await this.#open?.log.stop();
+    this.#open = null;
+  }
+
+  #known(): Identity {
+    assert(this.#identity !== null, 'the directory must have an identity before it is used');
+    return this.#identity;
+  }
+
+  #opened(): { readonly log: Log; readonly snapshots: Snapshots } {
+    assert(this.#open !== null, 'the log must be recovered before it is used');
+    return this.#open;
+  }
+
+  async #openLog(
+    image: LogImage,
+    hardState: HardStateFile,
+    snapshots: Snapshots,
+    snapshot: SnapshotMeta,
+  ): Promise<void> {
+    const { last, truncatedTo, replay } = image;
+    const file = await openExisting(this.#disk, last.path, 'write');
+    const parts = {
+      disk: this.#disk,
+      logger: this.#logger,
+      clock: this.#clock,
+      hardState,
+      snapshots,
+      lineage: () => this.#identity?.lineage ?? null,
+      ...this.#options,
+    };
+    const log = new Log(parts, image, file, await file.size());
+    this.#open = { log, snapshots };
+    if (!replay.extent.holds(snapshot)) await log.restart(snapshot);
+    else if (truncatedTo !== null) await log.truncateAgain(truncatedTo);
+    await snapshots.confirm(snapshot);
+    assert(replay.extent.last.index >= snapshot.index, 'D1: the log must reach its snapshot');
+  }
+
+  /** Rewrites the marker that names the last segment, which a crash may have left unwritten. */
+  async #nameLast({ segments }: LogImage): Promise<void> {
+    const [before, last] = segments.slice(-2);
+    if (before === undefined || last === undefined) return;
+    const { number } = last.header;
+    const lowest = before.next?.number === number ? before.next.lowest : null;
+    await writeNext(this.#disk, before.path, { number, lowest });
+  }
+
+  /** Removes the leftovers of a first start that was interrupted before it wrote the identity. */
+  async #clearUnused(): Promise<void> {
+    const disk = this.#disk;
+    if (await this.wasUsedByUnknown()) {
+      throw corrupt({
+        file: names.identity,
+        offset: 0,
+        expected: 'the identity of the node that wrote this log',
+        found: 'no file',
+      });
+    }
+    for (const name of [names.hardState, names.log, names.snapshots]) await disk.remove(name);
+    await disk.syncFolder('');
+  }
+}

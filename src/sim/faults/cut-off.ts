@@ -1,0 +1,159 @@
+// Fault steps that isolate a busy leader while the other nodes continue without it.
+import { type ClusterError, type NodeId, utf8 } from '../../base/index.ts';
+import type { Path } from '../../core/paths/index.ts';
+import type { MembershipChange } from '../../core/raft/index.ts';
+import type { Cluster } from '../cluster.ts';
+import type { Machine } from '../machine.ts';
+import { split } from '../net/shapes.ts';
+import type { Step } from '../plan.ts';
+import { Process } from '../process.ts';
+import { runDoozerTasks } from '../workloads/doozer.ts';
+import { Requester } from '../workloads/requester.ts';
+import { drawTasks, type Verb } from '../workloads/tasks.ts';
+
+/** How often the operator polls for a new leader. */
+const lookMs = 3;
+const visitorTasks = 20;
+/** The duration and interval of lease renewals through a single node. */
+const leanMs = 3000;
+const leanEveryMs = 40;
+
+/**
+ * Isolates the leader, alone or with one follower, while a membership change is in its log. The
+ * leader accepts writes that may never replicate, and a client reads from it the paths that others
+ * change meanwhile. The other nodes may see its connections reset at once. Their next leader may be
+ * asked for a membership change before it has committed anything.
+ */
+export function cutOff(cluster: Cluster, machine: Machine, step: Step): void {
+  const leader = cluster.leader();
+  const { id } = machine;
+  if (leader === null || id === null) return;
+  const { addresses, net, world } = cluster;
+  const { choice, who } = step;
+  // Sometimes heal early, so that delayed messages arrive while the old leader still believes that
+  // it leads.
+  const forMs = (choice >> 15) % 2 === 0 ? step.forMs : step.forMs % 500;
+  change(cluster, leader, changeOf(id, choice));
+  const other = addresses[(choice >> 12) % addresses.length] as string;
+  const side = choice % 2 === 0 ? [leader.address] : [leader.address, other];
+  const shape = split(addresses, side, (who >> 2) % 3 === 0 ? 'out' : 'both');
+  world.after((choice >> 4) % 6, () => {
+    cluster.partition(shape, forMs);
+    if ((choice >> 6) % 2 === 0) {
+      for (const to of addresses) if (!side.includes(to)) net.reset(to, leader.address, 'a');
+    }
+    write(cluster, leader, (choice >> 8) % 9);
+    visit(cluster, leader, ['get', 'get', 'get', 'rev']);
+    if ((choice >> 10) % 2 === 0) lean(cluster, leader);
+    whenNext(cluster, leader, forMs, (next) => {
+      if ((choice >> 7) % 2 === 0) change(cluster, next, changeOf(id, choice >> 3));
+      visit(cluster, next, ['overwrite', 'nop']);
+    });
+  });
+}
+
+const changeOf = (id: NodeId, choice: number): MembershipChange =>
+  choice % 3 === 0
+    ? { kind: 'promote', id }
+    : choice % 3 === 1
+      ? { kind: 'demote', id, park: true }
+      : { kind: 'remove', id };
+
+function change(cluster: Cluster, { node }: Machine, what: MembershipChange): void {
+  cluster.happened.operatorChanges++;
+  cluster.operatorShrinks = true;
+  node?.changeMembership(what, null).catch(() => {});
+}
+
+/** Writes more events at once than a watcher has credits for, or than the history retains. */
+export function flood(cluster: Cluster, _: Machine, { choice }: Step): void {
+  const leader = cluster.leader();
+  if (leader !== null) write(cluster, leader, 200 + (choice % 200));
+}
+
+/** Proposes writes directly on a node, to the run driver's own path, which no client uses. */
+export function write(cluster: Cluster, { node, isUp }: Machine, count: number, bytes = 0): void {
+  if (node === null || !isUp) return;
+  const { history } = cluster;
+  for (let n = 0; n < count; n++) {
+    const text = `stranded ${history.moment()}`;
+    const failed = ({ effect }: ClusterError): void => {
+      if (effect === 'none') history.notDone.add(text);
+    };
+    const body = utf8(text.padEnd(bytes));
+    const command = { kind: 'set', path: '/alive' as Path, body, guard: -1 } as const;
+    node.propose(command, { applied: () => {}, failed });
+  }
+}
+
+/** Starts a legacy client that knows only this node and repeatedly reads or writes one path. */
+export function visit(cluster: Cluster, host: Machine, verbs: Verb[]): void {
+  const { world, history } = cluster;
+  const process = new Process(world);
+  cluster.clients.add(process);
+  const name = `v${cluster.visitors++}`;
+  const chance = world.chance(name);
+  const tasks = drawTasks(chance, visitorTasks, 5 + chance.below(30), 0).map((task) => ({
+    ...task,
+    verb: verbs[task.choice % verbs.length] ?? 'get',
+    // Make all tasks use the same path.
+    choice: task.choice - (task.choice % 12),
+  }));
+  const requester = new Requester(name, history);
+  void runDoozerTasks({ cluster, process, requester, chance }, [host], tasks);
+}
+
+/**
+ * Repeatedly renews an existing lease through this node only. After each successful renewal the
+ * client may rely on the lease for the returned time, whichever node is leader.
+ */
+function lean(cluster: Cluster, host: Machine): void {
+  const { world, history } = cluster;
+  const { node } = host;
+  const workload = `s${cluster.visitors++}`;
+  const held = [...(node?.view().leases.entries() ?? [])].find(
+    ([, { session, id }]) => session === null && !history.leans.has(id),
+  )?.[1];
+  if (held === undefined) return;
+  const { id, lengthMs } = held;
+  let sign: { readonly sentMs: number; readonly holdsMs: number } | null = null;
+  history.leans.set(id, { workload, lease: id, lengthMs, sign: () => sign });
+  const endMs = world.nowMs + leanMs;
+  const ask = (): void => {
+    if (cluster.calm || world.nowMs > endMs) return;
+    world.after(leanEveryMs, ask);
+    const sentMs = world.nowMs;
+    host.ask((asked) => {
+      asked.keepAlive([id], true, {
+        left: ([leftMs = 0]) => {
+          if (leftMs > 0) sign = { sentMs, holdsMs: leftMs };
+        },
+        failed: () => {},
+      });
+    });
+  };
+  ask();
+}
+
+/** Calls `act` as soon as another node becomes leader. */
+function whenNext(
+  cluster: Cluster,
+  before: Machine,
+  forMs: number,
+  act: (next: Machine) => void,
+): void {
+  const { world, checkers } = cluster;
+  const { counts } = checkers;
+  const endMs = world.nowMs + forMs;
+  let known = counts.elections;
+  const look = (): void => {
+    if (cluster.calm || world.nowMs > endMs) return;
+    world.after(lookMs, look);
+    // Poll only after an election, because querying a slow node advances its clock.
+    if (counts.elections === known) return;
+    known = counts.elections;
+    const leader = cluster.leader();
+    if (leader !== null && leader !== before) act(leader);
+  };
+  look();
+}

@@ -1,0 +1,63 @@
+// A fault step that leaves one node as the only reachable holder of acknowledged writes.
+import type { Cluster } from '../cluster.ts';
+import type { Machine } from '../machine.ts';
+import { split } from '../net/shapes.ts';
+import type { Step } from '../plan.ts';
+import { visit, write } from './cut-off.ts';
+import { spoilTail } from './spoil.ts';
+
+/** The maximum downtime after the power cut or kill. */
+const restartMsMax = 120;
+
+/**
+ * A bare majority accepts writes that the other voters do not receive. Then one node of that
+ * majority restarts next to the lagging voters, while the rest of the majority is cut off. That
+ * node alone has the acknowledged writes, so it must win the election or block it. If the machine
+ * with the bad disk is in the majority, it is the one that restarts, sometimes with a corrupt log
+ * tail.
+ */
+export function lastHolder(cluster: Cluster, _: Machine, step: Step): void {
+  const { bad, world, plan, checkers } = cluster;
+  const leader = cluster.leader();
+  const voters = checkers.cluster.votersInForce().at(-1) ?? [];
+  const there = cluster.machines.filter(
+    ({ id, isUp }) => isUp && id !== null && voters.includes(id),
+  );
+  const awayCount = Math.ceil(voters.length / 2) - 1;
+  if (leader === null || there.length < voters.length || awayCount < 1) return;
+  const { choice } = step;
+  const others = there.filter((machine) => machine !== leader);
+  const turned = [
+    ...others.slice(choice % others.length),
+    ...others.slice(0, choice % others.length),
+  ];
+  // Keep the machine with the bad disk among the holders.
+  const behind = turned.filter((machine) => machine !== bad).slice(0, awayCount);
+  const holders = there.filter((machine) => !behind.includes(machine));
+  const one =
+    bad !== null && holders.includes(bad)
+      ? bad
+      : (holders[(choice >> 4) % holders.length] as Machine);
+  // With an even number of voters two holders stay, because one holder and the lagging voters are
+  // not a majority.
+  const staying = Math.floor(voters.length / 2) + 1 - behind.length;
+  const rest = holders.filter((machine) => machine !== one).slice(staying - 1);
+  const cut = (side: readonly Machine[], forMs: number): void => {
+    const those = side.map(({ address }) => address);
+    cluster.partition(split(cluster.addresses, those), forMs);
+  };
+  const { electionTimeoutTicks, tickMs } = plan.shape.timing;
+  const electionMs = electionTimeoutTicks * tickMs;
+  // This may be shorter or longer than the time until they start an election.
+  const aloneMs = 20 + ((choice >> 6) % electionMs);
+  cut(behind, aloneMs);
+  write(cluster, leader, 1 + ((choice >> 16) % 6));
+  visit(cluster, leader, ['overwrite', 'get']);
+  world.after(aloneMs, () => {
+    if (cluster.calm || one.state === 'down') return;
+    cut(rest, 3 * electionMs + (step.forMs % 1000));
+    const isRotten = one === bad && (choice >> 20) % 2 === 0 && spoilTail(cluster);
+    const how = isRotten || (choice >> 21) % 3 > 0 ? 'cutPower' : 'kill';
+    cluster.restart(one, how, (choice >> 23) % restartMsMax);
+  });
+}

@@ -1,0 +1,64 @@
+// Links with little bandwidth: as a fault during a run, and as a liveness check after it.
+import type { Cluster } from '../cluster.ts';
+import type { Machine } from '../machine.ts';
+import { calmSettings } from '../net/network.ts';
+import type { Step } from '../plan.ts';
+import { sleep, until } from '../until.ts';
+import { Violation } from '../witness.ts';
+import { write } from './cut-off.ts';
+
+const kib = 1024;
+
+/** Limits all traffic to and from one machine, and writes enough to fill its links for a while. */
+export function throttle(cluster: Cluster, machine: Machine, { choice, forMs }: Step): void {
+  cluster.netTouched = true;
+  cluster.happened.throttles++;
+  const bytesPerSecond = (64 * kib) << (choice % 3);
+  cluster.world.after(forMs, cluster.net.throttle(machine.address, bytesPerSecond));
+  const writer = (choice >> 2) % 2 === 0 ? cluster.leader() : machine;
+  if (writer !== null) write(cluster, writer, 1 + ((choice >> 3) % 3), 24 * kib);
+}
+
+/** One value takes five seconds, longer than any timeout between nodes. */
+const checkBytesPerSecond = 32 * kib;
+const checkValueBytes = 160 * kib;
+const checkValues = 2;
+const settleMs = 3000;
+/** Allows for heartbeats, and for clocks that run fast. */
+const overhead = 1.3;
+
+/**
+ * Checks that a member of a healthy cluster receives large entries over a slow link, in little more
+ * time and bytes than they need.
+ */
+export async function checkSlowLink(cluster: Cluster, core: readonly Machine[]): Promise<void> {
+  const { net, world } = cluster;
+  cluster.endClients();
+  net.settings = calmSettings;
+  for (const { disk } of core) disk.speed = { slowMs: 0.2, tailMs: 0 };
+  await sleep(world, settleMs);
+  const leader = cluster.leader();
+  const followers = leader?.node?.status().raft.progress.filter(({ caughtUp }) => caughtUp) ?? [];
+  const slow = core.find(({ id }) => followers.some((follower) => follower.id === id));
+  if (leader === null || slow === undefined) return;
+  world.say(() => `-- the links of ${slow.name} are slow`);
+  cluster.netTouched = true;
+  cluster.happened.slowLinkChecks++;
+  net.throttle(slow.address, checkBytesPerSecond);
+  const way = net.way(leader.address, slow.address);
+  const sentBefore = way.sentBytes;
+  write(cluster, leader, checkValues, checkValueBytes);
+  await sleep(world, 500);
+  const { last, term } = leader.node?.status().raft ?? {};
+  const bytesMax = overhead * checkValues * checkValueBytes;
+  const hasAll = (): boolean => (slow.node?.view().appliedIndex ?? 0) >= (last?.index ?? 0);
+  const what = `${slow.name} catches up over a slow link`;
+  await until(world, hasAll, what, (1000 * bytesMax) / checkBytesPerSecond);
+  const sentBytes = way.sentBytes - sentBefore;
+  if (sentBytes > bytesMax) {
+    throw new Violation('progress', `${slow.name} was sent ${sentBytes} bytes, over ${bytesMax}`);
+  }
+  if (leader.node?.status().raft.term !== term) {
+    throw new Violation('stability', `the slow links of ${slow.name} caused an election`);
+  }
+}

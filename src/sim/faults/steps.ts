@@ -1,0 +1,255 @@
+// What each step of a plan does to a cluster.
+import type { NodeId } from '../../base/index.ts';
+import { slotPath } from '../../core/paths/index.ts';
+import type { MembershipChange } from '../../core/raft/index.ts';
+import type { Cluster } from '../cluster.ts';
+import { loseName, loseSector, rot, truncateSnapshot } from '../disk/damage.ts';
+import type { Failing } from '../disk/disk.ts';
+import type { Machine } from '../machine.ts';
+import { shapeOf } from '../net/shapes.ts';
+import type { Step, StepKind } from '../plan.ts';
+import { cutOff, flood } from './cut-off.ts';
+import { lastHolder } from './last-holder.ts';
+import { copyFolders } from './old-copies.ts';
+import { overrule } from './overrule.ts';
+import { throttle } from './slow-links.ts';
+import { spoil, spoilDisk, spoilTail } from './spoil.ts';
+
+type Act = (cluster: Cluster, machine: Machine, step: Step) => void;
+
+export function carryOut(cluster: Cluster, step: Step): void {
+  if (cluster.calm) return;
+  cluster.world.say(() => `-- ${step.kind} ${step.forMs} ms`);
+  acts[step.kind](cluster, cluster.victim(step.who), step);
+}
+
+const any = ({ machines }: Cluster, { choice }: Step): Machine =>
+  machines[choice % machines.length] as Machine;
+
+const pause =
+  (clockStops: boolean): Act =>
+  ({ happened, touched, world }, machine, { forMs }) => {
+    touched.add(machine);
+    happened.pauses++;
+    machine.pause(clockStops);
+    world.after(forMs, () => machine.resume());
+  };
+
+const failNext =
+  (what: Failing): Act =>
+  (cluster, machine) => {
+    cluster.touched.add(machine);
+    cluster.troubled.add(machine);
+    cluster.happened.diskErrors++;
+    machine.disk.failNext(what);
+  };
+
+/** What an operator writes to a slot. */
+const toSlot =
+  (bodyOf: (cluster: Cluster, step: Step) => string): Act =>
+  (cluster, _, step) => {
+    cluster.operatorShrinks = true;
+    const slot = slotPath(`${step.choice % 6}`);
+    cluster.attempt((client) => client.set(slot, bodyOf(cluster, step), -1));
+  };
+
+/** What an operator asks for. */
+const toMembers =
+  (changeOf: (id: NodeId, step: Step, cluster: Cluster) => MembershipChange | null): Act =>
+  (cluster, { id }, step) => {
+    const change = id === null ? null : changeOf(id, step, cluster);
+    if (change === null) return;
+    cluster.operatorShrinks = true;
+    cluster.attempt((client) => client.changeMembership(change, null));
+  };
+
+const remove = toMembers((id) => ({ kind: 'remove', id }));
+
+/** In the middle of a beginning or an end; started again at once. */
+function killSoon(cluster: Cluster, machine: Machine, ms: number): void {
+  cluster.touched.add(machine);
+  cluster.world.after(ms, () => {
+    if (machine.state === 'down') return;
+    cluster.restart(machine, ms % 2 === 0 ? 'kill' : 'cutPower', ms);
+  });
+}
+
+const idOrNobody = (cluster: Cluster, step: Step): string => any(cluster, step).id ?? 'NOBODY';
+
+const scribbled = (id: string): readonly string[] => [
+  '/ctl/err',
+  '/ctl/name',
+  '/ctl/cal/0',
+  '/ctl/cal/x',
+  '/ctl/cal/1/2',
+  `/ctl/node/${id}/addr`,
+  `/ctl/node/${id}/writable`,
+  `/ctl/node/${id}/state`,
+  `/ctl/node/${id}`,
+  '/ctl/node/NOBODY/applied',
+  '/ctl/ns/sim/NOBODY',
+  '/ctl/x',
+];
+
+const acts: Readonly<Record<StepKind, Act>> = {
+  // --- processes and power
+  crash: (cluster, machine, { forMs }) => cluster.restart(machine, 'kill', forMs),
+  powerCut: (cluster, machine, { forMs }) => cluster.restart(machine, 'cutPower', forMs),
+  blackout: (cluster, _, { choice, forMs }) => {
+    cluster.happened.blackouts++;
+    for (const [i, each] of cluster.machines.entries()) {
+      cluster.touched.add(each);
+      if (each.state === 'down') continue;
+      cluster.world.after((choice >> i) % 7, () => each.cutPower());
+      cluster.startLater(each, 10 + ((choice >> (2 * i)) % (forMs + 1)));
+    }
+  },
+  pause: pause(false),
+  freeze: pause(true),
+  terminate: (cluster, machine, { forMs }) => {
+    cluster.touched.add(machine);
+    machine.terminate();
+    // A new process takes the old one's place once it is gone: that one's end starts it.
+    if (machine.state === 'down') cluster.startLater(machine, forMs);
+  },
+  silence: (cluster, machine, { forMs }) => {
+    const { silenceMs } = cluster.plan.shape;
+    cluster.restart(machine, 'kill', Math.max(forMs, 2 * silenceMs + 500));
+  },
+  move: (cluster, machine, step) => {
+    const { happened, machines } = cluster;
+    happened.moves++;
+    const some = [[machine], [machine, any(cluster, step)]][(step.choice >> 8) % 3] ?? machines;
+    cluster.move([...new Set(some)]);
+    for (const each of some) {
+      cluster.touched.add(each);
+      cluster.startLater(each, step.forMs);
+    }
+  },
+  jumpClock: (cluster, machine, { choice }) => {
+    cluster.touched.add(machine);
+    cluster.clocksJumped = true;
+    machine.jumpClock(choice % 20_000);
+  },
+
+  // --- the network
+  partition: (cluster, { address }, { choice, forMs }) =>
+    cluster.partition(shapeOf(cluster.addresses, choice, address), forMs),
+  heal: ({ net }) => net.healAll(),
+  clog: (cluster, { address }, step) => {
+    cluster.netTouched = true;
+    cluster.net.clog(address, any(cluster, step).address, step.forMs);
+  },
+  reset: (cluster, { address }, step) => {
+    cluster.netTouched = true;
+    cluster.happened.resets++;
+    const side = (['both', 'a', 'b'] as const)[step.choice % 3] ?? 'both';
+    cluster.net.reset(address, any(cluster, step).address, side);
+  },
+  resetClients: (cluster, { address }) => {
+    cluster.netTouched = true;
+    cluster.happened.resets++;
+    cluster.net.resetClients(address);
+  },
+  throttle,
+  quota: ({ happened, touched, troubled, world }, machine, { forMs }) => {
+    touched.add(machine);
+    troubled.add(machine);
+    happened.quotas++;
+    machine.memory.quotaBytes = 1;
+    world.after(forMs, () => {
+      // Finite, so that the node publishes it in place of the small one.
+      machine.memory.quotaBytes = 2 ** 40;
+    });
+  },
+  cutOff,
+  lastHolder,
+  overrule,
+  flood,
+
+  // --- disks
+  failRead: failNext('read'),
+  failWrite: failNext('write'),
+  failSync: failNext('sync'),
+  full: ({ happened, touched, troubled, world }, machine, { choice, forMs }) => {
+    const { disk } = machine;
+    touched.add(machine);
+    troubled.add(machine);
+    happened.diskFull++;
+    disk.capacityBytes = disk.usedBytes + (choice % 20_000);
+    world.after(forMs, () => {
+      disk.capacityBytes = null;
+    });
+  },
+  rot: (cluster) => spoilDisk(cluster, rot),
+  rotTail: (cluster, _, { choice }) => {
+    if (cluster.bad === null || !spoilTail(cluster)) return;
+    // Found out at the next start, which comes at once; now and then everybody's.
+    for (const each of choice % 4 === 0 ? cluster.machines : [cluster.bad]) {
+      if (each.state !== 'down') cluster.restart(each, 'cutPower', 10 + ((choice >> 4) % 200));
+    }
+  },
+  misdirect: (cluster) =>
+    spoilDisk(cluster, (disk) => {
+      disk.misdirectNext();
+      return 'the place of a write';
+    }),
+  loseName: (cluster) => spoilDisk(cluster, loseName),
+  loseSector: (cluster) => spoilDisk(cluster, loseSector),
+  truncateSnapshot: (cluster) => spoilDisk(cluster, truncateSnapshot),
+  loseFolder: (cluster, _, { forMs }) =>
+    spoil(cluster, (machine) => {
+      cluster.restart(machine, 'kill', forMs);
+      machine.loseFolder();
+      cluster.happened.foldersLost++;
+      return 'everything';
+    }),
+  oldCopy: copyFolders,
+  oldCopies: copyFolders,
+  clone: copyFolders,
+
+  // --- operators
+  attach: (cluster, _, { choice }) => {
+    const machine = cluster.addMachine();
+    if (machine === null) return;
+    cluster.happened.attaches++;
+    cluster.start(machine);
+    if (choice % 3 === 0) killSoon(cluster, machine, (choice >> 4) % 60);
+  },
+  addSlot: (cluster, _, { choice }) =>
+    cluster.attempt((client) => client.set(slotPath(`${choice % 6}`), '', 0)),
+  emptySlot: toSlot(() => ''),
+  nameSlot: toSlot(idOrNobody),
+  deleteSlot: (cluster, _, { choice }) => {
+    cluster.operatorShrinks = true;
+    cluster.attempt((client) => client.delete(slotPath(`${choice % 6}`), -1));
+  },
+  scribble: (cluster, _, step) => {
+    const { atMs, choice } = step;
+    cluster.happened.scribbles++;
+    cluster.operatorShrinks = true;
+    const paths = scribbled(idOrNobody(cluster, step));
+    const path = paths[choice % paths.length] as string;
+    cluster.attempt((client) =>
+      choice % 5 === 0 ? client.delete(path, -1) : client.set(path, `scribble ${atMs}`, -1),
+    );
+  },
+  promote: toMembers((id) => ({ kind: 'promote', id })),
+  demote: toMembers((id, { choice }) => ({ kind: 'demote', id, park: choice % 2 === 0 })),
+  remove: (cluster, machine, step) => {
+    // While it sets its data aside and comes back as another.
+    if (step.choice % 3 === 0) killSoon(cluster, machine, (step.choice >> 4) % 400);
+    remove(cluster, machine, step);
+  },
+  replace: toMembers((id, step, cluster) => {
+    const other = any(cluster, step).id;
+    if (other === null || other === id) return null;
+    return { kind: 'replace', out: id, in: other, keep: step.choice % 2 === 0 };
+  }),
+  transfer: (cluster, { id }, { choice }) => {
+    const leader = cluster.leader();
+    cluster.happened.operatorChanges++;
+    const to = choice % 2 === 0 || id === leader?.id ? null : id;
+    leader?.node?.transferLeadership(to).catch(() => {});
+  },
+};

@@ -1,0 +1,442 @@
+// All machines are lost at once, and what is in the backup comes back on new ones.
+
+import { ClusterError, keyForms, type Lineage, must, utf8 } from '../../base/index.ts';
+import type { Lock } from '../../client/index.ts';
+import { initStore } from '../../server/backup/index.ts';
+import { Heirs, type Past, pastOf } from '../checkers/heirs.ts';
+import type { Cluster, Stored } from '../cluster.ts';
+import { givesKeys, takeKeys } from '../key-taker.ts';
+import type { Machine } from '../machine.ts';
+import { SimNet } from '../net/net.ts';
+import { calmSettings } from '../net/network.ts';
+import { stayAlive } from '../stay-alive.ts';
+import { listedAfterMs, type SimStore, type StoreTrouble, slowMs } from '../store.ts';
+import { sleep, until } from '../until.ts';
+import { visitorOf } from '../visitor.ts';
+import { Violation } from '../witness.ts';
+import type { Loss } from './loss.ts';
+import { oneLeft } from './one-left.ts';
+import { restoreByHand } from './restore-by-hand.ts';
+
+/** Of a copier that failed often, and of one that stands in for another. */
+const copiedWithinMs = 60_000;
+const stoppedWithinMs = 20_000;
+const backWithinMs = 60_000;
+const equalWithinMs = 60_000;
+const refusedWithinMs = 60_000;
+/** Below the folder of the other locks, and of an odd length, as those are. */
+const lockFolder = '/turns/kept';
+const lockMs = 3333;
+/** The lease of before lasts once more from when somebody leads; clocks may be slow. */
+const lockedWithinMs = 15_000;
+const restartedMs = 3000;
+const startedWithinMs = 4000;
+/** So long somebody is left. */
+const leftMs = 8000;
+/** An upload is a few calls, and each of them takes up to 40 ms. */
+const lossMsMax = 1300;
+
+type Acknowledged = { readonly revision: number; readonly atMs: number };
+
+const endOf = (troubles: readonly StoreTrouble[]): number =>
+  Math.max(0, ...troubles.map(({ atMs, forMs }) => atMs + forMs));
+
+export class TotalLoss {
+  readonly #cluster: Cluster;
+  readonly #loss: Loss;
+  readonly #store: SimStore;
+  #heirs = new Heirs();
+  #acknowledged: Acknowledged[] = [];
+  #lineage: Lineage | null = null;
+  /** Held when all is lost, by somebody who stays. */
+  #lock: Lock | null = null;
+  /** What came back is lost as well, always by SIGKILL. */
+  #isAgain = false;
+  /** With which the cluster came back. */
+  #revision = 0;
+  /** An older state came back, as somebody wished. */
+  #isOld = false;
+  #troubledUntilMs = 0;
+  /** What copiers of the cluster say that is to be lost next. */
+  #stored: Stored[];
+
+  constructor(cluster: Cluster, loss: Loss, store: SimStore) {
+    this.#cluster = cluster;
+    this.#loss = loss;
+    this.#store = store;
+    this.#stored = cluster.stored;
+  }
+
+  /** Before the first machine starts. */
+  async prepare(): Promise<void> {
+    const marked = initStore({ store: this.#store.memory, key: null }, true);
+    await Promise.all([marked, sleep(this.#cluster.world, 1)]);
+  }
+
+  /** The cluster is founded. */
+  begin(): void {
+    const { before } = this.#loss;
+    const [first] = this.#cluster.machines;
+    this.#lineage = first?.node?.view().lineage ?? null;
+    this.#trouble(before);
+  }
+
+  #trouble(troubles: readonly StoreTrouble[]): void {
+    this.#store.trouble(troubles);
+    this.#troubledUntilMs = this.#cluster.world.nowMs + endOf(troubles);
+  }
+
+  /** @param isAlive  the cluster was healed, and takes writes. */
+  async run(isAlive: boolean): Promise<void> {
+    const { world, machines } = this.#cluster;
+    const { how, awayMs, writesMs } = this.#loss;
+    takeKeys(this.#cluster, this.#cluster.net, keyForms);
+    if (isAlive) {
+      await this.#copied();
+      this.#write(this.#cluster.net);
+      this.#watch(this.#cluster.net).catch(this.#cluster.failed);
+      await this.#hold(this.#cluster.net);
+      await sleep(world, writesMs);
+    }
+    world.say(() => `-- all is lost: ${how}`);
+    const lostMs = world.nowMs;
+    const livesOn = how === 'cutOff' || how === 'inSight';
+    const left = how === 'oneLeft' ? oneLeft(this.#cluster, this.#loss.who) : [];
+    const lost = machines.filter((machine) => !left.includes(machine));
+    if (livesOn) this.#hide(how);
+    else await this.#lose(lost);
+    const net = livesOn ? new SimNet(world) : this.#cluster.net;
+    await sleep(world, awayMs);
+    const storedIndex = this.#storedIndex();
+    this.#stored = [];
+    this.#trouble(this.#loss.after);
+    await this.#replace(lost, net, how !== 'inSight' && how !== 'oneLeft');
+    this.#crash();
+    if (how === 'inSight') await this.#loseLast(machines, isAlive);
+    if (left.length > 0) {
+      await this.#loseLast(left, isAlive);
+      await this.#replace(left, net, false);
+    }
+    await this.#isBack(net);
+    if (how === 'cutOff' && !this.#isAnother) await this.#isRefused();
+    this.#cluster.observe();
+    const past = pastOf(
+      this.#cluster.checkers.finish(false),
+      must(this.#lineage, 'it was founded'),
+    );
+    this.#check(past, { lostMs, storedIndex, isSure: isAlive && !livesOn });
+    if (!livesOn) await this.#lockAgain(net);
+    if (this.#loss.isTwice) await this.#runAgain(net);
+    this.#cluster.history.keys.check();
+  }
+
+  /** Whoever held a lock learns that it is lost before somebody else has it. */
+  async #lockAgain(net: SimNet): Promise<void> {
+    const before = this.#lock;
+    // One that was taken too late to be copied only the token protects.
+    if (before === null || before.token > this.#revision) return;
+    const { client, process } = visitorOf(this.#cluster, net);
+    let isTaken = false;
+    const take = async (): Promise<void> => {
+      while (!isTaken) {
+        try {
+          await client.lock(lockFolder, { lengthMs: lockMs });
+          isTaken = true;
+        } catch (error) {
+          if (!(error instanceof ClusterError)) throw error;
+          await process.sleep(50);
+        }
+      }
+      if (!before.isLost) throw new Violation('return', 'two clients hold one lock');
+      this.#cluster.happened.locksPassed++;
+    };
+    take().catch(this.#cluster.failed);
+    await until(this.#cluster.world, () => isTaken, 'the lock is free', lockedWithinMs);
+  }
+
+  /** What came back is lost before long. */
+  async #runAgain(net: SimNet): Promise<void> {
+    const { heirs, world } = this.#cluster;
+    const before = this.#heirs;
+    const lost = [...heirs];
+    this.#isAgain = true;
+    this.#acknowledged = [];
+    this.#write(net);
+    await sleep(world, this.#loss.writesMs);
+    world.say(() => '-- all is lost again');
+    const lostMs = world.nowMs;
+    for (const machine of lost) machine.retire();
+    heirs.length = 0;
+    this.#cluster.endClients();
+    await sleep(world, listedAfterMs);
+    const storedIndex = this.#storedIndex();
+    this.#stored = [];
+    this.#heirs = new Heirs();
+    await this.#replace(lost, net, true);
+    this.#crash();
+    await this.#isBack(net);
+    this.#cluster.observe();
+    // An old state may be one of the first life.
+    if (!this.#isOld) this.#check(before.past, { lostMs, storedIndex, isSure: true });
+  }
+
+  // --- the loss ---------------------------------------------------------------------------------
+
+  async #copied(): Promise<void> {
+    const { checkers, stored, world } = this.#cluster;
+    // A copier may still wait for an answer that is lost.
+    await sleep(world, this.#troubledUntilMs + 2 * slowMs - world.nowMs);
+    const { index } = checkers.cluster.tip;
+    const isStored = (): boolean => stored.some((one) => one.index >= index);
+    await until(world, isStored, `all through index ${index} is in the backup`, copiedWithinMs);
+  }
+
+  /** Writes at an even pace, for as long as it is answered. */
+  #write(net: SimNet): void {
+    const { world } = this.#cluster;
+    const { client, process } = visitorOf(this.#cluster, net);
+    this.#cluster.clients.add(process);
+    const acknowledged = this.#acknowledged;
+    const next = (n: number): void => {
+      client.set('/alive', utf8(`steady ${n}`), -1).then(
+        (revision) => acknowledged.push({ revision, atMs: world.nowMs }),
+        () => {},
+      );
+      process.after(20, () => next(n + 1));
+    };
+    next(0);
+  }
+
+  /** Somebody stays, and is to hear that there is a gap in what it was told. */
+  async #watch(net: SimNet): Promise<void> {
+    const { client, process } = visitorOf(this.#cluster, net);
+    for (;;) {
+      let before = Number.POSITIVE_INFINITY;
+      try {
+        for await (const { revision } of client.watch('/alive')) {
+          const begins = this.#heirs.first?.revision ?? 0;
+          if (before < begins && revision >= begins) {
+            throw new Violation('return', `a watch goes on from ${before} with ${revision}`);
+          }
+          before = revision;
+        }
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+        if (error.code === 'ERR_COMPACTED') this.#cluster.happened.gapsTold++;
+        await process.sleep(50);
+      }
+    }
+  }
+
+  async #hold(net: SimNet): Promise<void> {
+    const { client } = visitorOf(this.#cluster, net);
+    this.#lock = await client.lock(lockFolder, { lengthMs: lockMs }).catch((error: unknown) => {
+      // Leaders change in a calm cluster, too.
+      if (error instanceof ClusterError) return null;
+      throw error;
+    });
+  }
+
+  /** They go on, in a world of their own. */
+  #hide(how: Loss['how']): void {
+    const { machines } = this.#cluster;
+    this.#cluster.calm = true;
+    if (how === 'cutOff') for (const { name } of machines) this.#store.cutOff.add(name);
+  }
+
+  async #lose(lost: readonly Machine[]): Promise<void> {
+    const cluster = this.#cluster;
+    const { world, net } = cluster;
+    const { how } = this.#loss;
+    cluster.calm = true;
+    for (const machine of lost) machine.startsNoMore();
+    if (how === 'stopped') {
+      for (const machine of lost) machine.terminate();
+      const areDown = (): boolean => lost.every(({ state }) => state !== 'runs');
+      // One that was removed just then comes back under another id, and hears only the next signal.
+      world.after(stoppedWithinMs / 2, () => {
+        for (const machine of lost) if (machine.state === 'runs') machine.terminate();
+      });
+      await until(world, areDown, 'all have stopped', stoppedWithinMs);
+    }
+    for (const [i, machine] of lost.entries()) {
+      world.after((this.#loss.who >> i) % 7, () => machine.retire());
+    }
+    await sleep(world, 7);
+    cluster.endClients();
+    net.tap = null;
+    net.healAll();
+    net.settings = calmSettings;
+  }
+
+  /** Through here copiers had said that all is stored, and listings show it. */
+  #storedIndex(): number {
+    const sinceMs = this.#cluster.world.nowMs - listedAfterMs;
+    const listed = this.#stored.filter(({ atMs }) => atMs <= sinceMs);
+    return Math.max(0, ...listed.map(({ index }) => index));
+  }
+
+  // --- the return -------------------------------------------------------------------------------
+
+  async #replace(lost: readonly Machine[], net: SimNet, mayBeOld: boolean): Promise<void> {
+    const { world } = this.#cluster;
+    const { apartMs, oldPercent, who } = this.#loss;
+    const stored = this.#stored;
+    const heirs = lost.map((machine) =>
+      this.#cluster.replace(machine, {
+        net,
+        witness: this.#heirs,
+        copied: ({ index }) => {
+          stored.push({ atMs: world.nowMs, index });
+        },
+      }),
+    );
+    const [first] = heirs;
+    if (mayBeOld && oldPercent !== null && first !== undefined) {
+      // If the last answer is lost, the cluster comes back by itself, and with that state.
+      this.#isOld = true;
+      await restoreByHand(this.#cluster, this.#store, first, oldPercent);
+    }
+    for (const [i, heir] of heirs.entries()) {
+      world.after((who >> i) % apartMs, () => heir.start([]));
+    }
+  }
+
+  #crash(): void {
+    const { heirs, world } = this.#cluster;
+    for (const { atMs, who } of this.#loss.crashes) {
+      world.after(atMs, () => {
+        const heir = heirs[who % heirs.length];
+        if (heir === undefined || heir.state === 'down') return;
+        heir.kill();
+        world.after(atMs % 300, () => heir.start([]));
+      });
+    }
+  }
+
+  /** While somebody holds what the cluster had, nobody else goes on in its place; or who holds it gives way. */
+  async #loseLast(left: readonly Machine[], isAlive: boolean): Promise<void> {
+    const { checkers, world } = this.#cluster;
+    const { after, apartMs, how } = this.#loss;
+    const { voters } = checkers.membership;
+    const votes = left.some(({ ids }) => voters.some((id) => ids.has(id)));
+    // One that is left goes over to them, sooner or later.
+    const untilMs = world.nowMs + apartMs + leftMs;
+    while (world.nowMs < untilMs && this.#heirs.first === null) await sleep(world, 25);
+    if (this.#heirs.first !== null) {
+      if (isAlive && votes && after.length === 0) {
+        throw new Violation('return', 'the cluster came back while somebody held its data');
+      }
+      if (how === 'inSight' && !this.#isAnother) await this.#isRefused();
+    }
+    for (const machine of left) machine.retire();
+    await sleep(world, 100);
+  }
+
+  async #isBack(net: SimNet): Promise<void> {
+    const { heirs, world } = this.#cluster;
+    await sleep(world, Math.max(this.#loss.apartMs, this.#troubledUntilMs - world.nowMs));
+    const { client, process } = visitorOf(this.#cluster, net);
+    let isBack = false;
+    const done = (): void => {
+      isBack = true;
+    };
+    stayAlive(client, process, () => isBack).then(done, this.#cluster.failed);
+    await until(world, () => isBack, 'the cluster is back', backWithinMs);
+    world.say(() => '-- back');
+    const areEqual = (): boolean => {
+      const views = heirs.map((heir) => (heir.isUp ? heir.node?.view() : undefined));
+      const [one] = views;
+      return views.every(
+        (view) =>
+          view !== undefined &&
+          view.appliedIndex === one?.appliedIndex &&
+          view.membership.addresses.size === heirs.length,
+      );
+    };
+    await until(world, areEqual, 'all are members and hold the same', equalWithinMs);
+    const index = must(heirs[0]?.node, 'it is up').view().appliedIndex;
+    const isStored = (): boolean => this.#stored.some((one) => one.index >= index);
+    await until(world, isStored, 'the new epoch is in the backup', copiedWithinMs);
+    const first = must(this.#heirs.first, 'somebody came back');
+    await givesKeys(this.#cluster, net, first, this.#isAnother);
+  }
+
+  /** Of the cluster that is gone nothing had been stored, and a new one was founded. */
+  get #isAnother(): boolean {
+    return this.#heirs.first?.lineage?.clusterId !== this.#lineage?.clusterId;
+  }
+
+  /** The old cluster sees in the store that it has a successor. */
+  async #isRefused(): Promise<void> {
+    const { machines, world } = this.#cluster;
+    this.#store.cutOff.clear();
+    const refused = new Set<Machine>();
+    const isRefused = (): boolean => {
+      for (const machine of machines) {
+        machine.ask((node) => {
+          if (node.view().lineage === null) return;
+          node.read({
+            ready: () => {},
+            failed: ({ code }) => {
+              if (code === 'ERR_SUPERSEDED') refused.add(machine);
+            },
+          });
+        });
+      }
+      return machines.every(
+        (machine) => refused.has(machine) || (machine.node?.view().lineage ?? null) === null,
+      );
+    };
+    await until(world, isRefused, 'the old cluster gives way', refusedWithinMs);
+    await this.#isRefusedAgain();
+  }
+
+  /** Also when its machines start again. */
+  async #isRefusedAgain(): Promise<void> {
+    const { machines, net, world } = this.#cluster;
+    for (const machine of machines) this.#cluster.restart(machine, 'kill', 10);
+    // They ask the store as they start. Slow machines take seconds for it.
+    await sleep(world, startedWithinMs);
+    this.#acknowledged = [];
+    this.#write(net);
+    await sleep(world, restartedMs);
+    const { length } = this.#acknowledged;
+    if (length === 0) return;
+    throw new Violation('return', `${length} writes were taken by a cluster that was replaced`);
+  }
+
+  // --- what must hold ---------------------------------------------------------------------------
+
+  /** `isSure`: nothing is missing but what was too young. */
+  #check(
+    past: Past,
+    { lostMs, storedIndex, isSure }: { lostMs: number; storedIndex: number; isSure: boolean },
+  ): void {
+    const { happened } = this.#cluster;
+    happened.returns++;
+    if (storedIndex === 0 && this.#isAnother) {
+      this.#lineage = this.#heirs.first?.lineage ?? null;
+      return;
+    }
+    const revision = this.#heirs.check(past);
+    this.#revision = revision;
+    const stored = past.revisionAt(storedIndex);
+    if (this.#isOld) return;
+    if (revision < stored) {
+      throw new Violation(
+        'return',
+        `it came back with revision ${revision}, and ${stored} was said to be stored`,
+      );
+    }
+    const missing = this.#acknowledged.filter((write) => write.revision > revision);
+    happened.writesLost += missing.length;
+    const oldest = lostMs - Math.min(lostMs, ...missing.map(({ atMs }) => atMs));
+    const isStopped = this.#loss.how === 'stopped' && !this.#isAgain;
+    if (!isSure || (isStopped ? missing.length === 0 : oldest <= lossMsMax)) return;
+    throw new Violation(
+      'return',
+      `${missing.length} acknowledged writes are missing, the oldest was ${oldest.toFixed(0)} ms old`,
+    );
+  }
+}

@@ -1,0 +1,107 @@
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { afterEach, expect, test } from 'vitest';
+import { DnsServer } from '../../../src/agent/gateway/dns.ts';
+import { limits } from '../../../src/base/index.ts';
+import { question, readMessage, told } from '../../support/dns.ts';
+import { noting } from '../../support/noting.ts';
+import { tableOf } from './support/tables.ts';
+
+const open: { close(): void }[] = [];
+afterEach(() => {
+  for (const one of open.splice(0)) one.close();
+});
+
+async function serverOf(files: Readonly<Record<string, unknown>>) {
+  const { table } = tableOf(files);
+  const dns = new DnsServer({ directory: table, domain: 'doozer', logger: noting([]) });
+  open.push(dns);
+  const address = await dns.listen('127.0.0.1:0');
+  return { dns, address, port: Number(address.split(':')[1]) };
+}
+
+const framed = (message: Uint8Array): Buffer =>
+  Buffer.concat([Buffer.from([message.length >> 8, message.length & 0xff]), message]);
+
+test('answers over UDP and TCP on one port, and counts', async () => {
+  const { dns, port } = await serverOf({ '/service/web/a': { address: '10.0.0.5:80' } });
+  const socket = createSocket('udp4');
+  open.push(socket);
+  socket.send(question('web.service.doozer', 'A'), port, '127.0.0.1');
+  const [datagram] = (await once(socket, 'message')) as [Buffer];
+  expect(told(readMessage(datagram))).toEqual(['A 10.0.0.5']);
+  const tcp = connect(port, '127.0.0.1');
+  open.push({ close: () => tcp.destroy() });
+  tcp.write(framed(question('none.service.doozer', 'A')));
+  const [answer] = (await once(tcp, 'data')) as [Buffer];
+  expect(readMessage(answer.subarray(2)).rcode).toBe('NXDOMAIN');
+  expect([...dns.counts()]).toEqual([
+    ['udp', 'NOERROR', 1],
+    ['tcp', 'NXDOMAIN', 1],
+  ]);
+});
+
+test('many questions at once over TCP, in pieces, are all answered, and wait for a slow reader', async () => {
+  const many = Object.fromEntries(
+    Array.from({ length: 250 }, (_, i) => [
+      `/service/web/i-${i}`,
+      { address: `10.0.0.${i + 1}:80` },
+    ]),
+  );
+  const { dns, port } = await serverOf(many);
+  const tcp = connect(port, '127.0.0.1');
+  open.push({ close: () => tcp.destroy() });
+  const count = 3000;
+  const all = Buffer.concat(
+    Array.from({ length: count }, () => framed(question('web.service.doozer', 'A'))),
+  );
+  tcp.write(all.subarray(0, 1001));
+  await once(tcp, 'connect');
+  tcp.write(all.subarray(1001));
+  // 12 MB of answers: more than it may owe, and than the system keeps for us.
+  let bytes = 0;
+  tcp.pause();
+  await expect.poll(() => [...dns.counts()][0]?.[2] ?? 0).toBeGreaterThan(100);
+  expect([...dns.counts()][0]?.[2]).toBeLessThan(count);
+  tcp.on('data', (chunk: Buffer) => {
+    bytes += chunk.length;
+  });
+  tcp.resume();
+  const size = 2 + question('web.service.doozer', 'A').length + 250 * 16;
+  await expect.poll(() => bytes, { timeout: 5000 }).toBe(count * size);
+});
+
+test('beyond the bound the connection that was silent longest is closed', async () => {
+  const { port } = await serverOf({});
+  const sockets = [];
+  for (let i = 0; i <= limits.dnsConnectionsMax; i++) {
+    const socket = connect(port, '127.0.0.1');
+    socket.on('error', () => undefined);
+    open.push({ close: () => socket.destroy() });
+    sockets.push(socket);
+    if (i % 100 === 0) await once(socket, 'connect');
+  }
+  const [first, second] = sockets;
+  first?.resume();
+  if (first?.closed === false) await once(first, 'close');
+  expect(second?.destroyed).toBe(false);
+});
+
+test('a port that another program has is told, with what to do', async () => {
+  const { address } = await serverOf({});
+  const other = new DnsServer({
+    directory: tableOf({}).table,
+    domain: 'doozer',
+    logger: noting([]),
+  });
+  open.push(other);
+  await expect(other.listen(address)).rejects.toThrow(
+    /another program has the address.*take another port/,
+  );
+  const socket = createSocket('udp4');
+  open.push(socket);
+  await new Promise<void>((bound) => socket.bind(0, '127.0.0.1', bound));
+  const taken = `127.0.0.1:${socket.address().port}`;
+  await expect(other.listen(taken)).rejects.toThrow(/another program has the address/);
+});

@@ -1,0 +1,437 @@
+import { once } from 'node:events';
+import { Agent } from 'node:http';
+import { connect, type Socket } from 'node:net';
+import { Worker } from 'node:worker_threads';
+import { expect, it, onTestFinished } from 'vitest';
+import type { ProxyTimes } from '../../../../src/agent/gateway/proxy/times.ts';
+import { limits } from '../../../../src/base/index.ts';
+import {
+  type Asked,
+  ask,
+  closedPort,
+  instance,
+  proxied,
+  rawInstance,
+  until,
+} from './support/proxied.ts';
+
+const ok = 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ngood';
+
+const good = async () => (await instance((_, response) => response.end('good'))).port;
+
+/** Answers once it has the whole request. */
+const reading = async () => {
+  const { port } = await instance((request, response) => {
+    request.resume().once('end', () => response.end('good'));
+  });
+  return port;
+};
+
+/** Calls `each` for every request that comes whole in one piece, with its number on the connection. */
+const perRequest = (each: (socket: Socket, nth: number, text: string) => void) =>
+  rawInstance((socket) => {
+    let nth = 0;
+    socket.on('data', (chunk: Buffer) => each(socket, ++nth, chunk.toString('latin1')));
+  });
+
+const answering = (text: string, then?: (socket: Socket) => void) =>
+  perRequest((socket) => {
+    socket.write(text, () => then?.(socket));
+  });
+
+type Row = readonly [
+  what: string,
+  instances: readonly (() => Promise<number>)[],
+  asked: Asked,
+  /** What each of several requests gets: a status with a body, or how the answer breaks. */
+  expected: string,
+  times?: Partial<ProxyTimes>,
+];
+
+const cut = (socket: Socket) => socket.destroy();
+const reset = (socket: Socket) => socket.resetAndDestroy();
+const large = Buffer.alloc(4 * 1024 * 1024);
+const repeated = { answerMs: 50 };
+
+it.each<Row>([
+  ['one refuses', [closedPort, good], {}, '200 good'],
+  ['one refuses what may be done once only', [closedPort, good], { method: 'POST' }, '200 good'],
+  [
+    'one refuses what has a body, and the next one wants all of it',
+    [closedPort, reading],
+    { method: 'PUT', body: 'x' },
+    '200 good',
+    { answerMs: 5000 },
+  ],
+  ['one accepts and stays silent', [() => rawInstance(() => {})], {}, '504', repeated],
+  [
+    'it resets a connection that is used again',
+    [() => perRequest((socket, nth) => (nth === 1 ? socket.write(ok) : reset(socket)))],
+    {},
+    '200 good',
+  ],
+  [
+    'it resets a connection that is used again, and the request may be done once only',
+    [() => perRequest((socket, nth) => (nth === 1 ? socket.write(ok) : reset(socket)))],
+    { method: 'POST', body: 'once' },
+    '200 good',
+  ],
+  ['one resets what it got', [() => perRequest(reset), good], {}, '200 good'],
+  [
+    'one resets what it got, with a body',
+    [() => perRequest(reset), good],
+    { method: 'PUT', body: 'x'.repeat(60_000) },
+    '200 good',
+  ],
+  [
+    'it resets what may be done once only',
+    [() => perRequest(reset)],
+    { method: 'POST' },
+    '502 .* no answer',
+  ],
+  [
+    'it dies in the middle of a counted answer',
+    [() => answering(ok.slice(0, -2), cut), good],
+    { method: 'POST' },
+    'broken|200 good',
+  ],
+  [
+    'it dies in the middle of an answer in chunks',
+    [() => answering('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\ngood\r\n', cut)],
+    {},
+    'broken',
+  ],
+  [
+    'it answers before it has read the body, and closes',
+    [
+      async () => {
+        const answer = 'HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 2\r\n\r\nno';
+        return rawInstance((socket) => socket.once('data', () => socket.end(answer)));
+      },
+    ],
+    { method: 'POST', body: large },
+    '413 no',
+  ],
+  [
+    'it answers before it has read the body, and reads on',
+    [async () => (await instance((_, response) => response.writeHead(413).end('no'))).port],
+    { method: 'PUT', body: large },
+    '413 no',
+  ],
+  ['it closes after each answer', [() => answering(ok, (socket) => socket.end())], {}, '200 good'],
+  [
+    'one answers 503',
+    [async () => (await instance((_, response) => response.writeHead(503).end())).port, good],
+    {},
+    '200 good',
+  ],
+  [
+    'one answers 503 to what may be done once only',
+    [async () => (await instance((_, response) => response.writeHead(503).end('busy'))).port],
+    { method: 'POST' },
+    '503 busy',
+  ],
+  [
+    'one answers 503 and says when to come back',
+    [
+      async () => {
+        const later = { 'retry-after': '9' };
+        return (await instance((_, response) => response.writeHead(503, later).end('busy'))).port;
+      },
+    ],
+    {},
+    '503 busy',
+  ],
+  ['it answers no HTTP', [() => answering('what?\r\n\r\n')], {}, '502 .* no HTTP'],
+  [
+    'it answers with two lengths',
+    [() => answering(`${ok.slice(0, 15)}\r\nContent-Length: 5${ok.slice(15)}`)],
+    {},
+    '502',
+  ],
+  [
+    'it answers with a head beyond the bound',
+    [() => answering(`HTTP/1.1 200 OK\r\nX-A: ${'x'.repeat(limits.proxyHeadBytesMax)}\r\n\r\n`)],
+    {},
+    '502 .* a head of more than 32768 bytes',
+  ],
+  ['nobody takes it', [closedPort], {}, '503', { waitMs: 100 }],
+])('%s', async (_, instances, asked, expected, times) => {
+  const { directory, port } = await proxied({ times: { leftOutMsMin: 1, ...times } });
+  const ports = await Promise.all(instances.map((start) => start()));
+  directory.serve('web', ports);
+  const agent = new Agent({ keepAlive: true });
+  for (let i = 0; i < 6; i++) {
+    const got = await ask(port, 'web.localhost', { ...asked, agent }).then(
+      ({ body, status }) => `${status} ${body}`,
+      () => 'broken',
+    );
+    expect(got).toMatch(new RegExp(`^(?:${expected})`));
+  }
+  agent.destroy();
+});
+
+it('breaks off an answer whose end nobody counted, also for HTTP/1.0', async () => {
+  const { directory, port } = await proxied();
+  let end = (_: 'end' | 'reset') => {};
+  const own = await perRequest((socket) => {
+    socket.write('HTTP/1.0 200 OK\r\n\r\ngood');
+    end = (how) => (how === 'end' ? socket.end() : reset(socket));
+  });
+  directory.serve('web', [own]);
+  for (const [how, seen] of [
+    ['end', ['close']],
+    ['reset', ['ECONNRESET', 'close']],
+  ] as const) {
+    const client = connect(port, '127.0.0.1');
+    const events: unknown[] = [];
+    client.on('error', ({ code }: NodeJS.ErrnoException) => events.push(code));
+    client.on('close', () => events.push('close'));
+    client.write('GET / HTTP/1.0\r\nHost: web.localhost\r\n\r\n');
+    await once(client, 'data');
+    client.resume();
+    end(how);
+    await until(() => expect(events).toEqual(seen));
+  }
+});
+
+it('is held up by no request that an instance is slow with', async () => {
+  const { directory, port } = await proxied();
+  let nth = 0;
+  let finish = () => {};
+  const { port: own } = await instance((_, response) => {
+    if (++nth === 50) finish = () => response.end('slow');
+    else response.end('good');
+  });
+  directory.serve('web', [own]);
+  const agent = new Agent({ keepAlive: true, maxSockets: 10 });
+  const got: string[] = [];
+  const answers = Array.from({ length: 100 }, async () => {
+    got.push((await ask(port, 'web.localhost', { agent })).body);
+  });
+  await until(() => expect(got).toHaveLength(99));
+  finish();
+  await Promise.all(answers);
+  agent.destroy();
+  expect(got.at(-1)).toBe('slow');
+});
+
+it('leaves out for a while who takes no connection, and asks it again then', async () => {
+  let now = 0;
+  const clock = { now: () => now, after: () => ({ cancel: () => {} }), soon: () => {} };
+  let taken = 0;
+  const { port: other } = await instance((_, response) => response.end('other'));
+  const { port: own, server } = await instance((_, response) => {
+    taken++;
+    response.end('own');
+  });
+  server.close();
+  const { directory, port } = await proxied({ clock, random: () => 0 });
+  directory.serve('web', [own, other]);
+  expect((await ask(port, 'web.localhost')).body).toBe('other');
+  server.listen(own, '127.0.0.1');
+  now = 999;
+  expect((await ask(port, 'web.localhost')).body).toBe('other');
+  now = 1000;
+  expect((await ask(port, 'web.localhost')).body).toBe('own');
+  expect(taken).toBe(1);
+});
+
+it('asks those that fail their checks when nobody else has taken a connection for a while', async () => {
+  const { directory, port } = await proxied({ times: { leftOutMsMin: 100 } });
+  const failing = (await instance((_, response) => response.end('failing'))).port;
+  const passing = await good();
+  directory.serve('web', [failing], { state: 'failing' });
+  directory.add('web', passing);
+  expect((await ask(port, 'web.localhost')).body).toBe('good');
+  directory.serve('web', [failing], { state: 'failing' });
+  directory.add('web', await closedPort());
+  expect((await ask(port, 'web.localhost')).body).toBe('failing');
+});
+
+it('leaves out at once who worked again and then takes no connection', async () => {
+  const clock = { now: () => 0, after: () => ({ cancel: () => {} }), soon: () => {} };
+  const { directory, port, proxy } = await proxied({ clock, random: () => 0 });
+  const { port: own, server } = await instance((_, response) => response.end('own'));
+  const failures = () => proxy.figures().failures[0]?.[2] ?? 0;
+  server.close();
+  directory.serve('web', [own]);
+  const answer = ask(port, 'web.localhost', { method: 'POST' });
+  await until(() => expect(failures()).toBeGreaterThan(0));
+  server.listen(own, '127.0.0.1');
+  expect((await answer).body).toBe('own');
+  server.close();
+  server.closeAllConnections();
+  directory.serve('web', [own, await good()]);
+  const before = failures();
+  for (let i = 0; i < 3; i++) {
+    expect((await ask(port, 'web.localhost', { method: 'POST' })).body).toBe('good');
+  }
+  expect(failures()).toBe(before + 1);
+});
+
+it('leaves out who gives several bad answers in a row', async () => {
+  const clock = { now: () => 0, after: () => ({ cancel: () => {} }), soon: () => {} };
+  const { directory, port } = await proxied({ clock, random: () => 0 });
+  const { port: bad } = await instance((_, response) => response.writeHead(502).end());
+  directory.serve('web', [bad, await good()]);
+  const statuses: number[] = [];
+  for (let i = 0; i < 8; i++) statuses.push((await ask(port, 'web.localhost')).status);
+  expect(statuses).toEqual([502, 502, 502, 502, 502, 200, 200, 200]);
+});
+
+it('gives requests that wait to the next instance that comes', async () => {
+  const { directory, port } = await proxied();
+  directory.serve('web', [await closedPort()]);
+  const answers = [1, 2, 3].map(() => ask(port, 'web.localhost', { method: 'POST' }));
+  directory.serve('web', []);
+  directory.serve('web', [await good()]);
+  for (const { body } of await Promise.all(answers)) expect(body).toBe('good');
+});
+
+it('sends nothing to an address that belongs to another service by now', async () => {
+  const { directory, port } = await proxied();
+  const seen = new Map<Socket, string[]>();
+  const { port: own } = await instance(({ headers: { host = '' }, socket }, response) => {
+    seen.set(socket, [...(seen.get(socket) ?? []), host]);
+    response.end();
+  });
+  directory.serve('old', [own]);
+  await ask(port, 'old.localhost');
+  const [before] = seen.keys();
+  directory.serve('old', []);
+  directory.serve('new', [own]);
+  await until(() => expect(before?.destroyed).toBe(true));
+  await ask(port, 'new.localhost');
+  expect([...seen.values()]).toEqual([['old.localhost'], ['new.localhost']]);
+});
+
+it('knows who answers now also when a request ends that began before anybody there did', async () => {
+  const { directory, port } = await proxied();
+  let finish: (() => void) | null = null;
+  const { port: old } = await instance((_, response) => {
+    finish = () => response.end('old');
+  });
+  directory.serve('web', [old]);
+  const answer = ask(port, 'web.localhost');
+  await until(() => expect(finish).not.toBeNull());
+  directory.serve('web', []);
+  let kept: Socket | null = null;
+  const { port: fresh, server } = await instance(({ socket }, response) => {
+    kept = socket;
+    response.end('new');
+  });
+  // It closes no idle connection by itself.
+  server.keepAliveTimeout = 0;
+  directory.serve('web', [fresh]);
+  expect((await ask(port, 'web.localhost')).body).toBe('new');
+  finish?.();
+  expect((await answer).body).toBe('old');
+  directory.serve('web', []);
+  await until(() => expect(kept?.destroyed).toBe(true));
+});
+
+it('lets an instance that leaves finish what it has', async () => {
+  const { directory, port } = await proxied();
+  let finish = () => {};
+  const { port: leaving } = await instance((_, response) => {
+    response.write('one, ');
+    finish = () => response.end('two');
+  });
+  directory.serve('web', [leaving]);
+  const answer = ask(port, 'web.localhost');
+  const begun = finish;
+  await until(() => expect(finish).not.toBe(begun));
+  directory.serve('web', [await good()]);
+  expect((await ask(port, 'web.localhost')).body).toBe('good');
+  finish();
+  expect((await answer).body).toBe('one, two');
+});
+
+it('answers also when a program is killed that closes a kept connection first, and then its port', async () => {
+  const { directory, port } = await proxied();
+  let requests = 0;
+  const own = await perRequest((socket) => {
+    requests++;
+    if (requests === 2 || requests === 3) socket.destroy();
+    else socket.write(ok);
+  });
+  directory.serve('web', [own]);
+  expect((await ask(port, 'web.localhost')).body).toBe('good');
+  expect((await ask(port, 'web.localhost')).body).toBe('good');
+  expect(requests).toBe(4);
+});
+
+it.each(['has left', 'fails its checks'])(
+  'repeats what an instance has whose machine does not answer, once it %s',
+  async (how) => {
+    const { directory, port } = await proxied({ times: { connectMs: 500 } });
+    // It stands still with its first request, so that nobody takes connections for it.
+    const worker = new Worker(
+      `const { parentPort } = require('node:worker_threads');
+    const server = require('node:http').createServer(() => {
+      parentPort.postMessage('asked');
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+    });
+    server.listen(0, '127.0.0.1', 1, () => parentPort.postMessage(server.address().port));`,
+      { eval: true },
+    );
+    onTestFinished(() => void worker.terminate());
+    const [dead] = (await once(worker, 'message')) as [number];
+    directory.serve('web', [dead]);
+    const answer = ask(port, 'web.localhost');
+    await once(worker, 'message');
+    for (let i = 0; i < 3; i++) {
+      const socket = connect(dead, '127.0.0.1').on('error', () => {});
+      onTestFinished(() => void socket.destroy());
+    }
+    const other = await good();
+    directory.serve('web', how === 'has left' ? [] : [dead], { state: 'failing' });
+    directory.add('web', other);
+    expect((await answer).body).toBe('good');
+  },
+);
+
+it('gives more to who has less to do, and each its weight', async () => {
+  const { directory, port } = await proxied();
+  const counts = [0, 0];
+  const ports = await Promise.all(
+    counts.map(async (_, i) => {
+      const { port: own } = await instance((__, response) => {
+        counts[i] = (counts[i] ?? 0) + 1;
+        response.end();
+      });
+      return own;
+    }),
+  );
+  directory.add('web', ports[0] ?? 0, { weight: 900 });
+  directory.add('web', ports[1] ?? 0, { weight: 100 });
+  const agent = new Agent({ keepAlive: true });
+  for (let i = 0; i < 200; i++) await ask(port, 'web.localhost', { agent });
+  agent.destroy();
+  expect(counts[0]).toBeGreaterThan(150);
+  expect(counts[1]).toBeGreaterThan(4);
+});
+
+it('counts requests by service and ending, and failures by instance', async () => {
+  const { directory, port, proxy } = await proxied({ times: { waitMs: 1 } });
+  const { port: own } = await instance((_, response) => response.writeHead(404).end());
+  const closed = await closedPort();
+  directory.serve('web', [own]);
+  directory.serve('down', [closed]);
+  await ask(port, 'web.localhost');
+  await ask(port, 'web.localhost');
+  await ask(port, 'down.localhost');
+  await ask(port, 'made-up.localhost');
+  await ask(port, 'nowhere.example');
+  await until(() => expect(proxy.figures().open).toBe(0));
+  const { failures, requests, waiting } = proxy.figures();
+  expect(requests).toEqual([
+    ['web', '4xx', 2],
+    ['down', '5xx', 1],
+    ['-', '5xx', 1],
+    ['-', '4xx', 1],
+  ]);
+  expect(failures).toEqual([['down', `127.0.0.1:${closed}`, expect.any(Number)]]);
+  expect(waiting).toBe(0);
+});

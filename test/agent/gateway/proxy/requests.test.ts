@@ -1,0 +1,211 @@
+import { Agent } from 'node:http';
+import { expect, it, vi } from 'vitest';
+import { trustIn } from '../../../../src/agent/gateway/proxy/trust.ts';
+import { limits } from '../../../../src/base/index.ts';
+import { ask, instance, proxied, sendRaw, until } from './support/proxied.ts';
+
+/** A proxy before one instance that says what it got. */
+async function withEcho() {
+  const seen: string[] = [];
+  const { port: own } = await instance((request, response) => {
+    seen.push(`${request.method} ${request.url}`);
+    const chunks: Buffer[] = [];
+    request.on('data', (chunk: Buffer) => chunks.push(chunk));
+    request.on('end', () => {
+      const { headers, method, trailers, url } = request;
+      const body = Buffer.concat(chunks).toString();
+      response.end(JSON.stringify({ method, url, headers, body, trailers }));
+    });
+  });
+  const it = await proxied();
+  it.directory.serve('web', [own]);
+  it.directory.routes('-', { '/': 'web' });
+  return { ...it, seen };
+}
+
+const post = 'POST / HTTP/1.1\r\nHost: x\r\n';
+const chunked = `${post}Transfer-Encoding: chunked\r\n`;
+
+it.each([
+  ['two lengths', `${post}Content-Length: 1\r\nContent-Length: 1\r\n\r\nx`],
+  ['a list of lengths', `${post}Content-Length: 1, 1\r\n\r\nx`],
+  ['a length with a sign', `${post}Content-Length: +1\r\n\r\nx`],
+  ['chunks and a length', `${chunked}Content-Length: 1\r\n\r\n0\r\n\r\n`],
+  [
+    'a length and chunks',
+    `${post}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`,
+  ],
+  ['a header on two lines', `${post}X-A: b\r\n c\r\n\r\n`],
+  ['a length on two lines', `${post}Content-Length:\r\n 1\r\n\r\nx`],
+  ['a bare CR', `${post}X-A: b\rX-B: c\r\n\r\n`],
+  ['a bare LF', `${post}X-A: b\nX-B: c\r\n\r\n`],
+  ['LF alone at all ends', 'GET / HTTP/1.1\nHost: x\n\n'],
+  ['chunks that are not last', `${post}Transfer-Encoding: chunked, gzip\r\n\r\n0\r\n\r\n`],
+  ['another coding below the chunks', `${post}Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n`],
+  ['chunks twice', `${chunked}Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n`],
+  ['chunks with HTTP/1.0', chunked.replace('1.1', '1.0').concat('\r\n0\r\n\r\n')],
+  ['a blank before the colon', `${post}Content-Length : 1\r\n\r\nx`],
+  ['two hosts', `${post}Host: y\r\n\r\n`],
+  ['no host', 'GET / HTTP/1.1\r\n\r\n'],
+  ['a host that is none', 'GET / HTTP/1.1\r\nHost: a/b@c\r\n\r\n'],
+  ['a fragment', 'GET /a#b HTTP/1.1\r\nHost: x\r\n\r\n'],
+  ['a path that goes up', 'GET /a/%2e%2E/b HTTP/1.1\r\nHost: x\r\n\r\n'],
+])('refuses %s', async (_, text) => {
+  const { port, seen } = await withEcho();
+  expect(await sendRaw(port, text)).toMatch(/^HTTP\/1.1 400 Bad Request\r\n.*\r\n\r\n[^\r\n]+\n$/s);
+  expect(seen).toEqual([]);
+});
+
+it.each([
+  [
+    'a head beyond the bound',
+    `GET / HTTP/1.1\r\nHost: x\r\nX-A: ${'x'.repeat(limits.proxyHeadBytesMax)}\r\n\r\n`,
+    431,
+  ],
+  ['CONNECT', 'CONNECT x:80 HTTP/1.1\r\nHost: x\r\n\r\n', 405],
+  ['TRACE', 'TRACE / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n', 405],
+  ['an unknown method', 'FOO / HTTP/1.1\r\nHost: x\r\n\r\n', 501],
+  ['an older HTTP', 'GET /\r\n\r\n', 505],
+])('refuses %s', async (_, text, status) => {
+  const { port, seen } = await withEcho();
+  expect(await sendRaw(port, text)).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
+  expect(seen).toEqual([]);
+});
+
+it('refuses a head that takes too long', async () => {
+  const { port } = await proxied({ times: { headMs: 50 } });
+  expect(await sendRaw(port, 'GET / HTTP/1.1\r\nHost: x')).toMatch(/^HTTP\/1.1 408 /);
+});
+
+it('tells HTTP/2 in its own frames that it is not carried', async () => {
+  const { port } = await withEcho();
+  const told = await sendRaw(port, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0');
+  expect(told).toContain('HTTP/2 and gRPC are not carried');
+  expect(told.charCodeAt(12)).toBe(7);
+});
+
+it.each([
+  [
+    'the whole URI',
+    'GET http://a.example:80/x?y HTTP/1.1\r\nHost: b.example\r\n',
+    '/x?y',
+    'a.example:80',
+  ],
+  [
+    'upper case and a port',
+    'GET /x HTTP/1.1\r\nHost: WEB.localhost:8080\r\n',
+    '/x',
+    'WEB.localhost:8080',
+  ],
+  ['HTTP/1.0 without a host', 'GET /x HTTP/1.0\r\n', '/x', expect.stringMatching(/^127.0.0.1:/)],
+  ['all of a server', 'OPTIONS * HTTP/1.1\r\nHost: x\r\n', '*', 'x'],
+  [
+    'an offer of HTTP/2',
+    'POST /x HTTP/1.1\r\nHost: x\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\nContent-Length: 4\r\n',
+    '/x',
+    'x',
+  ],
+])('takes %s', async (_, head, url, host) => {
+  const { port } = await withEcho();
+  const connection = head.includes('h2c') ? 'Upgrade, HTTP2-Settings' : 'close';
+  const body = head.includes('Length') ? 'body' : '';
+  const told = await sendRaw(port, `${head}Connection: ${connection}\r\n\r\n${body}`);
+  expect(told).toContain('200 OK');
+  const got = JSON.parse(told.slice(told.indexOf('{'), told.lastIndexOf('}') + 1));
+  expect(got).toMatchObject({ url, headers: { host }, body });
+});
+
+it('takes a head that is just not too large', async () => {
+  const { port } = await withEcho();
+  const long = 'x'.repeat(limits.proxyHeadBytesMax - 200);
+  const { body } = await ask(port, 'x', { headers: { 'x-long': long } });
+  expect(JSON.parse(body).headers['x-long']).toBe(long);
+});
+
+it('breaks no connection with a new route', async () => {
+  const { directory, port } = await proxied();
+  let finish = () => {};
+  const { port: old } = await instance((_, response) => {
+    finish = () => response.end('old');
+  });
+  const { port: fresh } = await instance((_, response) => response.end('new'));
+  directory.serve('old', [old]);
+  directory.serve('new', [fresh]);
+  directory.routes('shop.example', { '/': 'old' });
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  const opened = vi.spyOn(agent, 'createConnection');
+  const begun = finish;
+  const answer = ask(port, 'shop.example', { agent });
+  await until(() => expect(finish).not.toBe(begun));
+  directory.routes('shop.example', { '/': 'new' });
+  finish();
+  expect((await answer).body).toBe('old');
+  expect((await ask(port, 'shop.example', { agent })).body).toBe('new');
+  expect(opened).toHaveBeenCalledTimes(1);
+  agent.destroy();
+});
+
+it('writes who asks, and believes no client', async () => {
+  const { port } = await withEcho();
+  const headers = {
+    'x-forwarded-for': '6.6.6.6',
+    'x-forwarded-proto': 'https',
+    'x-real-ip': '6.6.6.6',
+    // Many programs would read it as the one with "-".
+    x_forwarded_for: '6.6.6.6',
+    proxy: 'http://6.6.6.6',
+    forwarded: 'for=6.6.6.6',
+    connection: 'close, X-Forwarded-For, Host, X-Own',
+    'x-own': 'of this connection',
+    'x-kept': 'é'.toString(),
+  };
+  const { body } = await ask(port, 'shop.example', { headers });
+  expect(JSON.parse(body).headers).toEqual({
+    host: 'shop.example',
+    'x-kept': 'é',
+    'x-forwarded-for': '127.0.0.1',
+    'x-forwarded-proto': 'http',
+    'x-forwarded-host': 'shop.example',
+    'cdn-loop': 'doozer-gateway',
+    connection: 'keep-alive',
+  });
+  const offer = { upgrade: 'h2c', connection: 'Upgrade, X-Own', 'x-own': 'of this connection' };
+  const { body: offered } = await ask(port, 'shop.example', { headers: offer });
+  expect(JSON.parse(offered).headers).not.toHaveProperty('x-own');
+});
+
+it('believes a proxy that was named, and no other', async () => {
+  const { directory, port } = await proxied({ isTrusted: trustIn(['10.0.0.0/8', '127.0.0.1']) });
+  const { port: own } = await instance(({ headers }, response) => {
+    response.end([headers['x-forwarded-for'], headers['x-forwarded-proto']].join());
+  });
+  directory.serve('web', [own]);
+  directory.routes('shop.example', { '/': 'web' });
+  const headers = { 'x-forwarded-for': '6.6.6.6', 'x-forwarded-proto': 'https' };
+  expect((await ask(port, 'shop.example', { headers })).body).toBe('6.6.6.6, 127.0.0.1,https');
+  const isTrusted = trustIn(['10.0.0.0/8', 'fd00::/8']);
+  expect(['10.9.9.9', 'fd00::1', '11.0.0.1', '::1', ''].map(isTrusted)).toEqual([
+    ...[true, true, false, false, false],
+  ]);
+  for (const text of ['10.0.0.0/33', 'proxy', '10.0.0.0/', '']) {
+    expect(() => trustIn([text])).toThrow('it is not an IP address, or a network');
+  }
+});
+
+it('ends what goes in circles', async () => {
+  const { directory, port } = await proxied();
+  directory.serve('web', [port]);
+  const { body, status } = await ask(port, 'web.localhost');
+  expect([status, body]).toEqual([508, expect.stringContaining('is a gateway registered')]);
+});
+
+it('waits for the first table', async () => {
+  const { directory, port, proxy } = await proxied();
+  directory.isKnown = false;
+  const { port: own } = await instance((_, response) => response.end('known'));
+  const answer = ask(port, 'web.localhost');
+  await until(() => expect(proxy.figures().waiting).toBe(1));
+  directory.isKnown = true;
+  directory.serve('web', [own]);
+  expect((await answer).body).toBe('known');
+});

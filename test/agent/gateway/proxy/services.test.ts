@@ -1,0 +1,21 @@
+import { expect, it } from 'vitest';
+import { ProxiedService } from '../../../../src/agent/gateway/proxy/services.ts';
+import { proxyTimes } from '../../../../src/agent/gateway/proxy/times.ts';
+import { limits } from '../../../../src/base/index.ts';
+import { systemClock } from '../../../../src/io/system/index.ts';
+import { silentLogger } from '../../../server/api/rpc/support/silent.ts';
+import { MadeUpDirectory } from './support/directory.ts';
+
+it('repeats a fifth of the requests, and some more at once', () => {
+  const parts = { directory: new MadeUpDirectory(), clock: systemClock(), random: Math.random };
+  const times = proxyTimes();
+  const service = new ProxiedService(
+    { service: 'web', tag: null },
+    { ...parts, logger: silentLogger, times },
+  );
+  let repeats = 0;
+  while (service.mayRepeat()) repeats++;
+  expect(repeats).toBe(limits.proxyRepeatsMax);
+  for (let i = 0; i < 2 * limits.proxyRequestsPerRepeat; i++) service.counts();
+  expect([1, 2, 3].map(() => service.mayRepeat())).toEqual([true, true, false]);
+});

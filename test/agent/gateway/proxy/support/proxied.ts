@@ -1,0 +1,134 @@
+import { once } from 'node:events';
+import {
+  Agent,
+  createServer,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type RequestListener,
+  request,
+  type Server,
+} from 'node:http';
+import {
+  type AddressInfo,
+  connect,
+  createServer as createPlainServer,
+  type Socket,
+} from 'node:net';
+import { onTestFinished, vi } from 'vitest';
+import { HttpProxy, type ProxyParts } from '../../../../../src/agent/gateway/proxy/proxy.ts';
+import { limits } from '../../../../../src/base/index.ts';
+import { systemClock } from '../../../../../src/io/system/index.ts';
+import { silentLogger } from '../../../../server/api/rpc/support/silent.ts';
+import { MadeUpDirectory } from './directory.ts';
+
+/** Waits until `check` holds, also on a machine that does much else. */
+export const until = (check: () => void): Promise<void> => vi.waitFor(check, 30_000);
+
+export type Proxied = {
+  readonly proxy: HttpProxy;
+  readonly directory: MadeUpDirectory;
+  readonly port: number;
+};
+
+/** A proxy on a free port, over a directory that the test fills. */
+export async function proxied(parts: Partial<ProxyParts> = {}): Promise<Proxied> {
+  const directory = new MadeUpDirectory();
+  const usual = { clock: systemClock(), logger: silentLogger };
+  // Tests of reused connections must not depend on the speed of the machine.
+  const times = { idleMs: 600_000, ...parts.times };
+  const proxy = new HttpProxy({ directory, ...usual, ...parts, times });
+  onTestFinished(() => proxy.stop());
+  const address = await proxy.listen('127.0.0.1:0');
+  return { proxy, directory, port: Number(address.split(':')[1]) };
+}
+
+const listening = async (
+  server: Server | ReturnType<typeof createPlainServer>,
+): Promise<number> => {
+  server.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  return (server.address() as AddressInfo).port;
+};
+
+/** An instance that speaks HTTP. */
+export async function instance(answer: RequestListener): Promise<{ port: number; server: Server }> {
+  const server = createServer({ maxHeaderSize: 2 * limits.proxyHeadBytesMax }, answer);
+  onTestFinished(() => {
+    server.close();
+    server.closeAllConnections();
+  });
+  return { port: await listening(server), server };
+}
+
+/** An instance that does with each connection what the test says. */
+export async function rawInstance(take: (socket: Socket) => void): Promise<number> {
+  const sockets = new Set<Socket>();
+  const server = createPlainServer((socket) => {
+    sockets.add(socket);
+    socket.on('error', () => {});
+    take(socket);
+  });
+  onTestFinished(() => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  return listening(server);
+}
+
+/** A port where nobody listens. */
+export async function closedPort(): Promise<number> {
+  const server = createPlainServer();
+  const port = await listening(server);
+  server.close();
+  await once(server, 'close');
+  return port;
+}
+
+export type Answer = {
+  readonly status: number;
+  readonly headers: IncomingMessage['headers'];
+  readonly body: string;
+  readonly trailers: IncomingMessage['trailers'];
+};
+
+export type Asked = {
+  readonly method?: string;
+  readonly path?: string;
+  readonly headers?: OutgoingHttpHeaders;
+  readonly body?: string | Buffer;
+  readonly agent?: Agent;
+};
+
+/** Asks for `host` through the proxy. @throws when the answer is not whole. */
+export async function ask(port: number, host: string, asked: Asked = {}): Promise<Answer> {
+  const { agent = new Agent(), body, headers, method = 'GET', path = '/' } = asked;
+  const sent = request({
+    ...{ port, method, path, agent, host: '127.0.0.1' },
+    headers: { host, ...headers },
+  });
+  // Who has its answer may still be sending.
+  sent.on('error', () => {});
+  sent.end(body);
+  const [answer] = (await once(sent, 'response')) as [IncomingMessage];
+  const chunks: Buffer[] = [];
+  for await (const chunk of answer) chunks.push(chunk as Buffer);
+  return {
+    status: answer.statusCode ?? 0,
+    headers: answer.headers,
+    body: Buffer.concat(chunks).toString(),
+    trailers: answer.trailers,
+  };
+}
+
+/** Sends bytes as they are. @returns what comes until the connection is closed. */
+export async function sendRaw(port: number, text: string): Promise<string> {
+  const socket = connect(port, '127.0.0.1');
+  socket.on('error', () => {});
+  socket.write(text, 'latin1');
+  let got = '';
+  socket.on('data', (chunk: Buffer) => {
+    got += chunk.toString('latin1');
+  });
+  await once(socket, 'close');
+  return got;
+}

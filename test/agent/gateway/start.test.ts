@@ -1,0 +1,124 @@
+// A gateway beside a real node: with it, without it, and with it again.
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { request } from 'node:http';
+import { afterAll, expect, test } from 'vitest';
+import { type Gateway, startGateway } from '../../../src/agent/gateway/index.ts';
+import { Town } from '../../server/daemon/support/town.ts';
+import { question, readMessage, told } from '../../support/dns.ts';
+import { noting } from '../../support/noting.ts';
+
+const town = new Town();
+const gateways = new Set<Gateway>();
+afterAll(async () => {
+  await Promise.all([...gateways].map((gateway) => gateway.stop()));
+  await town.end();
+});
+
+async function started(address: string, options = {}) {
+  const lines: string[] = [];
+  const gateway = await startGateway({
+    cluster: { addresses: [address] },
+    http: ['127.0.0.1:0'],
+    tls: null,
+    trusted: [],
+    dns: ['127.0.0.1:0'],
+    admin: '127.0.0.1:0',
+    tableFile: `${town.folder}/table`,
+    domain: 'doozer',
+    logForm: 'json',
+    logger: noting(lines),
+    ...options,
+  });
+  gateways.add(gateway);
+  const [http = '', dns = '', admin = ''] = gateway.places;
+  return { gateway, lines, http, dns, admin };
+}
+
+async function ask(dns: string, name: string): Promise<string> {
+  const socket = createSocket('udp4');
+  try {
+    socket.send(question(name, 'A'), Number(dns.split(':')[1]), '127.0.0.1');
+    const [answer] = (await once(socket, 'message')) as [Buffer];
+    const message = readMessage(answer);
+    return [message.rcode, ...told(message)].join(' ');
+  } finally {
+    socket.close();
+  }
+}
+
+async function get(admin: string, path: string, host = admin): Promise<string> {
+  const [name, port] = admin.split(':');
+  const asked = request({ host: name, port, path, headers: { host } }).end();
+  const [response] = (await once(asked, 'response')) as [
+    AsyncIterable<Buffer> & { statusCode: number },
+  ];
+  let text = '';
+  for await (const chunk of response) text += chunk;
+  return `${response.statusCode} ${text}`;
+}
+
+test('names are answered as the cluster has them, and go on to be while it is away', async () => {
+  const node = await town.start('0');
+  const client = await town.client(node);
+  const one = JSON.stringify({ address: '10.0.0.5:80', static: true });
+  await client.set('/service/web/a', one, 0);
+  // A copy that somebody put aside is no route.
+  await client.set('/route/old/shop.example', '{"/":"nobody"}', 0);
+  const first = await started(node.address);
+  await expect.poll(() => ask(first.dns, 'web.service.doozer')).toBe('NOERROR A 10.0.0.5');
+  expect(await ask(first.dns, 'db.service.doozer')).toBe('NXDOMAIN');
+  expect(await get(first.http, '/', 'shop.example')).toMatch(/^404 /);
+  await client.set('/service/db/a', one.replace('.5:', '.6:'), 0);
+  await expect.poll(() => ask(first.dns, 'db.service.doozer')).toBe('NOERROR A 10.0.0.6');
+  gateways.delete(first.gateway);
+  await first.gateway.stop();
+
+  await client.close();
+  await node.stop();
+  const second = await started(node.address);
+  expect(await ask(second.dns, 'web.service.doozer')).toBe('SERVFAIL');
+  expect(await get(second.admin, '/readyz')).toBe('503 no table yet\n');
+  await expect
+    .poll(() => ask(second.dns, 'db.service.doozer'), { timeout: 5000 })
+    .toBe('NOERROR A 10.0.0.6');
+  expect(await get(second.admin, '/readyz')).toBe('200 ready\n');
+  expect(await get(second.admin, '/services')).toMatch(
+    /^200 \{"ageMs":\d+,"cluster":\{"name":"test",.*"web":\[\{"id":"a","instance":\{"address":"10.0.0.5:80"/,
+  );
+  expect(await get(second.admin, '/metrics')).toContain('\ndoozer_gateway_ready 1\n');
+  // A page could call itself so, once it is loaded.
+  expect(await get(second.admin, '/services', 'stranger.example')).toMatch(/^403 /);
+
+  const again = await town.start('0', { listen: node.address });
+  const other = await town.client(again);
+  await other.set('/service/db/a', one.replace('.5:', '.7:'), -1);
+  await expect
+    .poll(() => ask(second.dns, 'db.service.doozer'), { timeout: 20_000 })
+    .toBe('NOERROR A 10.0.0.7');
+});
+
+test('the admin port rejects requests through the gateway, and -implicit none hides services', async () => {
+  const node = await town.start('1');
+  const client = await town.client(node);
+  const usual = await started(node.address);
+  const strict = await started(node.address, { implicit: ['none'] });
+  await client.set('/service/spy/a', JSON.stringify({ address: usual.admin, static: true }));
+  await client.set('/route/spy.local', '{"/":"spy"}');
+  const rejected = /^403 .* through a gateway/;
+  const poll = (gateway, host) =>
+    expect.poll(() => get(gateway.http, '/services', host), { timeout: 30_000 });
+  await poll(usual, 'spy.localhost').toMatch(rejected);
+  await poll(strict, 'spy.local').toMatch(rejected);
+  expect(await get(strict.http, '/services', 'spy.localhost')).toMatch(/^404 /);
+  expect(await get(usual.admin, '/services')).toMatch(/^200 .*"spy"/);
+});
+
+test('falls back to a free admin port only if the port is the default', async () => {
+  const { address } = await town.start('2');
+  await expect(started(address, { admin: address })).rejects.toThrow('the address is in use');
+  const { admin, lines } = await started(address, { admin: address, adminFallback: true });
+  expect(admin).toMatch(/^127\.0\.0\.1:/);
+  expect(await get(admin, '/livez')).toBe('200 live\n');
+  expect(lines.join('\n')).toContain('the default admin port is in use');
+});

@@ -1,0 +1,41 @@
+import { Table } from '../../../../src/agent/gateway/table.ts';
+import { leaseId, noBytes, revision, utf8 } from '../../../../src/base/index.ts';
+import type { WalkedFile } from '../../../../src/client/index.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { noting } from '../../../support/noting.ts';
+
+export const cluster = { name: 'local', id: 'CLUSTERAAAAAAAAA', epoch: '1' };
+
+/** A file as a walk tells it: on a lease, unless it is one of routes or weights. */
+export const fileOf = (path: string, body: unknown): WalkedFile => ({
+  path,
+  body: utf8(typeof body === 'string' ? body : JSON.stringify(body)),
+  revision: revision(5),
+  created: revision(5),
+  lease: leaseId(path.startsWith('/service/') ? 7 : 0),
+  by: null,
+});
+
+/** A table that a cluster has told these files, by path; with its clock and its log. `null`: nobody has told it anything. */
+export function tableOf(files: Readonly<Record<string, unknown>> | null) {
+  const clock = new FakeClock();
+  const lines: string[] = [];
+  const logger = noting(lines);
+  const table = new Table({ clock, logger, domain: 'doozer' });
+  const all = Object.entries(files ?? {}).map(([path, body]) => fileOf(path, body));
+  const below = (folder: string) => all.filter(({ path }) => path.startsWith(folder));
+  const tell = () => {
+    table.begin(cluster);
+    table.takeServices({ kind: 'all', files: below('/service/') });
+    table.takeRoutes({ kind: 'all', files: below('/route/') });
+  };
+  if (files !== null) tell();
+  const set = (path: string, body: unknown) =>
+    table.takeServices({ kind: 'set', previous: null, ...fileOf(path, body) });
+  const remove = (path: string) => {
+    const change = { ...fileOf(path, ''), kind: 'delete', previous: null, body: noBytes } as const;
+    if (path.startsWith('/route/')) table.takeRoutes(change);
+    else table.takeServices(change);
+  };
+  return { table, clock, lines, set, remove, tell };
+}

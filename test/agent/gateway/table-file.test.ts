@@ -1,0 +1,168 @@
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { bridgeOutages } from '../../../src/agent/gateway/outage.ts';
+import { TableFile } from '../../../src/agent/gateway/table-file.ts';
+import { limits } from '../../../src/base/index.ts';
+import { noting } from '../../support/noting.ts';
+import { tableOf } from './support/tables.ts';
+
+const files = {
+  '/service/web/a': { address: '10.0.0.5:80', tags: ['größer'] },
+  '/service/web/a.weight': '50',
+  '/route/shop.example': { '/': 'web' },
+};
+const dayMs = limits.tableTrustMs;
+
+/** A folder with the table of `given`, which was written when its gateway stopped. */
+async function written(given: ReturnType<typeof tableOf> = tableOf(files)) {
+  const folder = mkdtempSync(join(tmpdir(), 'doozer-table-'));
+  const path = join(folder, 'state', 'table');
+  const file = new TableFile(path, given.clock, noting(given.lines));
+  await file.keep(given.table, AbortSignal.abort());
+  return { folder, path };
+}
+
+/** A gateway that begins with what stands at `path`, and hears nothing of a cluster. */
+async function started(path: string, atMs = Date.now()) {
+  const of = tableOf(null);
+  const saved = await new TableFile(path, of.clock, noting(of.lines)).read();
+  if (saved !== null) of.table.load(saved, atMs);
+  const end = new AbortController();
+  const { clock, lines, table } = of;
+  const parts = { table, clock, logger: noting(lines), reason: () => 'nobody is there' };
+  const bridged = bridgeOutages(parts, end.signal);
+  return {
+    ...of,
+    end: () => {
+      end.abort();
+      return bridged;
+    },
+  };
+}
+
+test('a gateway that hears nothing of a cluster takes the table of the disk, after a while', async () => {
+  const { path } = await written();
+  expect(statSync(path).mode & 0o777).toBe(0o600);
+  const { clock, end, lines, table } = await started(path, Date.now() + 60_000);
+  await clock.advance(limits.tableWaitMs - 1);
+  expect(table.isKnown).toBe(false);
+  await clock.advance(1);
+  expect(table.isKnown).toBe(true);
+  expect(table.endpoints('web')).toMatchObject([
+    { address: '10.0.0.5:80', tags: ['größer'], weight: 50 },
+  ]);
+  expect(table.route('shop.example', '/')).toEqual({ service: 'web', tag: null });
+  expect(Math.round((table.ageMs ?? 0) / 1000)).toBe(62);
+  expect(lines).toEqual([
+    'error the cluster does not answer: the last table is used {"ageSeconds":62,"reason":"nobody is there"}',
+  ]);
+  await end();
+});
+
+test('an instance that has just gone answers after a restart still, as long as nobody else does', async () => {
+  const of = tableOf(files);
+  of.remove('/service/web/a');
+  const { path } = await written(of);
+  const { clock, end, set, table } = await started(path);
+  await clock.advance(limits.tableWaitMs);
+  expect(table.endpoints('web')).toHaveLength(1);
+  set('/service/web/b', { address: '10.0.0.6:80' });
+  expect(table.endpoints('web')).toMatchObject([{ id: 'b' }]);
+  await end();
+  const later = await started(path, Date.now() + limits.serviceLengthMs);
+  expect(later.table.endpoints('web')).toBeNull();
+  await later.end();
+});
+
+test('addresses that nobody has confirmed for a day are used only if somebody answers there', async () => {
+  const server = createServer((socket) => socket.destroy());
+  await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
+  const { port } = server.address() as { port: number };
+  const { path } = await written(
+    tableOf({
+      // What its last check said is a day old, too.
+      '/service/web/a': { address: `127.0.0.1:${port}`, state: 'failing' },
+      '/service/web/b': { address: '127.0.0.1:1' },
+      '/service/db/a': { address: '127.0.0.1:1' },
+    }),
+  );
+  const { clock, end, table, tell } = await started(path, Date.now() + dayMs + 1000);
+  await clock.advance(limits.tableWaitMs);
+  await expect.poll(() => table.isKnown).toBe(true);
+  expect(table.endpoints('web')).toMatchObject([{ id: 'a' }]);
+  expect(table.address('web', 'b')).toBeNull();
+  expect(table.endpoints('db')).toEqual([]);
+  // A cluster that does not know them takes them out at once.
+  tell();
+  expect(table.endpoints('web')).toBeNull();
+  server.close();
+  await end();
+});
+
+test.each([
+  ['empty', () => '', 'it is empty'],
+  ['half written', (text: string) => text.slice(0, text.length / 2), 'it is damaged'],
+  ['changed', (text: string) => text.replace('10.0.0.5', '10.0.0.6'), 'it is damaged'],
+  ['of another program', () => '{"some":"json"}\n', 'it is no table of a gateway'],
+  [
+    'of a later version',
+    (text: string) => text.replace('"version":1', '"version":2'),
+    'it is of version 2',
+  ],
+])('a file that is %s is told, and not used', async (_what, change, why) => {
+  const { path } = await written();
+  writeFileSync(path, change(readFileSync(path, 'utf8')));
+  const { clock, end, lines, table } = await started(path);
+  await clock.advance(limits.tableWaitMs);
+  expect(table.isKnown).toBe(false);
+  expect(lines[0]).toContain(`the table on the disk is not used`);
+  expect(lines[0]).toContain(why);
+  expect(lines[1]).toContain('there is no table yet');
+  await end();
+});
+
+test('changes are written soon, not more often than once a second; leftovers go', async () => {
+  const { folder, path } = await written();
+  const left = `${path}.12345.new`;
+  writeFileSync(left, 'half');
+  utimesSync(left, 1, 1);
+  const { clock, lines, set, table } = tableOf(files);
+  const file = new TableFile(path, clock, noting(lines));
+  await file.read();
+  expect(readdirSync(join(folder, 'state'))).toEqual(['table']);
+  const end = new AbortController();
+  const kept = file.keep(table, end.signal);
+  const holds = (text: string) => () => readFileSync(path, 'utf8').includes(text);
+  set('/service/web/b', { address: '10.0.0.6:80' });
+  await expect.poll(holds('10.0.0.6')).toBe(true);
+  set('/service/web/b', { address: '10.0.0.7:80' });
+  await clock.advance(limits.tableWriteMs / 2);
+  expect(holds('10.0.0.7')()).toBe(false);
+  await clock.advance(limits.tableWriteMs / 2);
+  await expect.poll(holds('10.0.0.7')).toBe(true);
+  set('/service/web/b', { address: '10.0.0.8:80' });
+  end.abort();
+  await kept;
+  expect(holds('10.0.0.8')()).toBe(true);
+  expect(lines).toEqual([]);
+});
+
+test('a folder that cannot be written is told once', async () => {
+  const { folder } = await written();
+  const of = tableOf(files);
+  writeFileSync(join(folder, 'plain'), '');
+  const file = new TableFile(join(folder, 'plain', 'table'), of.clock, noting(of.lines));
+  await file.keep(of.table, AbortSignal.abort());
+  await file.keep(of.table, AbortSignal.abort());
+  expect(of.lines).toEqual([expect.stringContaining('the table cannot be written to the disk')]);
+});

@@ -1,0 +1,74 @@
+import { expect, test } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { cluster, tableOf } from './support/tables.ts';
+
+const web = { address: '10.0.0.5:80' };
+
+test('a host leads by its own routes, else to the service it is named after, else as all others', () => {
+  const { table } = tableOf({
+    '/service/web/a': web,
+    '/route/shop.example': { '/': 'shop', '/api': { service: 'api', tag: 'blue' } },
+    '/route/-': { '/': 'other' },
+  });
+  expect(table.route('shop.example', '/x')).toEqual({ service: 'shop', tag: null });
+  expect(table.route('shop.example', '/api/1')).toEqual({ service: 'api', tag: 'blue' });
+  expect(table.route('web.localhost', '/', () => true)).toEqual({ service: 'web', tag: null });
+  expect(table.route('web.service.doozer', '/', () => true)).toEqual({ service: 'web', tag: null });
+  expect(table.route('a.web.service.doozer', '/', () => true)).toEqual({
+    service: 'other',
+    tag: null,
+  });
+});
+
+test('routes that cannot be read are told, and lead nowhere', () => {
+  const { lines, table } = tableOf({
+    '/route/shop.example': '{"/":7}',
+    '/route/-': { '/': 'other' },
+  });
+  expect(table.route('shop.example', '/')).toBeNull();
+  expect(lines).toEqual([expect.stringMatching(/^error routes are not used .*shop\.example/)]);
+});
+
+test('a host that is written in capitals leads nowhere, and is told', () => {
+  const { lines, table } = tableOf({ '/route/Shop.Example': { '/': 'shop' } });
+  expect(table.route('shop.example', '/')).toBeNull();
+  expect(lines).toEqual([expect.stringMatching(/^error routes are not used .*lower case/)]);
+});
+
+test('it is known, and confirmed, once services and routes were told; a new cluster tells anew', () => {
+  const { clock, table, tell } = tableOf({ '/service/web/a': web });
+  expect(table.isKnown).toBe(true);
+  expect(table.ageMs).toBe(0);
+  table.begin({ ...cluster, epoch: '2' });
+  table.confirm(clock.now() + 5);
+  expect(table.ageMs).toBe(0);
+  tell();
+  table.confirm(clock.now() + 5);
+  expect(table.ageMs).toBe(-5);
+});
+
+test('changes are told at once, until nobody wants to know', () => {
+  const { remove, set, table } = tableOf({ '/service/web/a': web });
+  let calls = 0;
+  const end = table.onChange(() => calls++);
+  set('/service/web/b', { address: '10.0.0.6:80' });
+  expect(table.endpoints('web')?.map(({ id }) => id)).toEqual(['a', 'b']);
+  remove('/service/web/a');
+  expect(table.endpoints('web')?.map(({ id }) => id)).toEqual(['b']);
+  expect(calls).toBe(2);
+  end();
+  remove('/service/web/b');
+  expect(calls).toBe(2);
+  // Nobody else answers, and neither said that it goes.
+  expect(table.endpoints('web')?.map(({ id }) => id)).toEqual(['a', 'b']);
+});
+
+test('an instance that went without a word is not in it for ever, also where nobody asks for the service', async () => {
+  const { clock, remove, table } = tableOf({ '/service/web/a': web, '/service/db/a': web });
+  remove('/service/web/a');
+  expect(table.saved(0)?.lapsing).toHaveLength(1);
+  expect(table.list()).toHaveLength(2);
+  await clock.advance(limits.serviceLengthMs);
+  expect(table.saved(0)?.lapsing).toEqual([]);
+  expect(table.list()).toMatchObject([['db', [{ id: 'a' }]]]);
+});

@@ -1,0 +1,180 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { Zone } from '../../../src/agent/gateway/zone.ts';
+import { question, readMessage, told } from '../../support/dns.ts';
+import { tableOf } from './support/tables.ts';
+
+const files = {
+  '/service/web/a': { address: '10.0.0.5:80', ports: { Metrics: 9090 } },
+  '/service/web/b': { address: '10.0.0.6:80' },
+  '/service/web/c': { address: '[fd00::1]:80' },
+  '/service/db/one': { address: '10.0.0.9:5432' },
+  '/service/off/x': { address: '10.0.0.7:80' },
+  '/service/off/x.weight': '0',
+};
+
+function zoneOf(given: Readonly<Record<string, unknown>> = files, random = () => 0) {
+  const of = tableOf(given);
+  const zone = new Zone({
+    directory: of.table,
+    domain: 'doozer',
+    servers: () => ['10.0.0.1'],
+    random,
+  });
+  const ask = (name: string, type = 'A', edns: number | null = null, isDatagram = true) => {
+    const answer = zone.answer(question(name, type, edns), isDatagram);
+    if (answer === null) throw new Error('no answer');
+    return { ...readMessage(answer), bytes: answer };
+  };
+  return { ...of, zone, ask };
+}
+
+test.each([
+  ['web.service.doozer', 'A', 'NOERROR', ['A 10.0.0.5', 'A 10.0.0.6']],
+  ['web.service.doozer', 'AAAA', 'NOERROR', ['AAAA fd00::1']],
+  ['db.service.doozer', 'AAAA', 'NOERROR', []],
+  ['db.service.doozer', 'SRV', 'NOERROR', ['SRV 100 5432 one.db.service.doozer']],
+  ['off.service.doozer', 'A', 'NOERROR', []],
+  ['a.web.service.doozer', 'A', 'NOERROR', ['A 10.0.0.5']],
+  ['a.web.service.doozer', 'AAAA', 'NOERROR', []],
+  ['x.off.service.doozer', 'A', 'NOERROR', ['A 10.0.0.7']],
+  ['_metrics._tcp.web.service.doozer', 'SRV', 'NOERROR', ['SRV 100 9090 a.web.service.doozer']],
+  ['_tcp.web.service.doozer', 'SRV', 'NOERROR', []],
+  ['_tcp.db.service.doozer', 'SRV', 'NXDOMAIN', []],
+  ['_other._tcp.web.service.doozer', 'SRV', 'NXDOMAIN', []],
+  ['z.web.service.doozer', 'A', 'NXDOMAIN', []],
+  ['y.a.web.service.doozer', 'A', 'NXDOMAIN', []],
+  ['none.service.doozer', 'A', 'NXDOMAIN', []],
+  ['service.doozer', 'A', 'NOERROR', []],
+  ['other.doozer', 'A', 'NXDOMAIN', []],
+  ['ns.doozer', 'A', 'NOERROR', ['A 10.0.0.1']],
+  ['doozer', 'NS', 'NOERROR', ['NS ns.doozer']],
+  ['web.service.doozer', 'ANY', 'NOERROR', ['HINFO {cpu:RFC8482,os:}']],
+  ['doozer', 'AXFR', 'REFUSED', []],
+  ['notdoozer', 'A', 'REFUSED', []],
+  ['example.com', 'A', 'REFUSED', []],
+])('%s %s is %s %j', (name, type, code, records) => {
+  const answer = zoneOf().ask(name, type);
+  expect([answer.rcode, told(answer)]).toEqual([code, records]);
+  const isNothing = records.length === 0 && code !== 'REFUSED';
+  // What there is not may be kept for a second, too.
+  expect(
+    answer.authorities.map(({ data, ttl }) => [ttl, (data as { minimum: number }).minimum]),
+  ).toEqual(isNothing ? [[1, 1]] : []);
+  expect(answer.flag_aa).toBe(code !== 'REFUSED');
+});
+
+test('letters stay as they were typed, and do not matter', () => {
+  const { ask } = zoneOf();
+  const answer = ask('WeB.Service.DOOZER');
+  expect(answer.questions[0]?.name).toBe('WeB.Service.DOOZER');
+  expect(told(answer)).toHaveLength(2);
+  expect(told(ask('web.service.doozer'))).toHaveLength(2);
+});
+
+test('before there is a table nothing is said not to exist', () => {
+  const { ask, table, tell } = zoneOf();
+  Object.defineProperty(table, 'isKnown', { value: false, configurable: true });
+  expect(ask('none.service.doozer').rcode).toBe('SERVFAIL');
+  expect(ask('web.service.doozer').rcode).toBe('SERVFAIL');
+  Object.defineProperty(table, 'isKnown', { value: true });
+  tell();
+  expect(ask('none.service.doozer').rcode).toBe('NXDOMAIN');
+});
+
+test('a change is in the next answer, though answers are kept', () => {
+  const { ask, remove, set } = zoneOf();
+  expect(told(ask('db.service.doozer'))).toEqual(['A 10.0.0.9']);
+  expect(told(ask('one.db.service.doozer'))).toEqual(['A 10.0.0.9']);
+  set('/service/db/one', { address: '10.0.0.10:5432' });
+  expect(told(ask('db.service.doozer'))).toEqual(['A 10.0.0.10']);
+  expect(told(ask('one.db.service.doozer'))).toEqual(['A 10.0.0.10']);
+  set('/service/db/two', { address: '10.0.0.11:5432' });
+  remove('/service/db/one');
+  expect(told(ask('db.service.doozer'))).toEqual(['A 10.0.0.11']);
+});
+
+test('each address comes first as often as its weight says', () => {
+  let at = 0;
+  const { ask } = zoneOf({ ...files, '/service/web/a.weight': '300' }, () => (at++ % 100) / 100);
+  const firsts = Array.from({ length: 100 }, () => told(ask('web.service.doozer'))[0]);
+  expect(firsts.filter((it) => it === 'A 10.0.0.5')).toHaveLength(75);
+  expect(new Set(firsts).size).toBe(2);
+});
+
+test('what has no room in a datagram is told to be asked for over TCP', () => {
+  const many = Object.fromEntries(
+    Array.from({ length: 200 }, (_, i) => [
+      `/service/web/i-${i}`,
+      { address: `10.0.0.${i + 1}:80` },
+    ]),
+  );
+  const { ask } = zoneOf(many);
+  for (const [edns, sizeMax] of [
+    [null, 512],
+    [100, 512],
+    [800, 800],
+    [65_000, 1232],
+  ] as const) {
+    for (const type of ['A', 'SRV']) {
+      const answer = ask('web.service.doozer', type, edns);
+      expect(answer.bytes.length).toBeLessThanOrEqual(sizeMax);
+      expect(answer.bytes.length).toBeGreaterThan(sizeMax - 80);
+      expect(answer.flag_tc).toBe(true);
+    }
+  }
+  const whole = ask('web.service.doozer', 'SRV', null, false);
+  expect([whole.flag_tc, whole.answers.length, whole.additionals.length]).toEqual([
+    false,
+    200,
+    200,
+  ]);
+});
+
+test('names are written shortly: ten instances, with their addresses, have room in a datagram', () => {
+  const ten = Object.fromEntries(
+    Array.from({ length: 10 }, (_, i) => [
+      `/service/web/i-${i}`,
+      { address: `10.0.0.${i + 1}:80` },
+    ]),
+  );
+  const answer = zoneOf(ten).ask('web.service.doozer', 'SRV', 1232);
+  expect(answer.additionals.filter(({ type }) => type === 'A')).toHaveLength(10);
+});
+
+test('what is broken gets a short answer or none, and never ends it', () => {
+  const { zone } = zoneOf();
+  const questions = ['web.service.doozer', 'a.web.service.doozer', 'doozer', 'x'].flatMap((name) =>
+    ['A', 'SRV', 'ANY'].map((type) => question(name, type, 1232)),
+  );
+  const change = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
+  const broken = fc
+    .tuple(
+      fc.constantFrom(...questions),
+      fc.array(change, { maxLength: 4 }),
+      fc.nat(),
+      fc.boolean(),
+    )
+    .map(([whole, changes, length, isCut]) => {
+      const bytes = Uint8Array.from(whole);
+      for (const [at, byte] of changes) bytes[at % bytes.length] = byte;
+      return isCut ? bytes.subarray(0, length % bytes.length) : bytes;
+    });
+  fc.assert(
+    fc.property(fc.oneof(broken, fc.uint8Array({ maxLength: 80 })), (bytes) => {
+      const answer = zone.answer(bytes, true);
+      if (answer === null) return;
+      readMessage(answer);
+      expect([answer[0], answer[1]]).toEqual([bytes[0], bytes[1]]);
+      expect(answer.length).toBeLessThan(512);
+      if (((answer[3] ?? 0) & 0x0f) === 1) expect(answer.length).toBeLessThanOrEqual(bytes.length);
+    }),
+    { seed: 7, numRuns: 20_000 },
+  );
+});
+
+test('an answer is never answered, whatever it holds', () => {
+  const bytes = Uint8Array.from(question('web.service.doozer', 'A'));
+  bytes[2] = 0x81;
+  expect(zoneOf().zone.answer(bytes, true)).toBeNull();
+});

@@ -1,0 +1,145 @@
+import { once } from 'node:events';
+import { createServer, type RequestListener } from 'node:http';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { keepChecking, parseCheck, runCheck } from '../../../src/agent/registration/index.ts';
+import { formatHostPort, ownHosts, portOf } from '../../../src/io/system/index.ts';
+import { silentPort } from '../../client/fake-server.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+
+describe('a check', () => {
+  it.each([
+    ['none', null],
+    [' tcp ', { kind: 'tcp' }],
+    ['http:/health?full=1', { kind: 'http', path: '/health?full=1' }],
+    ['https:/', { kind: 'https', path: '/' }],
+  ])('%j is %j', (text, check) => {
+    expect(parseCheck(text)).toEqual(check);
+  });
+
+  it.each([
+    ['', 'a check is tcp, http:/path, https:/path or none'],
+    ['ping', 'a check is tcp, http:/path, https:/path or none'],
+    ['tcp:80', 'use "tcp" alone'],
+    ['/health', 'use http:/health'],
+    ['http', 'use http:/'],
+    ['http:health', 'use http:/health'],
+    ['HTTP:/health', 'use http:/health'],
+    ['http://10.0.0.5:80/health', 'goes to the address of the service, use http:/health'],
+    ['https://web', 'use https:/'],
+    ['http:/a b', 'a path has no blank'],
+    ['http:/a#b', 'a path has no blank, no "#"'],
+  ])('%j is refused with what to write instead', (text, why) => {
+    expect(() => parseCheck(text)).toThrow(why);
+  });
+});
+
+async function httpService(answer: RequestListener): Promise<string> {
+  const server = createServer(answer).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+describe('runCheck()', () => {
+  it.each([
+    [200, null],
+    [204, null],
+    [302, null],
+    [404, 'GET /health: status 404'],
+    [503, 'GET /health: status 503'],
+  ])('with status %i: %j', async (status, why) => {
+    const asked: unknown[] = [];
+    const address = await httpService(({ headers, url }, response) => {
+      asked.push(url, headers.host);
+      response.writeHead(status, { location: 'http://192.0.2.1/' }).end('x');
+    });
+    const check = { kind: 'http', path: '/health' } as const;
+    expect(await runCheck(check, address, { name: 'web.example:80' })).toBe(why);
+    expect(asked).toEqual(['/health', 'web.example:80']);
+  });
+
+  it('reads no endless answer', async () => {
+    let isClosed = () => {};
+    const closed = new Promise<void>((resolve) => {
+      isClosed = resolve;
+    });
+    const address = await httpService((_, response) => {
+      const more = () => {
+        while (response.write('x'.repeat(10_000)));
+      };
+      response.on('drain', more).on('close', isClosed);
+      more();
+    });
+    expect(await runCheck({ kind: 'http', path: '/' }, address)).toBe(null);
+    await closed;
+  });
+
+  it('tells who refuses, and who never answers', async () => {
+    const { address, close } = await silentPort();
+    expect(await runCheck({ kind: 'tcp' }, address)).toBe(null);
+    const silent = runCheck({ kind: 'http', path: '/' }, address);
+    const gone = new AbortController();
+    const given = runCheck({ kind: 'http', path: '/' }, address, { signal: gone.signal });
+    gone.abort();
+    expect(await given).toMatch(/^GET \/: /);
+    expect(await silent).toBe('GET /: no answer within 2 s');
+    await close();
+    expect(await runCheck({ kind: 'tcp' }, address)).toBe(`${address}: connection refused`);
+  });
+
+  const [own] = ownHosts();
+  it.runIf(own)('tells who is refused because only 127.0.0.1 is listened on', async () => {
+    const port = portOf(await httpService((_, response) => response.end()));
+    expect(await runCheck({ kind: 'http', path: '/' }, formatHostPort(own ?? '', port))).toBe(
+      'GET /: connection refused; only 127.0.0.1 answers: let it listen on 0.0.0.0',
+    );
+  });
+
+  it('is told of a service that speaks something else, or hangs up', async () => {
+    const server = createTcpServer((socket) => socket.end('SSH-2.0\r\n')).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    onTestFinished(() => void server.close());
+    const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    expect(await runCheck({ kind: 'http', path: '/' }, address)).toMatch(/^GET \/: ./);
+    expect(await runCheck({ kind: 'https', path: '/' }, address)).toMatch(/^GET \/: ./);
+  });
+});
+
+describe('keepChecking()', () => {
+  /** What is reported while checks come out like this, one letter each: `.` is well. */
+  async function reported(outcomes: string): Promise<string[]> {
+    const clock = new FakeClock();
+    const end = new AbortController();
+    const left = [...outcomes];
+    const told: string[] = [];
+    const checking = keepChecking(
+      async () => {
+        const next = left.shift();
+        if (left.length === 0) end.abort();
+        return next === '.' ? null : (next ?? '');
+      },
+      (state, why = '') => told.push(`${outcomes.length - left.length} ${state} ${why}`.trim()),
+      end.signal,
+      clock,
+    );
+    while (!end.signal.aborted) await clock.advance(1000);
+    await checking;
+    return told;
+  }
+
+  it('takes the third failure in a row, and the first success', async () => {
+    expect(await reported('..ab.cde.f.ab..')).toEqual(['1 passing', '8 failing e', '9 passing']);
+  });
+
+  it('believes nothing of what never passed', async () => {
+    expect(await reported('abc..')).toEqual(['1 failing a', '4 passing']);
+  });
+
+  it('tells another reason when it came three times in a row', async () => {
+    expect(await reported('abbcbbb..')).toEqual(['1 failing a', '7 failing b', '8 passing']);
+  });
+});

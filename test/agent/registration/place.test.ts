@@ -1,0 +1,43 @@
+import { describe, expect, it } from 'vitest';
+import { advertisedPlace, servicePlace } from '../../../src/agent/registration/index.ts';
+import { addressesForOthers } from '../../../src/io/system/index.ts';
+
+describe('the address of a service', () => {
+  it.each([
+    [' 10.0.0.5:8080 ', '10.0.0.5:8080'],
+    ['db.example:5432', 'db.example:5432'],
+    ['[fd00::1]:80', '[fd00::1]:80'],
+  ])('%j is %s', (typed, place) => {
+    expect(servicePlace(typed)).toBe(place);
+  });
+
+  it.each(['8080', ':8080', '0.0.0.0:8080', '[::]:8080'])('%s is this machine', (typed) => {
+    expect(servicePlace(typed, true)).toBe('127.0.0.1:8080');
+    const all = addressesForOthers('0.0.0.0:8080');
+    if (all.length === 1) expect(servicePlace(typed)).toBe(all[0]);
+    else expect(() => servicePlace(typed)).toThrow('use one of them');
+  });
+
+  it.each([
+    ['', 'use HOST:PORT'],
+    ['10.0.0.5', 'use 10.0.0.5:PORT'],
+    ['fd00::1', 'use [fd00::1]:PORT'],
+    ['0', 'a port is from 1 to 65535'],
+    ['web:65536', 'a port is from 1 to 65535'],
+    ['"web:80"', 'it has quotes in it'],
+    ['http://me:secret@web/x', 'it is a URL, use web:80'],
+    ['postgres://db:5432/shop', 'it is a URL, use db:5432'],
+    ['redis://cache', 'it is a URL, use cache:PORT'],
+    ['a b:80', 'use HOST:PORT, or a port alone'],
+  ])('%j is none', (typed, why) => {
+    expect(() => servicePlace(typed)).toThrow(why);
+  });
+
+  it('is told to others otherwise, if somebody says so', () => {
+    expect(advertisedPlace('10.0.0.5', '127.0.0.1:8080')).toBe('10.0.0.5:8080');
+    expect(advertisedPlace('10.0.0.5:80', '127.0.0.1:8080')).toBe('10.0.0.5:80');
+    for (const wrong of ['0.0.0.0', '8080', 'http://web']) {
+      expect(() => advertisedPlace(wrong, 'web:80')).toThrow('others need HOST or HOST:PORT');
+    }
+  });
+});

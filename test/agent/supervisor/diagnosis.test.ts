@@ -1,0 +1,113 @@
+// What `doozer run` reports about a program's health and death.
+import { once } from 'node:events';
+import { appendFileSync, existsSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { dirname, join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { linesSinceStart } from '../../../src/agent/supervisor/output/last-lines.ts';
+import { PortOwner } from '../../../src/agent/supervisor/port-owner.ts';
+import { aRun, until } from './runs.ts';
+
+async function listen(port = 0) {
+  const server = createServer((socket) => socket.destroy()).listen(port, 'localhost');
+  await once(server, 'listening');
+  onTestFinished(() => void server.close());
+  return { server, port: server.address().port };
+}
+
+async function firstDeath(program) {
+  const run = aRun();
+  run.start(program);
+  await until(() => Boolean(run.now()?.record?.lastDeath), 'its death');
+  return run.now().record.lastDeath;
+}
+
+describe('a port that another process holds', () => {
+  it('fails the health check until the program listens itself', async () => {
+    const { port, server } = await listen();
+    const run = aRun();
+    const script = `const server = require('net').createServer((socket) => socket.destroy());
+      const listen = () => server.listen(${port}, 'localhost');
+      server.on('error', () => setTimeout(listen, 50));
+      listen();`;
+    run.start([process.execPath, '-e', script], '-port', String(port));
+    const health = () => run.now()?.record?.health;
+    await until(() => (health()?.state ?? 'unknown') !== 'unknown', 'a result');
+    expect(health().state).toBe('failing');
+    expect(health().reason).toContain(`port ${port} is held by process ${process.pid} `);
+    server.close();
+    await until(() => health()?.state === 'passing', 'its health');
+  });
+
+  it.runIf(process.platform === 'linux').each([
+    ['a port', `require('net').createServer().listen(0, 'localhost')`],
+    ['a Unix socket', `require('net').createServer().listen(process.argv[1])`],
+    ['a container', `process.title = 'docker'; setInterval(() => {}, 1000)`],
+  ])('passes as a proxy if the program serves through %s', async (_, script) => {
+    const { port } = await listen();
+    const run = aRun();
+    run.start([process.execPath, '-e', script, join(run.state, 'socket')], '-port', String(port));
+    await until(() => run.now()?.record?.health?.state === 'passing', 'its health');
+    expect(run.now().record.deaths).toBe(0);
+  });
+
+  it('is detected when it was taken after the start', async () => {
+    const { port, server } = await listen();
+    await once(server.close(), 'close');
+    const owner = new PortOwner(port);
+    await owner.beforeStart();
+    await listen(port);
+    expect(await owner.verify(null, () => [])).toContain(`held by process ${process.pid} `);
+  });
+});
+
+describe('the cause of a death', () => {
+  it.each([
+    ['exit 137', 'ended with status 137'],
+    ['kill -9 $$', 'was killed by SIGKILL: by hand, or for lack of memory'],
+    ['exit 130', 'ended with status 130, or was killed by SIGINT'],
+  ])('tells an exit status from a signal: %s', async (script, why) => {
+    expect((await firstDeath(['sh', '-c', script])).why).toBe(why);
+  });
+
+  it('includes the line with which Node runs out of heap', async () => {
+    const script = 'const all = []; for (;;) all.push(new Array(1e5).fill(1));';
+    const node = [process.execPath, '--max-old-space-size=16', '-e', script];
+    const { lines } = await firstDeath(['sh', '-c', 'ulimit -c 0; exec "$@"', 'sh', ...node]);
+    expect(lines.join('\n')).toMatch(/^FATAL ERROR: .*heap out of memory$/m);
+  });
+
+  const linesOf = (text) => {
+    const { folder } = aRun();
+    folder.make();
+    appendFileSync(join(folder.path, 'output'), `old\ndoozer: web is started\n${text}`);
+    return linesSinceStart(folder);
+  };
+
+  it('shortens a stack trace, and omits earlier starts, notes and colours', () => {
+    const text = `\u001b[31mError: no\u001b[0m\u0007\n${'    at f (a.js)\n'.repeat(30)}doozer: note\n`;
+    const frame = '    at f (a.js)';
+    expect(linesOf(text)).toEqual(['Error: no', frame, frame, '    ... 28 more frames']);
+  });
+
+  it('keeps the fatal line ahead of a long dump', () => {
+    const lines = linesOf(`panic: nil map\n${'main.f()\n\t/a.go:1\n'.repeat(100)}`);
+    expect([lines.length, ...lines.slice(0, 2)]).toEqual([10, 'panic: nil map', '...']);
+  });
+});
+
+it.runIf(process.getuid() === 0 && process.platform === 'linux')(
+  'lets a program that dropped root touch $DOOZER_ALIVE and open /dev/stderr',
+  async () => {
+    const script = 'touch "$DOOZER_ALIVE" && echo "$DOOZER_ALIVE" >/dev/stderr && exit 78';
+    const drop = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
+    const { exit, said } = aRun().start(
+      [...drop, 'sh', '-c', `${script}; exit 78`],
+      '-watchdog',
+      '9s',
+    );
+    await exit;
+    expect(said.errors).toMatch(/^\/\S+\n$/);
+    expect(existsSync(dirname(said.errors))).toBe(false);
+  },
+);

@@ -1,0 +1,84 @@
+import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { untilUntouched } from '../../../src/agent/supervisor/hang.ts';
+import { Pace } from '../../../src/agent/supervisor/pace.ts';
+import { silentPort } from '../../client/fake-server.ts';
+import { aRun, until } from './runs.ts';
+
+/** A web server that answers /livez until it was asked for /hang, but once at least. */
+const server = `let answered = false, hangs = false;
+require('http').createServer((request, response) => {
+  const isLivez = request.url === '/livez';
+  response.statusCode = isLivez && hangs && answered ? 500 : 200;
+  answered ||= isLivez;
+  hangs ||= request.url === '/hang';
+  response.end(String(process.pid));
+}).listen(process.argv[1], 'localhost');`;
+
+describe('a program that hangs', () => {
+  it('is ended and started anew once it has answered before', async () => {
+    const free = await silentPort();
+    const port = free.address.split(':').at(-1) ?? '';
+    await free.close();
+    const run = aRun();
+    const alive = ['-port', port, '-alive', 'http:/livez', '-grace', '100ms'];
+    run.start([process.execPath, '-e', server, port], ...alive);
+    await until(() => run.now()?.record?.health?.state === 'passing', 'its health');
+    const first = run.pid();
+    await fetch(`http://localhost:${port}/hang`);
+    await until(() => ![0, first].includes(run.pid()), 'its next start');
+    expect(run.now()?.record?.lastDeath?.why).toBe('hung: GET /livez: status 500');
+  });
+
+  it('is told by a file that it does not touch', async () => {
+    const run = aRun();
+    const script = 'for i in 1 2 3 4 5; do touch "$DOOZER_ALIVE"; sleep 0.1; done; exec sleep 1000';
+    run.start(['sh', '-c', script], '-watchdog', '300ms', '-grace', '100ms');
+    await until(() => Boolean(run.now()?.record?.lastDeath) && run.pid() > 0, 'its next start');
+    expect(run.now()?.record?.lastDeath?.why).toContain(
+      'hung: it did not touch $DOOZER_ALIVE for 0.',
+    );
+  });
+});
+
+describe('a judge', () => {
+  const judge = (pace: Pace, startMs = 0) => {
+    const folder = mkdtempSync(join(tmpdir(), 'doozer-run-'));
+    const file = join(folder, 'alive');
+    writeFileSync(file, '');
+    const over = new AbortController();
+    onTestFinished(() => {
+      over.abort();
+      rmSync(folder, { recursive: true });
+    });
+    const judged = { ageMs: 0, pace, signal: over.signal };
+    return { file, over, verdict: untilUntouched(file, 40, startMs, judged) };
+  };
+
+  it('judges nobody while it is late itself', async () => {
+    const late = new Pace();
+    let looks = 0;
+    late.isOnTimeSince = () => {
+      looks += 1;
+      return false;
+    };
+    const { over, verdict } = judge(late);
+    await until(() => looks > 10, 'ten looks');
+    over.abort();
+    expect(await verdict).toBeNull();
+  });
+
+  it('gives the first sign of life its time, and from then on none', async () => {
+    const { file, verdict } = judge(new Pace(), 3_600_000);
+    let isOver = false;
+    void verdict.then(() => {
+      isOver = true;
+    });
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    expect(isOver).toBe(false);
+    utimesSync(file, 1, 1);
+    expect(await verdict).toContain('did not touch');
+  });
+});

@@ -1,0 +1,99 @@
+// What a save contains: permissions, exclusions and large file lists.
+import { execFile } from 'node:child_process';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, it } from 'vitest';
+import { CopiedFolder } from '../../../../src/agent/supervisor/keep/copied-folder.ts';
+import { removeTree } from '../../../../src/agent/supervisor/keep/own-files.ts';
+import { permissionsOf } from '../../../../src/agent/supervisor/keep/scan.ts';
+import { machines, never, sealing } from './machines.ts';
+
+it('restores the mode and owner of the folder itself', async () => {
+  const { folder, store } = machines();
+  const [here, there, copy] = [folder('here'), folder('there'), folder('copy')];
+  await here.start();
+  chmodSync(here.root, 0o700);
+  if (process.getuid?.() === 0) chownSync(here.root, 1234, 5678);
+  await here.kept.save(null);
+  await there.start();
+  await new CopiedFolder({ root: copy.root, store, sealing }).prepare(never, false, {});
+  for (const { root } of [there, copy])
+    expect(permissionsOf(root)).toEqual(permissionsOf(here.root));
+});
+
+it('moves read-only directories and ignores lost+found without root', async () => {
+  const top = dirname(machines().folder('a').root);
+  chmodSync(top, 0o777);
+  const built = (file: string) => new URL(`../../../../dist/src/${file}`, import.meta.url);
+  const script = `
+    import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+    import { KeptFolder } from '${built('run/keep/kept-folder.js')}';
+    import { FolderStore } from '${built('store/folder.js')}';
+    if (process.getuid() === 0) process.setuid(65534);
+    for (const path of ['store', 'a/docs/old', 'a/lost+found', 'b/lost+found']) mkdirSync(path, { recursive: true });
+    writeFileSync('a/docs/old/file', '');
+    for (const path of ['a/lost+found', 'b/lost+found']) chmodSync(path, 0);
+    for (const path of ['a/docs/old', 'a/docs', 'a']) chmodSync(path, 0o555);
+    const sealing = { keyFingerprint: null, seal: (_, body) => body, unseal: (_, bytes) => bytes };
+    const store = new FolderStore(process.cwd() + '/store');
+    for (const name of ['a', 'b', 'a', 'b', 'a']) {
+      const kept = new KeptFolder({ root: process.cwd() + '/' + name, store, sealing }, 'shop');
+      await kept.prepare(new AbortController().signal, false);
+      await kept.start(null);
+      await kept.save(null);
+    }
+  `;
+  await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script], { cwd: top });
+  for (const name of ['a', 'b']) {
+    const mode = (path: string) => statSync(join(top, name, path)).mode & 0o777;
+    expect(['', 'docs', 'docs/old', 'lost+found'].map(mode)).toEqual([0o555, 0o555, 0o555, 0]);
+    expect(readdirSync(join(top, name, 'docs/old'))).toEqual(['file']);
+    removeTree(join(top, name));
+  }
+});
+
+it('saves an ordinary directory named lost+found, but no excluded path', async () => {
+  const { folder } = machines(undefined, { excluded: ['live'] });
+  const [here, there] = [folder('here'), folder('there')];
+  for (const name of ['live', 'lost+found']) mkdirSync(join(here.root, name), { recursive: true });
+  mkdirSync(join(there.root, 'live'), { recursive: true });
+  writeFileSync(join(here.root, 'live/db'), '');
+  await here.start();
+  await there.start();
+  expect(readdirSync(there.root).sort()).toEqual(['.doozer', 'lost+found']);
+  expect(existsSync(join(there.root, '.doozer/replaced/live'))).toBe(true);
+});
+
+it('loads a file list above 64 MiB', async () => {
+  const { folder, store } = machines();
+  const [here, there] = [folder('here'), folder('there')];
+  await here.start();
+  writeFileSync(join(here.root, 'file'), '');
+  const { name } = await here.kept.save(null);
+  const padded = Buffer.alloc(65 * 2 ** 20, ' ');
+  padded.set(sealing.unseal(name, await store.read(name)));
+  await store.create(name, sealing.seal(name, padded));
+  await there.start();
+  expect(existsSync(join(there.root, 'file'))).toBe(true);
+});
+
+it('refuses a folder whose list is above the limit before it uploads anything', async () => {
+  const { folder, store } = machines();
+  const { kept, root, start } = folder('here');
+  await start();
+  const before = store.objects.size;
+  writeFileSync(join(root, 'sparse'), '');
+  truncateSync(join(root, 'sparse'), 4 * 2 ** 40);
+  await expect(kept.save(null)).rejects.toThrow('and the limit is 128 MiB');
+  expect(store.objects.size).toBe(before);
+});

@@ -1,0 +1,105 @@
+// Saves that were taken while the program kept writing.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { CopiedFolder } from '../../../../src/agent/supervisor/keep/copied-folder.ts';
+import { readList } from '../../../../src/agent/supervisor/keep/load.ts';
+import { encodeList } from '../../../../src/agent/supervisor/keep/save-list.ts';
+import { limits } from '../../../../src/base/index.ts';
+import { answer, machines, never, questionOf, sealing } from './machines.ts';
+
+/** Saves while the program runs, on a machine where every pause takes too long. */
+function saveSlowly(kept) {
+  let ms = performance.now();
+  const spy = vi.spyOn(performance, 'now').mockImplementation(() => (ms += limits.runStillMs));
+  return kept.save(() => []).finally(() => spy.mockRestore());
+}
+
+// The clock stays behind the file system's, so every file counts as just changed.
+beforeEach(
+  () => void vi.useFakeTimers({ toFake: ['Date', 'performance'], now: new Date('2020-01-01') }),
+);
+afterEach(() => void vi.useRealTimers());
+
+const contents = (root: string) => readFileSync(join(root, 'db'), 'utf8');
+
+/** A machine with one consistent save, followed by an inconsistent one after each delay. */
+async function torn(...delaysMs: number[]) {
+  const { folder, store } = machines();
+  const here = folder('here');
+  await here.start();
+  writeFileSync(join(here.root, 'db'), 'consistent');
+  let saved = await here.kept.save(null);
+  const good = saved;
+  for (const [i, ms] of delaysMs.entries()) {
+    vi.advanceTimersByTime(ms);
+    writeFileSync(join(here.root, 'db'), `torn ${i}`);
+    saved = await saveSlowly(here.kept);
+    expect(saved.isConsistent).toBe(false);
+  }
+  return { folder, good, here, saved, store };
+}
+
+it('loads a recent consistent save instead, and logs the lost time', async () => {
+  const { folder } = await torn(60_000, 60_000);
+  const there = folder('there');
+  expect(await there.start()).toContain('120 s of changes are LOST');
+  expect(contents(there.root)).toBe('consistent');
+});
+
+it('loads the consistent save for -from, too', async () => {
+  const { folder, store } = await torn(60_000);
+  const { root } = folder('copy');
+  expect(await new CopiedFolder({ root, store, sealing }).prepare(never, false, {})).toContain(
+    'LOST',
+  );
+  expect(contents(root)).toBe('consistent');
+});
+
+it.each([
+  ['consistent', 'consistent'],
+  ['newest', 'torn 2'],
+])('retains an old consistent save, and waits for a choice (%s)', async (choice, wanted) => {
+  const ms = limits.keptTidyMs + 60_000;
+  const { folder } = await torn(ms, ms, ms);
+  const there = folder('there');
+  const question = await questionOf(there.start());
+  expect(question.options[0].effect).toContain('lose at least 93 min of changes');
+  await there.start(answer(question, choice));
+  expect(contents(there.root)).toBe(wanted);
+});
+
+it('offers only the newest save if the consistent one is incomplete', async () => {
+  const { folder, good, store } = await torn(60_000);
+  store.objects.delete(`packs/${good.known[0].parts[0][0]}`);
+  const { options } = await questionOf(folder('there').start());
+  expect(options.map(({ choice }) => choice)).toEqual(['newest']);
+});
+
+it('finds the consistent save among the lists that 0.2.0 wrote', async () => {
+  const { folder, saved, store } = await torn(60_000, 60_000);
+  const { lastConsistent: _, root: __, ...list } = await readList({ store, sealing }, saved.name);
+  await store.create(saved.name, sealing.seal(saved.name, await encodeList(list)));
+  const there = folder('there');
+  await there.start();
+  expect(contents(there.root)).toBe('consistent');
+});
+
+it('becomes consistent once the program is idle, and does not count idle time as lost', async () => {
+  const { folder, here, store } = await torn(60_000);
+  vi.setSystemTime(vi.getRealSystemTime() + 60_000);
+  expect((await saveSlowly(here.kept)).isConsistent).toBe(true);
+  vi.advanceTimersByTime(86_400_000);
+  await saveSlowly(here.kept);
+  vi.advanceTimersByTime(60_000);
+  let writes = 0;
+  const write = () => writeFileSync(join(here.root, 'db'), `busy ${++writes}`);
+  write();
+  store.fault = (call) => {
+    if (call === 'create') write();
+    return null;
+  };
+  expect((await saveSlowly(here.kept)).isConsistent).toBe(false);
+  store.fault = () => null;
+  expect(await folder('there').start()).toContain(' 60 s of changes are LOST');
+});

@@ -1,0 +1,62 @@
+import { existsSync, mkdtempSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { ChoiceNeeded } from '../../../../src/agent/supervisor/keep/choices.ts';
+import { KeptFolder } from '../../../../src/agent/supervisor/keep/kept-folder.ts';
+import { keptObjectBytesMax } from '../../../../src/agent/supervisor/keep/save-list.ts';
+import { at, filesIn } from '../../../../src/agent/supervisor/keep/scan.ts';
+import { keyOf } from '../../../../src/server/backup/key.ts';
+import { seal, unseal } from '../../../../src/server/backup/seal.ts';
+import { memoryStore } from '../../../io/object-store/support/memory-store.ts';
+
+const key = keyOf(Buffer.alloc(32, 'k'), 'key');
+export const sealing = {
+  keyFingerprint: key.fingerprint,
+  seal: (name: string, body: Uint8Array) => seal(name, body, key),
+  unseal: (name: string, bytes: Uint8Array) => unseal(name, bytes, key, keptObjectBytesMax),
+};
+
+/** A store, and machines with a folder each that goes round among them. */
+export function machines(store = memoryStore(), options = {}) {
+  // In memory, where there is such a place: a disk that is busy takes its time to sync.
+  const top = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'doozer-keep-'));
+  onTestFinished(() => rmSync(top, { recursive: true, force: true }));
+  return {
+    store,
+    /** The folder on a machine, as a program that has just started there sees it. `before`: in the same process. */
+    folder(machine: string, run = 'shop', before: KeptFolder | null = null) {
+      const root = join(top, machine);
+      const kept = new KeptFolder({ root, store, sealing, ...options }, run, before);
+      const start = async (answers = {}) => {
+        const line = await kept.prepare(never, false, answers);
+        await kept.start(null);
+        return line;
+      };
+      return { root, kept, start };
+    },
+  };
+}
+
+export const never = new AbortController().signal;
+
+/** Returns the question with which `work` is rejected. */
+export async function questionOf(work: Promise<unknown>) {
+  const error = await work.catch((reason) => reason);
+  expect(error).toBeInstanceOf(ChoiceNeeded);
+  return error.question;
+}
+
+export const answer = ({ id }: { id: string }, choice: string) => ({ [id]: choice });
+
+/** All that a folder holds, as a save has to keep it. */
+export function picture(root: string): Readonly<Record<string, string>> {
+  const rows: Record<string, string> = {};
+  for (const { changedMs, kind, mode, path } of filesIn(root)) {
+    const file = at(root, path);
+    const contents =
+      kind === 'link' ? readlinkSync(file) : kind === 'file' ? readFileSync(file, 'latin1') : '';
+    rows[path] = `${kind} ${kind === 'link' ? '' : mode.toString(8)} ${changedMs} ${contents}`;
+  }
+  return rows;
+}

@@ -1,0 +1,52 @@
+import { spawn } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { load, readList } from '../../../../src/agent/supervisor/keep/load.ts';
+import { processAt, signalTo } from '../../../../src/agent/supervisor/processes.ts';
+import { until } from '../runs.ts';
+import { machines, never, sealing } from './machines.ts';
+
+it('is of one moment, though its program writes all the time', async () => {
+  const { folder, store } = machines();
+  const { kept, root, start } = folder('here');
+  await start();
+  const script = 'while :; do echo >>a; echo >>b; done';
+  const { pid = 0 } = spawn('/bin/sh', ['-c', script], { cwd: root, stdio: 'ignore' });
+  const program = processAt(pid);
+  onTestFinished(() => program !== null && signalTo(program, 'SIGKILL'));
+  await until(() => existsSync(join(root, 'b')), 'its first files');
+  for (let sound = 0; sound < 5; ) {
+    const { isConsistent, name } = await kept.save(() => (program === null ? [] : [program]));
+    // A machine that is busy may need longer than a program may stand.
+    if (!isConsistent) continue;
+    sound += 1;
+    const copy = join(root, '..', `copy${sound}`);
+    mkdirSync(copy);
+    await load({ store, sealing }, await readList({ store, sealing }, name), copy, never);
+    const [a = 0, b = 0] = ['a', 'b'].map((file) => readFileSync(join(copy, file)).length);
+    expect(b).toBeGreaterThan(0);
+    expect([0, 1]).toContain(a - b);
+  }
+});
+
+it('goes on when its keeper is killed while it stands still', async () => {
+  const { pid = 0 } = spawn('sleep', ['1000'], { stdio: 'ignore' });
+  const program = processAt(pid);
+  onTestFinished(() => program !== null && signalTo(program, 'SIGKILL'));
+  const built = (file: string) =>
+    new URL(`../../../../dist/src/agent/supervisor/${file}`, import.meta.url);
+  const script = `
+    import { whileStill } from '${built('keep/still.js')}';
+    import { processAt } from '${built('processes.js')}';
+    whileStill(() => [processAt(${pid})], () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
+  `;
+  const keeper = spawn(process.execPath, ['--input-type=module', '-e', script], {
+    stdio: 'ignore',
+  });
+  onTestFinished(() => void keeper.kill('SIGKILL'));
+  const isStill = () => / T /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  await until(isStill, 'its stop');
+  keeper.kill('SIGKILL');
+  await until(() => !isStill(), 'its going on');
+});

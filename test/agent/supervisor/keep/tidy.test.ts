@@ -1,0 +1,61 @@
+// What becomes of old saves in the store of a folder that travels.
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
+import { machines, never, picture } from './machines.ts';
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
+afterEach(() => void vi.useRealTimers());
+
+/** A machine that runs the program, while others may take over. */
+async function running() {
+  const { folder, store } = machines();
+  const here = folder('here');
+  await here.start();
+  const save = async () => {
+    appendFileSync(join(here.root, 'file'), 'line\n');
+    return (await here.kept.save(null)).name;
+  };
+  /** Saves for so long that everything has gone that may go. */
+  const saveForLong = async () => {
+    for (let i = 0; i < 3; i++) {
+      vi.advanceTimersByTime(limits.keptTidyMs + 1);
+      await save();
+    }
+    return save();
+  };
+  return { here, folder, store, save, saveForLong };
+}
+
+it('old saves are removed also after takeovers that failed', async () => {
+  const { folder, store, save, saveForLong } = await running();
+  const old: string[] = [];
+  let there = folder('there');
+  for (let i = 0; i < 4; i++) {
+    old.push(await save());
+    store.fault = (_, name) => (name.startsWith('packs/') ? 'unreachable' : null);
+    await expect(there.start()).rejects.toThrow('out of reach');
+    store.fault = () => null;
+    // Its next turn.
+    if (i === 1) there = folder('there', 'shop', there.kept);
+  }
+  const newest = await saveForLong();
+  // From the last one it may still begin.
+  const left = [...old, newest].filter((name) => store.objects.has(name));
+  expect(left).toEqual([old.at(-1), newest]);
+});
+
+it('a takeover that takes long finds what it began from, and so does the next one', async () => {
+  const { here, folder, store, save, saveForLong } = await running();
+  const there = folder('there');
+  await save();
+  const wanted = picture(here.root);
+  await there.kept.prepare(never, false);
+  await saveForLong();
+  await there.kept.start(null);
+  expect(picture(there.root)).toEqual(wanted);
+  const next = machines(store).folder('next');
+  await next.start();
+  expect(picture(next.root)).toEqual(wanted);
+});

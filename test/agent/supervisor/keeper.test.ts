@@ -1,0 +1,128 @@
+// `doozer run -local` with real processes.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { order } from '../../../src/agent/supervisor/index.ts';
+import { processAt } from '../../../src/agent/supervisor/processes.ts';
+import { aRun, isThere, until } from './runs.ts';
+
+const sleeper = ['sleep', '1000'];
+
+describe('a program that is kept alive', () => {
+  it('outlives its end, and whoever watches over it', async () => {
+    const run = aRun();
+    const { exit, said } = run.start(['sh', '-c', 'echo here I am; exec sleep 1000']);
+    await until(() => run.pid() > 0 && run.now()?.keepers.length === 2, 'the program');
+    const first = run.pid();
+    process.kill(first, 'SIGKILL');
+    await until(() => ![0, first].includes(run.pid()), 'its next start');
+    expect(run.now()?.record).toMatchObject({
+      deaths: 1,
+      lastDeath: { lines: ['here I am'], why: expect.stringContaining('SIGKILL') },
+    });
+    // Before its program speaks the shell around it is there alone.
+    await until(() => said.output.match(/here I am/g)?.length === 2, 'its first words');
+    const second = run.pid();
+    for (const which of [0, 1, 0]) {
+      const killed = run.now()?.keepers[which] ?? 0;
+      process.kill(killed, 'SIGKILL');
+      const isMended = () => {
+        const keepers = run.now()?.keepers ?? [];
+        return keepers.length === 2 && !keepers.includes(killed);
+      };
+      await until(isMended, 'two keepers again');
+    }
+    expect(run.pid()).toBe(second);
+    const again = run.doozer('-restart', 'web');
+    expect((await again.exit).code).toBe(0);
+    expect([isThere(second), run.now()?.record?.deaths]).toEqual([false, 1]);
+    const third = run.pid();
+    const stopping = run.doozer('-stop', 'web');
+    expect(await stopping.exit).toEqual({ code: 0, signal: null });
+    expect(stopping.said.output).toBe('web is stopped\n');
+    expect([run.pid(), isThere(third)]).toEqual([0, false]);
+    await exit;
+    expect(said.output.match(/here I am/g)).toHaveLength(3);
+  });
+
+  it('goes on when both its keepers are gone, and is taken over by the same line', async () => {
+    const run = aRun();
+    run.start(sleeper);
+    await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
+    const pid = run.pid();
+    for (const keeper of run.now()?.keepers ?? []) process.kill(keeper, 'SIGSTOP');
+    for (const keeper of run.now()?.keepers ?? []) process.kill(keeper, 'SIGKILL');
+    await until(() => run.now()?.keepers.length === 0, 'the end of the keepers');
+    expect(run.pid()).toBe(pid);
+    const { said } = run.start(sleeper);
+    await until(() => run.now()?.keepers.length === 2, 'new keepers');
+    expect(run.pid()).toBe(pid);
+    const other = run.start(sleeper);
+    expect((await other.exit).code).toBe(2);
+    expect(other.said.errors).toContain('web runs already on this machine');
+    await until(() => said.output.includes('watches over web now'), 'a word of it');
+  });
+
+  it('is never there twice, though it hides and all around it were killed', async () => {
+    const run = aRun();
+    const hidden = ['env', '-i', ...sleeper];
+    run.start(hidden);
+    await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
+    const first = run.pid();
+    const shell = processAt(first)?.parent ?? 0;
+    for (const one of [...(run.now()?.keepers ?? []), shell]) process.kill(one, 'SIGKILL');
+    await until(() => run.now()?.keepers.length === 0, 'the end of the keepers');
+    expect([isThere(first), run.pid()]).toEqual([true, first]);
+    run.start(hidden);
+    await until(() => ![0, first].includes(run.pid()), 'another program');
+    expect(isThere(first)).toBe(false);
+    for (const one of run.now()?.keepers ?? []) process.kill(one, 'SIGKILL');
+    await until(() => run.now()?.keepers.length === 0, 'the end of all keepers');
+    expect(await order(run.folder, 'stop', { graceMs: 0, stopMs: 10_000 })).toBe(null);
+    expect(run.now()).toMatchObject({ program: null, record: { state: 'ended' } });
+  });
+
+  it('is ended with all that it has started, also what hides and what does not listen', async () => {
+    const run = aRun();
+    const file = join(run.state, 'pids');
+    const stubborn = `trap '' TERM; echo $$ >>${file}; while :; do sleep 0.05; done`;
+    const script = `sh -c "$1" & env -i setsid sh -c "$1" 3>&- & wait`;
+    const { child, exit } = run.start(['sh', '-c', script, 'sh', stubborn], '-grace', '100ms');
+    const pids = () =>
+      existsSync(file) ? readFileSync(file, 'utf8').split('\n').filter(Boolean) : [];
+    await until(() => pids().length === 2, 'both processes');
+    const all = [...pids().map(Number), run.pid()];
+    expect(all.map(isThere)).toEqual([true, true, true]);
+    child.kill('SIGTERM');
+    expect(await exit).toEqual({ code: 0, signal: null });
+    expect(all.map(isThere)).toEqual([false, false, false]);
+  });
+
+  it('is started after a pause when it dies again, and given up when its configuration is wrong', async () => {
+    const run = aRun();
+    const script = 'echo start >>"$0"; [ $(wc -l <"$0") = 3 ] && exit 78; exit 3';
+    const { exit, said } = run.start(['sh', '-c', script, join(run.state, 'starts')]);
+    expect((await exit).code).toBe(78);
+    expect(said.output.match(/started again in 0/g)).toHaveLength(1);
+    expect(said.output).toContain('its configuration is wrong');
+    expect(run.now()).toMatchObject({ keepers: [], record: { deaths: 3, state: 'misconfigured' } });
+  });
+
+  it.each([
+    ['exit 3', 'it ended with status 3'],
+    ['exit 78', 'its configuration is wrong'],
+    ['exit 0', 'has to stay in the foreground'],
+    ['sleep 0.3; exit 4', 'it ended with status 4'],
+  ])('says at once that it dies after a restart: %s', async (end, why) => {
+    const run = aRun();
+    const script = '[ -e "$0" ] || exec sleep 1000; eval "$1"';
+    const file = join(run.state, 'new version');
+    run.start(['sh', '-c', script, file, end]);
+    await until(() => run.pid() > 0 && run.now()?.record?.state === 'running', 'the program');
+    writeFileSync(file, '');
+    const restart = run.doozer('-restart', '-stop-time', '1h', 'web');
+    expect((await restart.exit).code).toBe(2);
+    expect(restart.said.errors).toContain('web is not well after its restart: ');
+    expect(restart.said.errors).toContain(why);
+  });
+});

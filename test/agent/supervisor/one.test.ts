@@ -1,0 +1,155 @@
+// `doozer run` with a cluster: several machines are several state folders.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { FakeCluster } from '../../client/fake-cluster.ts';
+import { connected, type FakeServer, serve } from '../../client/fake-server.ts';
+import { aRun, isThere, until } from './runs.ts';
+
+let cluster: FakeCluster;
+let server: FakeServer;
+beforeEach(async () => {
+  cluster = new FakeCluster();
+  server = await serve(cluster);
+});
+
+const machine = () => aRun('shop', { DOOZER_URI: `doozer:?ca=${server.address}` });
+const program = ['sh', '-c', 'echo "token $DOOZER_LOCK_TOKEN"; exec sleep 1000'];
+/** Started as the service "shop", without being asked how it is. */
+const service = ['-port', '8080', '-advertise', '127.0.0.1', '-check', 'none'];
+
+type Machine = ReturnType<typeof machine>;
+const start = (of: Machine, words: readonly string[], ...options: readonly string[]) =>
+  of.doozer(...options, 'shop', '--', ...words);
+const lockOf = ({ folder }: Machine) => JSON.parse(folder.read('lock') || 'null');
+const instance = (id: string) => JSON.parse(cluster.textAt(`/service/shop/${id}`) ?? 'null');
+
+/** All at once, as if somebody pulled the plug. */
+function destroy(of: Machine): void {
+  const all = [...(of.now()?.keepers ?? []), of.pid()];
+  for (const pid of all) process.kill(pid, 'SIGKILL');
+}
+
+describe('a program that one of several machines runs', () => {
+  it('keeps its turn while its keepers die, and is taken over when its machine does', async () => {
+    const one = machine();
+    const other = machine();
+    start(one, program, '-one', ...service);
+    await until(() => instance('one') !== null && one.now()?.keepers.length === 2, 'the program');
+    expect(instance('one')).toMatchObject({ address: '127.0.0.1:8080', single: true });
+    start(other, program, '-one', ...service);
+    await until(() => other.now()?.record?.state === 'standby', 'the one that stands by');
+    const pid = one.pid();
+    const { token } = lockOf(one);
+    const [keeper = 0] = one.now()?.keepers ?? [];
+    process.kill(keeper, 'SIGKILL');
+    const isMended = () => one.now()?.keepers.length === 2 && !one.now()?.keepers.includes(keeper);
+    await until(isMended, 'another keeper');
+    expect([one.pid(), lockOf(one).token, other.pid()]).toEqual([pid, token, 0]);
+    destroy(one);
+    const client = await connected({ addresses: [server.address] });
+    await client.revoke(lockOf(one).lease);
+    await until(() => other.pid() > 0 && instance('one') !== null, 'the other');
+    expect(lockOf(other).token).toBeGreaterThan(token);
+  });
+
+  it('did not die where it was stopped, whoever watches over the next turn', async () => {
+    const one = machine();
+    start(one, program, '-one');
+    await until(() => one.pid() > 0, 'the program');
+    expect((await one.doozer('-stop', 'shop').exit).code).toBe(0);
+    const client = await connected({ addresses: [server.address] });
+    await client.lock('/run/shop/lock');
+    const { said } = start(one, program, '-one');
+    const waits = () => said.output.split('waits for its turn').length - 1;
+    await until(() => waits() === 1 && one.now()?.keepers.length === 2, 'its next turn');
+    process.kill(one.now()?.keepers[0] ?? 0, 'SIGKILL');
+    await until(() => waits() === 2, 'another keeper');
+    expect(one.now()?.record).toMatchObject({ deaths: 0, lastDeath: null });
+  });
+
+  it('does not stand by any more when its turn has come, and its data has not', async () => {
+    const one = machine();
+    const client = await connected({ addresses: [server.address] });
+    const lock = await client.lock('/run/shop/lock');
+    start(one, program, '-one', '-save', 'true', '-load', 'false');
+    await until(() => one.now()?.record?.state === 'standby', 'its wait');
+    await lock.release();
+    await until(() => one.now()?.kept.some(({ problem }) => problem) === true, 'its trouble');
+    const { exit, said } = one.doozer('shop');
+    expect((await exit).code).toBe(1);
+    expect(said.output).toContain('DOES NOT RUN: it waits for its data');
+  });
+
+  it('goes on under its old lock when the cluster was away for longer than that lasts', async () => {
+    const one = machine();
+    start(one, program, '-one', '-length', '1s');
+    await until(() => one.pid() > 0, 'the program');
+    const pid = one.pid();
+    const { path, token } = lockOf(one);
+    server.node.die();
+    await until(() => !isThere(pid) && one.now()?.record?.state === 'standby', 'its end');
+    expect((await one.doozer('shop').exit).code).toBe(1);
+    server.node.mood = 'up';
+    await until(() => one.pid() > 0, 'its next start');
+    expect(lockOf(one)).toMatchObject({ path, token });
+  });
+
+  it('is killed at once when its lock is lost, and waits for another turn', async () => {
+    const one = machine();
+    const stubborn = 'trap "" TERM; echo here I am; while :; do sleep 0.1; done';
+    const { said } = start(one, ['sh', '-c', stubborn], '-one', '-grace', '1m');
+    const starts = () => said.output.split('here I am').length - 1;
+    await until(() => starts() === 1, 'the program');
+    const pid = one.pid();
+    const client = await connected({ addresses: [server.address] });
+    const { path, token } = lockOf(one);
+    await client.delete(path, -1);
+    await until(() => starts() === 2, 'its next turn');
+    expect([isThere(pid), lockOf(one).token > token]).toEqual([false, true]);
+    destroy(one);
+  });
+});
+
+it('registers a program also when the cluster refused it at first', async () => {
+  const one = machine();
+  cluster.secret = 'another';
+  const { said } = start(one, program, ...service);
+  await until(() => said.output.includes('permission denied'), 'the refusal');
+  cluster.secret = '';
+  await until(() => instance('127-0-0-1-8080') !== null, 'the instance');
+});
+
+it('registers a program of which each machine has its own, and takes it out before its end', async () => {
+  const one = machine();
+  const broken = join(one.state, 'broken');
+  const version = ['sh', '-c', '[ ! -e "$0" ] && exec sleep 1000', broken];
+  start(one, version, ...service, '-port', 'metrics=9090', '-tag', 'blue');
+  const id = '127-0-0-1-8080';
+  await until(() => instance(id) !== null, 'the instance');
+  expect(instance(id)).toMatchObject({ ports: { metrics: 9090 }, tags: ['blue'] });
+  const elsewhere = machine();
+  const shown = elsewhere.doozer('shop');
+  expect((await shown.exit).code).toBe(0);
+  expect(shown.said.output).toContain('127.0.0.1:8080 passing');
+  const pid = one.pid();
+  const client = await connected({ addresses: [server.address] });
+  await client.register('shop', { address: '127.0.0.1:1', id: 'stranger' });
+  cluster.set('/run/shop/restart/stranger', 'vm 7');
+  const second = elsewhere.doozer('-restart', 'shop');
+  expect((await second.exit).code).toBe(1);
+  expect(second.said.errors).toContain('shop is being restarted by somebody else');
+  cluster.delete('/run/shop/restart/stranger');
+  const restart = elsewhere.doozer('-restart', 'shop');
+  expect((await restart.exit).code).toBe(0);
+  expect(restart.said.errors).toContain('shop stranger is left as it is');
+  expect([isThere(pid), one.pid() > 0]).toEqual([false, true]);
+  writeFileSync(broken, '');
+  const failing = elsewhere.doozer('-restart', '-stop-time', '1h', 'shop');
+  expect((await failing.exit).code).toBe(2);
+  expect(failing.said.errors).toContain(`shop ${id} is not well after its restart: it ended with`);
+  expect((await one.doozer('-stop', 'shop').exit).code).toBe(0);
+  expect(instance(id)).toBe(null);
+  const states = cluster.events.map(({ body }) => Buffer.from(body).toString());
+  expect(states.some((text) => text.includes('"state":"draining"'))).toBe(true);
+});

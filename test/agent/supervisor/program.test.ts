@@ -1,0 +1,41 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { startProgram } from '../../../src/agent/supervisor/program.ts';
+import { endAlone } from '../../../src/agent/supervisor/second.ts';
+import { ClusterError } from '../../../src/base/index.ts';
+import { aRun, until } from './runs.ts';
+
+it('tells why a program does not start, whether Node throws that or not', async () => {
+  const { folder, state } = aRun();
+  folder.make();
+  const file = join(state, 'file');
+  writeFileSync(file, '');
+  const claim = { fd: null, release: () => undefined };
+  const output = { stdout: 'ignore', stderr: 'ignore' } as const;
+  for (const cwd of [join(state, 'gone'), file]) {
+    const plan = { folder, mark: 'none', words: ['true'], cwd, env: {} };
+    expect(await startProgram(plan, claim, output).ended).toEqual({
+      status: null,
+      why: `cannot start: its folder ${cwd} is not there`,
+    });
+  }
+  const words = ['x'.repeat(1_000_000)];
+  const plan = { folder, mark: 'none', words, cwd: state, env: {} };
+  expect((await startProgram(plan, claim, output).ended).why).toBe('cannot start: spawn E2BIG');
+});
+
+it('ends a run for reasons that are known alone', () => {
+  const known = new ClusterError('ERR_BAD_ARGUMENT', 'the store is another run’s');
+  expect(() => endAlone(known)).toThrow(known);
+});
+
+it('has one keeper in a unit of systemd, which ends in order', async () => {
+  const run = aRun('web', { DOOZER_RUN_UNIT: 'web.service' });
+  const { child, exit } = run.start(['sleep', '600']);
+  await until(() => run.pid() > 0, 'the program');
+  const now = run.now();
+  expect([now?.keepers.length, now?.record?.unit]).toEqual([1, 'web.service']);
+  child.kill();
+  expect([(await exit).code, run.pid()]).toEqual([0, 0]);
+});

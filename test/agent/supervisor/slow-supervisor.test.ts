@@ -1,0 +1,40 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Keeper } from '../../../src/agent/supervisor/keeper.ts';
+import { aRun } from './runs.ts';
+
+it('writes a heartbeat in every turn of a slow event loop', async () => {
+  const { folder, state } = aRun();
+  folder.make();
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const keeper = new Keeper({
+    folder,
+    program: ['sleep', '1000'],
+    begunBy: { line: [], unit: null },
+    cwd: state,
+    env: {},
+    stopSignal: 'SIGTERM',
+    graceMs: 0,
+    again: null,
+    print: async (bytes) => bytes.length,
+    hangSigns: { ask: null, watchdogMs: null, startMs: 0 },
+    watchHealth: null,
+    port: null,
+    join: null,
+    unwellMs: 60_000,
+    kept: null,
+  });
+  const ended = keeper.run();
+  const beats = new Set();
+  const start = performance.now();
+  for (let turn = 1; turn <= 4; turn++) {
+    const clock = vi.spyOn(performance, 'now').mockReturnValue(start + turn * 1500);
+    vi.advanceTimersToNextTimer();
+    clock.mockRestore();
+    beats.add(folder.read('keeper'));
+  }
+  vi.useRealTimers();
+  keeper.stop();
+  await ended;
+  expect(beats.size).toBe(4);
+});

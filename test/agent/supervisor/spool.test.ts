@@ -1,0 +1,125 @@
+import {
+  appendFileSync,
+  closeSync,
+  ftruncateSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { LineReader } from '../../../src/agent/supervisor/output/line-reader.ts';
+import { Log } from '../../../src/agent/supervisor/output/log.ts';
+import { Printer } from '../../../src/agent/supervisor/output/printer.ts';
+import { relayBytesMax } from '../../../src/agent/supervisor/output/relay.ts';
+import { Spool } from '../../../src/agent/supervisor/output/spool.ts';
+import { limits } from '../../../src/base/index.ts';
+
+function setUp(backlogBytesMax = limits.runBacklogBytesMax) {
+  const folder = mkdtempSync(join(tmpdir(), 'doozer-spool-'));
+  const spools = { stdout: new Spool(folder, 'stdout'), stderr: new Spool(folder, 'stderr') };
+  onTestFinished(() => {
+    for (const spool of Object.values(spools)) spool.close();
+    rmSync(folder, { recursive: true });
+  });
+  const reader = new LineReader(spools, { stdout: 0, stderr: 0 }, backlogBytesMax);
+  const write = (stream, text) => {
+    appendFileSync(spools[stream].path, text);
+    spools[stream].refresh();
+  };
+  const read = () => {
+    let text = '';
+    for (let chunk = reader.next(); chunk !== null; chunk = reader.next()) text += chunk.bytes;
+    return text;
+  };
+  return { folder, spool: spools.stdout, reader, write, read };
+}
+
+const fullFile = `${'x'.repeat(1023)}\n`.repeat(limits.runOutputBytesMax / 1024 + 1);
+
+it('keeps a write that reaches a rotated file, and offsets across supervisors', () => {
+  const { folder, read, spool, write } = setUp();
+  const relay = openSync(spool.path, 'a');
+  write('stdout', fullFile);
+  expect(read().length).toBe(fullFile.length);
+  spool.trim(spool.end);
+  writeSync(relay, 'one line in ');
+  closeSync(relay);
+  write('stdout', 'two files\n');
+  expect(read()).toBe('one line in two files\n');
+  spool.trim(spool.end);
+  const sizes = readdirSync(folder).map((name) => statSync(join(folder, name)).size);
+  expect(sizes).toEqual([10, 0]);
+  const next = new Spool(folder, 'stdout');
+  expect([next.end, String(next.read(next.end - 6, next.end))]).toEqual([spool.end, 'files\n']);
+  next.close();
+});
+
+it('empties a file that the program itself keeps open', () => {
+  const { folder, spool, write } = setUp();
+  const program = openSync(spool.path, 'a');
+  write('stdout', fullFile);
+  spool.trim(spool.end);
+  ftruncateSync(program, 2 * relayBytesMax);
+  spool.refresh();
+  spool.trim(spool.end);
+  writeSync(program, 'more\n');
+  closeSync(program);
+  spool.refresh();
+  expect(String(spool.read(2 * relayBytesMax, spool.end))).toBe('more\n');
+  expect(readdirSync(folder).map((name) => statSync(join(folder, name)).size)).toEqual([5]);
+});
+
+it('puts neither the other stream nor a note inside a line', () => {
+  const { read, reader, write } = setUp();
+  const long = 'x'.repeat(500_000);
+  write('stdout', `first\n${long}`);
+  write('stderr', 'error\n');
+  reader.addNote('note');
+  expect(read()).toBe('first\nerror\ndoozer: note\n');
+  write('stdout', ' end\n');
+  expect(read() === `${long} end\n`).toBe(true);
+});
+
+it('prints an unfinished line after a wait', () => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { read, write } = setUp();
+  write('stdout', 'loading...');
+  expect(read()).toBe('');
+  vi.advanceTimersByTime(limits.runLineWaitMs);
+  expect(read()).toBe('loading...');
+});
+
+it('drops the oldest whole lines beyond the backlog limit, with a notice', () => {
+  const { read, write } = setUp(12);
+  write('stdout', 'one\ntwo\nthree\nfour\nfive\n');
+  expect(read()).toBe(
+    'doozer: 14 bytes of stdout are missing here: not read in time\nfour\nfive\n',
+  );
+});
+
+it('limits the log and keeps its end', () => {
+  const log = new Log(setUp().folder);
+  for (const text of [`${fullFile}old\n`, 'new\n']) {
+    log.append({ stream: 'stdout', bytes: Buffer.from(text) });
+  }
+  expect([statSync(log.path).size, log.read().slice(-8)]).toEqual([4, 'old\nnew\n']);
+  expect(statSync(log.path).mode & 0o777).toBe(0o600);
+});
+
+it('gives up on a stalled reader at exit', async () => {
+  const { reader, write } = setUp();
+  const printer = new Printer(
+    reader,
+    () => new Promise(() => {}),
+    () => {},
+  );
+  write('stdout', 'never read\n');
+  await printer.close();
+  expect(printer.printed).toEqual({ stdout: 0, stderr: 0 });
+});

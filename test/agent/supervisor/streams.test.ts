@@ -1,0 +1,133 @@
+// The output of `doozer run`, with real processes.
+
+import { execFile, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, it, onTestFinished } from 'vitest';
+import { lastLines } from '../../../src/agent/supervisor/index.ts';
+import { processWith } from '../../../src/agent/supervisor/processes.ts';
+import { readRecord } from '../../../src/agent/supervisor/record.ts';
+import { launcher } from '../../cli/program.ts';
+import { aRun, until } from './runs.ts';
+import { canHideProc, startWithoutProc } from './without-proc.ts';
+
+const numbers = (count) => Array.from({ length: count }, (_, i) => `${i + 1}\n`).join('');
+const withoutNotes = (text) => text.replaceAll(/^doozer: .*\n/gm, '');
+
+it('prints both streams separately, also when the program opens them by name', async () => {
+  const script =
+    'echo 1; echo a >/dev/stderr; echo 2 >/dev/stdout; echo b >&2; printf 3; printf c >&2; exit 78';
+  const { exit, said } = aRun().start(['sh', '-c', script]);
+  await exit;
+  expect(said.output).toMatch(/^doozer: web is started\n1\n2\n3\ndoozer: web ended with status 78/);
+  expect(said.errors).toBe('a\nb\nc\n');
+});
+
+it('prints every line of a burst on both streams before it exits', async () => {
+  const { exit, said } = aRun().start(['sh', '-c', 'seq 900000 >&2 & seq 900000; wait; exit 78']);
+  await exit;
+  const expected = numbers(900_000);
+  expect([withoutNotes(said.output) === expected, said.errors === expected]).toEqual([true, true]);
+});
+
+it('lets the program write without any supervisor, and prints that output later', async () => {
+  const run = aRun();
+  const [go, done] = [join(run.state, 'go'), join(run.state, 'done')];
+  writeFileSync(done, '');
+  const script =
+    'until [ -e "$0" ]; do sleep 0.05; done; seq 300000; echo last >&2; echo yes >"$1"; exec sleep 1000';
+  const program = ['sh', '-c', script, go, done];
+  run.start(program);
+  await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
+  const { keepers, program: before } = run.now();
+  for (const signal of ['SIGSTOP', 'SIGKILL']) for (const pid of keepers) process.kill(pid, signal);
+  writeFileSync(go, '');
+  await until(() => readFileSync(done, 'utf8') !== '', 'the end of the burst');
+  await until(() => lastLines(run.folder).slice(-2).join() === '300000,last', 'the status');
+  const { said } = run.start(program);
+  await until(() => said.output.includes('watches over') && said.errors !== '', 'the output');
+  expect(withoutNotes(said.output) === numbers(300_000)).toBe(true);
+  expect([said.errors, run.pid()]).toEqual(['last\n', before.pid]);
+});
+
+it.runIf(process.platform === 'linux' && spawnSync('perl', ['-e', '1']).status === 0)(
+  'prints a large write that Node follows with process.exit()',
+  async () => {
+    const script = `process.stdout.write('123456789\\n'.repeat(50000)); process.exit(78)`;
+    const { exit, said } = aRun().start([process.execPath, '-e', script]);
+    await exit;
+    expect(withoutNotes(said.output).length).toBe(500_000);
+  },
+);
+
+it('replaces a relay that was killed', async () => {
+  const run = aRun();
+  const go = join(run.state, 'go');
+  const script = 'until [ -e "$0" ]; do sleep 0.05; done; seq 3; exit 78';
+  const { exit, said } = run.start(['sh', '-c', script, go]);
+  await until(() => run.pid() > 0, 'the program');
+  const relay = () => processWith(`relay-${run.folder.mark().slice(-32)}-stdout`)?.pid;
+  const first = relay();
+  process.kill(-first, 'SIGKILL');
+  await until(() => ![first, undefined].includes(relay()), 'the next relay');
+  writeFileSync(go, '');
+  await exit;
+  expect(said.output).toMatch(/^doozer: web is started\n1\n2\n3\ndoozer: web ended with status 78/);
+});
+
+it('does not block the program while nothing reads the output', async () => {
+  const run = aRun();
+  const { child, exit, said } = run.start(['sh', '-c', 'seq 500000; exec sleep 1000']);
+  child.stdout.pause();
+  await until(() => run.now() !== null && lastLines(run.folder).includes('500000'), 'the burst');
+  child.stdout.resume();
+  child.kill();
+  await exit;
+  expect(withoutNotes(said.output) === numbers(500_000)).toBe(true);
+});
+
+it.runIf(canHideProc)('delivers output and detects a taken port without /proc', async () => {
+  const other = createServer((socket) => socket.destroy()).listen(0, 'localhost');
+  await once(other, 'listening');
+  onTestFinished(() => void other.close());
+  const { folder, state } = aRun();
+  const options = ['-state', state, '-local', '-port', String(other.address().port)];
+  const program = ['sh', '-c', 'seq 300000; echo error >&2; exec sleep 1000'];
+  const { child, exit, said } = startWithoutProc([
+    'doozer',
+    'run',
+    ...options,
+    'web',
+    '--',
+    ...program,
+  ]);
+  await until(
+    () => said.errors !== '' && readRecord(folder)?.health?.state === 'failing',
+    'a check',
+  );
+  expect(readRecord(folder).health.reason).toContain('was in use before the program started');
+  child.kill();
+  await exit;
+  expect([withoutNotes(said.output) === numbers(300_000), said.errors]).toEqual([true, 'error\n']);
+});
+
+it.runIf(spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'none', tmpdir()]).status === 0)(
+  'keeps the program running on a full disk, and says that output may be lost',
+  async () => {
+    const { state } = aRun();
+    const script =
+      'cat /dev/zero >"$0/fill"; seq 900000 && sleep 0.3 && rm "$0/fill" && seq 3; exit 78';
+    const mount = 'mount -t tmpfs -o size=5m none "$0" && exec "$@"';
+    const doozer = [process.execPath, launcher, 'doozer', 'run', '-state', state, '-local', 'web'];
+    const line = ['-Urm', 'sh', '-c', mount, state, ...doozer, '--', 'sh', '-c', script, state];
+    const { stdout } = await promisify(execFile)('unshare', line, { maxBuffer: 2 ** 24 }).catch(
+      (error) => error,
+    );
+    expect(stdout.match(/^doozer: the disk of .* is full/gm)).toHaveLength(1);
+    expect(stdout).toMatch(/2\n3\ndoozer: web ended with status 78/);
+  },
+);

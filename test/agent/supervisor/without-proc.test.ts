@@ -1,0 +1,59 @@
+// `doozer run` end to end on a system without /proc.
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { claimByFile } from '../../../src/agent/supervisor/claim.ts';
+import { processAt } from '../../../src/agent/supervisor/processes.ts';
+import { aRun, isThere, until } from './runs.ts';
+import { canHideProc, startWithoutProc } from './without-proc.ts';
+
+it.runIf(canHideProc)('starts once, is recognised, taken over, restarted and stopped', async () => {
+  const run = aRun();
+  const file = join(run.state, 'pids');
+  let zone = 0;
+  const doozer = (...words: string[]) =>
+    startWithoutProc(['doozer', 'run', '-state', run.state, ...words], {
+      env: { TZ: `ABC${zone++}` },
+    });
+  // The orphan has its own session, so only its environment identifies it.
+  const script =
+    'echo $(setsid sleep 1000 >/dev/null & echo $!) $$ >>"$0"; echo up; exec sleep 1000';
+  const start = () => doozer('-local', 'web', '--', 'sh', '-c', script, file);
+  const pids = () => readFileSync(file, 'utf8').trim().split(/\s+/).map(Number);
+
+  const both = [start(), start()];
+  const refused = await Promise.race(both.map((one) => one.exit.then(() => one)));
+  expect(refused.said.errors).toContain('web runs already on this machine');
+  const winner = both.find((one) => one !== refused);
+  await until(() => winner?.said.output.includes('up\n') === true, 'the program');
+
+  winner?.child.kill('SIGKILL');
+  await winner?.exit;
+  const { child, exit, said } = start();
+  await until(() => `${said.output}${said.errors}`.includes('watches over web now'), 'a takeover');
+  const status = doozer('-json', 'web');
+  expect((await status.exit).code).toBe(0);
+  expect(JSON.parse(status.said.output)).toMatchObject({
+    program: { pid: pids()[1] },
+    keepers: [child.pid],
+  });
+
+  expect((await doozer('-restart', 'web').exit).code).toBe(0);
+  expect(pids().map(isThere)).toEqual([false, false, true, true]);
+  expect([(await doozer('-stop', 'web').exit).code, (await exit).code]).toEqual([0, 0]);
+  expect(pids().filter(isThere)).toEqual([]);
+});
+
+it('refuses a claim by file only while the other claimant runs', () => {
+  const { folder } = aRun();
+  const claims = () => readdirSync(folder.path).filter((name) => name.startsWith('claim.'));
+  const stale = `claim.${process.ppid}.0`;
+  folder.write(stale, '');
+  const claim = claimByFile(folder.path);
+  expect(claim).not.toBeNull();
+  claim?.release();
+  expect(claims()).toEqual([]);
+  const live = `claim.${process.ppid}.${processAt(process.ppid)?.start}`;
+  folder.write(live, '');
+  expect([claimByFile(folder.path), claims()]).toEqual([null, [live]]);
+});

@@ -1,0 +1,160 @@
+import { describe, expect, it, vi } from 'vitest';
+import { noBytes, sameBytes, utf8 } from '../../../src/base/index.ts';
+import { connect } from '../../../src/client/connect/index.ts';
+import { FakeCluster } from '../fake-cluster.ts';
+import { connected, serve, silentPort } from '../fake-server.ts';
+import { codeOf } from '../world.ts';
+
+const start = (cluster = new FakeCluster()) => serve(cluster);
+
+describe('connect()', () => {
+  it('opens a client of the cluster behind a URI', async () => {
+    const { address, node } = await start();
+    const client = await connected(`doozer:?ca=${address}`);
+    expect(await client.set('/a', 'body', 0)).toBe(1);
+    expect(await client.get('/a')).toMatchObject({ body: utf8('body'), revision: 1 });
+    expect(await client.self()).toBe(node.id);
+  });
+
+  it('carries a body of a mebibyte, byte for byte', async () => {
+    const { address } = await start();
+    const client = await connected({ addresses: [address] });
+    const body = Uint8Array.from({ length: 2 ** 20 }, (_, i) => i * 31);
+    await client.set('/big', body, 0);
+    expect(sameBytes((await client.get('/big'))?.body ?? noBytes, body)).toBe(true);
+  });
+
+  it('gives the secret of the URI', async () => {
+    const cluster = new FakeCluster();
+    cluster.secret = 'open sesame';
+    const { address } = await start(cluster);
+    await connected(`doozer:?ca=${address}&sk=open+sesame`);
+    expect(await codeOf(connect(`doozer:?ca=${address}&sk=x`))).toBe('ERR_ACCESS_DENIED');
+    cluster.secret = 'a+b';
+    await expect(connect(`doozer:?ca=${address}&sk=a+b`)).rejects.toThrow('"%2B" a plus');
+    await expect(connect({ addresses: [address], secret: 'a+b\n' })).rejects.toThrow(
+      'a line break',
+    );
+  });
+
+  it('goes on over real sockets when a node dies', async () => {
+    const cluster = new FakeCluster();
+    const [first, second] = [await start(cluster), await start(cluster)];
+    const client = await connected(`doozer:?ca=${first.address}`);
+    const watch = client.watch('/**', { from: 1 });
+    cluster.set('/a', '1');
+    expect((await watch.next()).value?.revision).toBe(1);
+    await first.stop();
+    cluster.set('/a', '2');
+    expect((await watch.next()).value?.revision).toBe(2);
+    expect(await client.self()).toBe(second.node.id);
+  });
+
+  it('looks a name up in the boot cluster', async () => {
+    const boot = await start();
+    const prod = await start(Object.assign(new FakeCluster(), { name: 'prod' }));
+    boot.node.cluster.set('/ctl/ns/prod/X', prod.address);
+    const bootUri = `doozer:?ca=${boot.address}`;
+    const client = await connected({ uri: 'doozer:?cn=prod', bootUri });
+    await client.set('/a', '', 0);
+    expect(prod.node.cluster.revision).toBe(1);
+    expect(await codeOf(connect({ uri: 'doozer:?cn=none', bootUri }))).toBe('ERR_UNREACHABLE');
+  });
+
+  it('asks the boot cluster as its own URI says, whatever the options say of the other one', async () => {
+    const boot = await start(Object.assign(new FakeCluster(), { secret: 'of boot' }));
+    const prod = await start(Object.assign(new FakeCluster(), { name: 'prod', secret: 'own' }));
+    boot.node.cluster.set('/ctl/ns/prod/X', prod.address);
+    const bootUri = `doozer:?ca=${boot.address}&sk=of+boot`;
+    const client = await connected({ uri: 'doozer:?cn=prod', bootUri, secret: 'own' });
+    expect(await client.self()).toBe(prod.node.id);
+  });
+
+  it.each(['ping', 'walk'])('looks a name up within its time (%s)', async (kind) => {
+    const boot = await start();
+    boot.node.mute = (request) => request.kind === kind;
+    const bootUri = `doozer:?ca=${boot.address}`;
+    const opening = connect({ uri: 'doozer:?cn=prod', bootUri, openTimeoutMs: 300 });
+    await expect(opening).rejects.toThrow(
+      /no answer within [0-9]{1,3} ms; that is the boot cluster, in which "prod" is looked up$/,
+    );
+  });
+
+  it('stops looking a name up when it is told to', async () => {
+    const boot = await start();
+    boot.node.mute = (request) => request.kind === 'walk';
+    const abort = new AbortController();
+    const bootUri = `doozer:?ca=${boot.address}`;
+    const opening = codeOf(connect({ uri: 'doozer:?cn=prod', bootUri, signal: abort.signal }));
+    await vi.waitFor(() => expect(boot.node.count('walk')).toBe(1));
+    abort.abort();
+    expect(await opening).toBe('ERR_CANCELLED');
+  });
+
+  it('ignores a name that there is no boot cluster for', async () => {
+    const { address } = await start();
+    await connected(`doozer:?cn=whatever&ca=${address}`);
+    await expect(connect('doozer:?cn=whatever')).rejects.toThrow(TypeError);
+  });
+
+  it('takes a text that is no URI for a mistake of the caller', async () => {
+    await expect(connect('http://127.0.0.1:8046')).rejects.toThrow('as in "doozer:?ca=HOST:PORT"');
+    const forEver = { addresses: ['127.0.0.1:1'], openTimeoutMs: Infinity };
+    await expect(connect(forEver)).rejects.toThrow(/^The openTimeoutMs must be/);
+  });
+
+  it.each([
+    [{ addresses: [] }, '"addresses" is []'],
+    [{ addresses: '127.0.0.1:8046' }, 'not "127.0.0.1:8046"'],
+    [{ addresses: ['db^1'] }, '"db^1" is no address'],
+    [{ addresses: ['h:99999'] }, '"h:99999" is no address'],
+    [{ addresses: ['[fe80::1%eth0]:8046'] }, '"[fe80::1%eth0]:8046" is no address'],
+    [{ addresses: ['h'], secret: 5 }, 'The secret must be a text'],
+    [{ addresses: ['h'], clusterName: Symbol('x') }, 'The clusterName must be a text'],
+    [{ addresses: ['h'], tls: 'yes' }, '"tls" is true, false, files'],
+    [{ addresses: ['h'], signal: {} }, 'The signal must be an AbortSignal'],
+    [{ uri: 5 }, 'A URI must be a text'],
+  ])('refuses %j at once, and keeps no process alive', async (options, reason) => {
+    const timers = () => process.getActiveResourcesInfo().filter((each) => each === 'Timeout');
+    const before = timers().length;
+    const refused = connect(options as Parameters<typeof connect>[0]);
+    await expect(refused).rejects.toThrow(TypeError);
+    await expect(refused).rejects.toThrow(reason);
+    expect(timers()).toHaveLength(before);
+  });
+
+  it('outlives addresses that nodes give and no URL can hold', async () => {
+    const cluster = new FakeCluster();
+    const first = await start(cluster);
+    cluster.node('db^1:8046');
+    const client = await connected({ addresses: [` ${first.address}\r`], requestTimeoutMs: 300 });
+    await first.stop();
+    expect(await codeOf(client.rev())).toBe('ERR_UNREACHABLE');
+  });
+
+  it('says which address refused it, within its time', async () => {
+    const { address, close } = await silentPort();
+    await close();
+    await expect(connect({ addresses: [address], openTimeoutMs: 300 })).rejects.toMatchObject({
+      code: 'ERR_UNREACHABLE',
+      message: `Cannot reach ${address}: connection refused`,
+    });
+  });
+
+  it('gives up on a port that takes connections and says nothing', async () => {
+    const { address } = await silentPort();
+    const options = { addresses: [address], openTimeoutMs: 500, connectTimeoutMs: 200 };
+    await expect(connect(options)).rejects.toMatchObject({
+      code: 'ERR_UNREACHABLE',
+      message: `Cannot reach ${address}: no answer`,
+    });
+  });
+
+  it('stops looking when it is told to', async () => {
+    const { address } = await silentPort();
+    const abort = new AbortController();
+    const opening = codeOf(connect({ addresses: [address], signal: abort.signal }));
+    abort.abort();
+    expect(await opening).toBe('ERR_CANCELLED');
+  });
+});

@@ -1,0 +1,59 @@
+import { describe, expect, it } from 'vitest';
+import { connect, parseUri } from '../../../src/client/connect/index.ts';
+import { FakeCluster } from '../fake-cluster.ts';
+import { connected, serve } from '../fake-server.ts';
+
+describe('the options of connect()', () => {
+  it.each([
+    [{ ssl: true }, 'There is no option "ssl"; did you mean "tls"?'],
+    [{ ssl: true, tls: false }, 'did you mean "tls"?'],
+    [{ TLS: true }, 'did you mean "tls"?'],
+    [{ caFile: 'ca.pem' }, 'did you mean "tls"?'],
+    [{ tls: { ca: 'PEM' } }, 'did you mean "caFile"?'],
+    [{ clustername: 'prod' }, 'did you mean "clusterName"?'],
+    [{ requestTimeout: 5 }, 'did you mean "requestTimeoutMs"?'],
+    [{ onlyThese: 'false' }, '"onlyThese" must be true or false'],
+    [{ addresses: undefined, url: 'doozer:?ca=127.0.0.1:1' }, 'did you mean "uri"?'],
+    [{ tls: () => ({ caFile: 'ca.pem' }), openTimeoutMs: 200 }, 'return the PEM text as "ca"'],
+  ])('are rejected without connecting: %j', async (options, message) => {
+    const { address, node } = await serve(new FakeCluster());
+    await expect(connect({ addresses: [address], ...options })).rejects.toThrow(message);
+    expect(node.hellos).toBe(0);
+  });
+
+  it.each([
+    [{ tls: true }, 'use connect({ uri, tls })'],
+    [{ secret: 'x' }, 'use connect({ uri, secret })'],
+    [{ ssl: true }, 'did you mean "tls"?'],
+  ])('are rejected as a second argument: %j', async (options, message) => {
+    const { address, node } = await serve(new FakeCluster());
+    await expect(connect(address, options)).rejects.toThrow(message);
+    expect(node.hellos).toBe(0);
+  });
+
+  it.each([0, {}, { tls: false, port: 80 }])('ignore the second argument %j', async (extra) => {
+    const { address, node } = await serve(new FakeCluster());
+    const client = await connect(address, extra);
+    await client.close();
+    expect(node.hellos).toBe(1);
+  });
+
+  it('may have harmless properties', async () => {
+    const { address, node } = await serve(new FakeCluster());
+    const uri = `doozer:?ca=${address}`;
+    const settings = { url: 'https://app.example', port: 80, password: 'x', ssl: false };
+    for (const options of [{ ...settings, uri, timeoutMs: 5 }, parseUri(uri)]) {
+      expect(await (await connected(options)).self()).toBe(node.id);
+    }
+  });
+
+  it('are captured at the call', async () => {
+    const { address, node } = await serve(new FakeCluster());
+    const { epoch, epochId, id } = node.cluster;
+    const options = { addresses: [address], lineage: { clusterId: id, epoch, epochId } };
+    const connecting = connected(options);
+    options.addresses.length = 0;
+    options.lineage.clusterId = 'Z'.repeat(16);
+    expect(await (await connecting).self()).toBe(node.id);
+  });
+});

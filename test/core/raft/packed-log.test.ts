@@ -1,0 +1,72 @@
+// A log that packs its applied entries must behave like a plain array of entries.
+import { expect, test } from 'vitest';
+import { logIndex, noIndex, noTerm, noTime, prng } from '../../../src/base/index.ts';
+import type { Entry } from '../../../src/core/raft/index.ts';
+import { Log } from '../../../src/core/raft/log.ts';
+import { command, membershipOf } from './support/cluster.ts';
+
+const packedCount = 16;
+const emptyBase = { index: noIndex, term: noTerm, time: noTime };
+
+/** Converts an entry to a form that is fast to compare. */
+const told = (entry: Entry | null | undefined) =>
+  entry && {
+    ...entry,
+    bytes: entry.kind === 'command' ? Buffer.from(entry.bytes).toString('hex') : null,
+  };
+
+test.each([1, 2, 3, 4])(
+  'matches a plain array under random appends, packing, truncation and compaction (seed %i)',
+  (seed) => {
+    const random = prng(seed);
+    const log = new Log(emptyBase, [], packedCount);
+    /** Every entry, including compacted ones, at its index minus one. */
+    const all: Entry[] = [];
+    let [term, time, committed] = [1, 2 ** 31 - 5000, 0];
+    const between = (low: number, high: number) => logIndex(low + random.below(high - low + 1));
+    const append = () => {
+      term += random.below(100) === 0 ? 1 : 0;
+      time += random.below(3);
+      const head = { index: all.length + 1, term, time };
+      const length = [0, 1, 40, 300, 4096, 4097][random.below(random.below(20) === 0 ? 6 : 4)];
+      const payload = [{ kind: 'noop' }, { kind: 'membership', membership: membershipOf([1]) }][
+        random.below(60)
+      ] ?? { kind: 'command', bytes: new Uint8Array(length).fill(random.below(256)) };
+      all.push({ ...head, ...payload });
+      log.append(all.at(-1));
+    };
+    for (let step = 0; step < 600; step++) {
+      for (let count = 1 + random.below(packedCount); count > 0; count--) append();
+      committed = random.below(3) === 0 ? all.length : between(committed, all.length);
+      log.pack(committed);
+      if (committed < all.length && random.below(4) === 0) {
+        all.length = between(committed, all.length - 1);
+        log.truncateFrom(logIndex(all.length + 1));
+      }
+      if (committed > log.base.index && random.below(6) === 0) {
+        log.compact(random.below(4) === 0 ? committed : between(log.firstIndex, committed));
+      }
+      expect(log.last).toEqual({ index: all.length, term: all.at(-1)?.term });
+      expect(log.lastTime).toBe(all.at(-1)?.time);
+      expect(log.at(log.base.index)).toBeNull();
+      const from = between(log.firstIndex, all.length + 1);
+      const upto = between(from, Math.min(from + 40, all.length + 1));
+      expect(log.slice(from, upto).map(told)).toEqual(all.slice(from - 1, upto - 1).map(told));
+      expect(told(log.at(log.firstIndex))).toEqual(told(all[log.firstIndex - 1] ?? null));
+    }
+  },
+);
+
+test('a packed command does not retain the frame that it arrived in', () => {
+  const frame = new Uint8Array(64 * 1024).fill(7);
+  const entries = Array.from({ length: packedCount + 1 }, (_, i) => ({
+    ...command(i + 1, 1),
+    bytes: frame.subarray(i, i + 10),
+  }));
+  const log = new Log(emptyBase, entries, packedCount);
+  log.pack(logIndex(packedCount));
+  expect(log.at(logIndex(1)).bytes.buffer).toBe(frame.buffer);
+  log.pack(logIndex(packedCount + 1));
+  expect(log.at(logIndex(1)).bytes.buffer.byteLength).toBe(packedCount * 10);
+  expect(() => log.truncateFrom(logIndex(packedCount))).toThrow('packed entries are committed');
+});

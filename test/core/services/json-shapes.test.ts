@@ -1,0 +1,203 @@
+// Arbitrary JSON in every file format that is read from the tree, through each of its readers.
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { readTable, tableText } from '../../../src/agent/gateway/table-text.ts';
+import { Zone } from '../../../src/agent/gateway/zone.ts';
+import { limits, textOf, trimmed, utf8 } from '../../../src/base/index.ts';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { parseInstance, parseRoutes } from '../../../src/core/services/index.ts';
+import { authorsVersion, digestText } from '../../../src/core/tree/index.ts';
+import { bodyOf } from '../../../src/core/tree/keys.ts';
+import { readAccess } from '../../../src/protocol/index.ts';
+import { healthOf } from '../../../src/server/api/rpc/common/health.ts';
+import { tableOf } from '../../agent/gateway/support/tables.ts';
+import { FakeTerminal } from '../../cli/fake-terminal.ts';
+import { FakeCluster } from '../../client/fake-cluster.ts';
+import { serve } from '../../client/fake-server.ts';
+import { World } from '../../client/world.ts';
+import { FakeNode, fakeId, otherId } from '../../server/api/rpc/support/fake-node.ts';
+import { accessFile } from '../../server/api/rpc/support/names.ts';
+import { get, NativeConversation, request } from '../../server/api/rpc/support/native.ts';
+import { Gallery } from '../../server/api/web/support/page.ts';
+import { question, readMessage } from '../../support/dns.ts';
+import { jsonLike, validInstance } from '../../support/json-shapes.ts';
+
+const instances = jsonLike(validInstance);
+const weights = jsonLike(10);
+const routes = jsonLike({ '/': 'web', '/api': { service: 'web', tag: 'blue' } });
+const accessFiles = jsonLike(JSON.parse(accessFile({ read: ['/**'], write: ['/a'] }, 'app.x')));
+const seen = { at: '2026-01-01T00:00:00Z', address: '10.0.0.1' };
+const seenFiles = jsonLike({ ...seen, old: seen });
+const keySpaces = jsonLike(
+  { form: 'uuid', sets: 1 },
+  { form: 'number', sets: 1, epoch: 1, next: 5 },
+  { form: 'short', sets: 1, next: 5, start: 1, skip: 10 },
+);
+const good = JSON.stringify({ address: '10.0.0.1:80', static: true });
+const crashing = '{"address":"10.0.0.5:80","state":{"toString":1}}';
+
+describe('arbitrary JSON', { timeout: 60_000 }, () => {
+  it('in instances, weights and routes leaves a gateway serving the valid instance', () => {
+    const property = fc.property(instances, weights, routes, (instance, weight, route) => {
+      const { table, lines } = tableOf({
+        ...{ '/service/web/a': instance, '/service/web/a.weight': weight },
+        ...{ '/service/web/good': good, '/route/shop': route },
+      });
+      expect(table.endpoints('web')?.map(({ id }) => id)).toContain('good');
+      for (const { state } of table.usable('web', null) ?? []) expect(state).toBeTypeOf('string');
+      table.route('shop', '/api');
+      const zone = new Zone({
+        directory: table,
+        domain: 'doozer',
+        servers: () => [],
+        random: () => 0,
+      });
+      const answer = zone.answer(question('web.service.doozer', 'SRV'), true);
+      expect(readMessage(Buffer.from(answer ?? [])).rcode).toBe('NOERROR');
+      const saved = table.saved(0);
+      expect(saved && readTable(tableText(saved))).toHaveProperty('services');
+      expect(lines.join()).not.toContain('internal error');
+    });
+    fc.assert(property, { numRuns: 500 });
+  });
+
+  it('in instances leaves client.service() following', async () => {
+    const world = new World();
+    world.cluster.set('/service/web/good', good);
+    for (const [i, body] of [crashing, ...fc.sample(instances, 100)].entries()) {
+      world.cluster.set(`/service/web/i${i}`, body);
+    }
+    const web = await world.client().service('web');
+    expect(web.endpoints.map(({ id }) => id)).toContain('good');
+    web.close();
+  });
+
+  it('in services and /ctl/node leaves the web view and the health report working', async () => {
+    const gallery = new Gallery();
+    const page = gallery.page();
+    for (const list of ['s/service', 's/service/web']) page.ask({ kind: 'open', list });
+    page.ask({ kind: 'cluster', on: true });
+    const names = ['addr', 'applied', 'hostname', 'version', 'state', 'writable'];
+    const nodeFiles = [fakeId, otherId].flatMap((id) =>
+      names.map((name) => `/ctl/node/${id}/${name}`),
+    );
+    const property = fc.asyncProperty(instances, weights, async (instance, other) => {
+      gallery.node.set('/service/web/a', instance);
+      for (const path of ['/service/web/a.weight', '/ctl/cal/0', ...nodeFiles])
+        gallery.node.set(path, other);
+      await gallery.pass(600);
+      expect(healthOf(gallery.node, null).members).toHaveLength(2);
+    });
+    await fc.assert(property, { numRuns: 100 });
+    expect([page.closedFor, page.all('refused')]).toEqual([null, []]);
+  });
+
+  it('in /ctl/access grants exactly what a valid entry says', () => {
+    const property = fc.property(accessFiles, (body) => {
+      const node = new FakeNode();
+      node.found(authorsVersion);
+      node.set('/ctl/access/app', accessFile({ read: ['/**'] }, 'app.x'));
+      const talk = new NativeConversation({ node, rw: 'secret', secret: 'app.x' });
+      node.set('/ctl/access/app', body);
+      const isValid = typeof readAccess(utf8(body)) !== 'string';
+      expect(talk.ask(get('/a'))).toMatch(isValid ? /value|DENIED/ : /DENIED/);
+    });
+    fc.assert(property, { numRuns: 300 });
+  });
+
+  it('in /ctl/keys, from before it was reserved, never fails apply', () => {
+    const property = fc.property(keySpaces, (body) => {
+      const node = new FakeNode();
+      node.found(authorsVersion - 1);
+      node.set('/ctl/keys/k', body);
+      node.apply({ kind: 'raiseVersion', behaviourVersion: authorsVersion });
+      const talk = new NativeConversation({ node });
+      expect(talk.ask(request('keys', { space: 'k' }))).toMatch(
+        /^1 (keys \w+ 1 from \d+|ERR_BAD_ARGUMENT.*)$/,
+      );
+      expect(digestText(node.view())).not.toBe('');
+    });
+    const deep = `{"form":"uuid","sets":1,"x":${'['.repeat(50_000)}${']'.repeat(50_000)}}`;
+    const negative = '{"form":"short","sets":1,"next":-1,"start":1,"skip":1}';
+    fc.assert(property, { numRuns: 300, examples: [[deep], [negative]] });
+  });
+
+  it('in a key space is written back as JSON.stringify writes it', () => {
+    fc.assert(
+      fc.property(fc.json(), (text) => {
+        const space = { form: 'uuid', sets: 1, other: JSON.parse(text) } as const;
+        expect(textOf(bodyOf(space))).toBe(JSON.stringify(space));
+      }),
+    );
+  });
+});
+
+describe('the commands', { timeout: 60_000 }, () => {
+  async function commandsOn(files: Iterable<readonly [string, string]>) {
+    const cluster = new FakeCluster();
+    for (const [path, body] of files) cluster.set(path, body);
+    const { address } = await serve(cluster);
+    return async (line: string) => {
+      const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${address}` });
+      expect(await doozer(line.split(' '), terminal), terminal.errors).toBe(0);
+      return terminal.output + terminal.errors;
+    };
+  }
+
+  it('list arbitrary JSON in every format', async () => {
+    const formats = [
+      ['/service/web/i@', instances],
+      ['/service/web/i@.weight', weights],
+      ['/route/h@', routes],
+      ['/ctl/access/c@', accessFiles],
+      ['/ctl/seen/c@', seenFiles],
+      ['/ctl/keys/k@', keySpaces],
+      ['/lock/l/0000000000000@', weights],
+    ] as const;
+    const files = formats.flatMap(([path, bodies]) =>
+      fc.sample(bodies, 100).map((body, i) => [path.replace('@', `${100 + i}`), body] as const),
+    );
+    const run = await commandsOn(files);
+    for (const line of ['services', 'services web', 'route', 'access', 'keys', 'locks']) {
+      expect(await run(line)).not.toContain('internal error');
+      expect(await run(`-json ${line}`)).toContain('{"');
+    }
+  });
+
+  it('show why a file is ignored', async () => {
+    const run = await commandsOn([
+      ['/service/web/a', crashing],
+      ['/service/db/a', good],
+      ['/service/db/a.weight', '{}'],
+      ['/route/shop', '{"/":{"service":{"toString":1}}}'],
+      ['/route/Shop', '{"/":"web"}'],
+      ['/ctl/access/app', '{"read":{"toString":1}}'],
+      ['/ctl/access/App', accessFile({ read: ['/**'] }, 'App.x')],
+    ]);
+    expect(await run('services')).toMatch(
+      /its weight file is ignored.*\n.*a ignored: "state" has to be one of/,
+    );
+    expect(await run('route')).toMatch(
+      /Shop .*must be lower case.*\n.*shop .*has to lead to a service/,
+    );
+    expect(await run('access')).toMatch(
+      /not a valid client name.*\n.*"read" must be a list of globs/,
+    );
+  });
+});
+
+it('rejects nesting beyond the limit in every format, but not brackets in a string', () => {
+  const nested = (depth: number) => `${'['.repeat(depth)}${']'.repeat(depth)}`;
+  const file = (extra: string) => utf8(`{"address":"10.0.0.1:80","x":${extra}}`);
+  expect(parseInstance(file(nested(limits.jsonDepthMax - 1)))).toHaveProperty('address');
+  expect(parseInstance(file(JSON.stringify(`\\"${nested(100)}`)))).toHaveProperty('address');
+  for (const parse of [parseInstance, parseRoutes, readAccess]) {
+    expect(parse(file(nested(limits.jsonDepthMax)))).toContain('nested more than');
+  }
+});
+
+it('trims a value of the maximum size that has blanks inside', () => {
+  // With a backtracking pattern this does not finish.
+  const text = `1${' '.repeat(limits.valueBytesMax - 4)}2`;
+  expect(trimmed(` ${text}\n`) === text).toBe(true);
+});

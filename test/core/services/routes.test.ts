@@ -1,0 +1,111 @@
+import { expect, it } from 'vitest';
+import { utf8 } from '../../../src/base/index.ts';
+import {
+  type HostRoutes,
+  parseRoutes,
+  routeHost,
+  routeIn,
+  routePath,
+  routesText,
+  serviceOfHost,
+} from '../../../src/core/services/index.ts';
+
+const parsed = (routes: unknown): HostRoutes => {
+  const read = parseRoutes(utf8(JSON.stringify(routes)));
+  if (typeof read === 'string') throw new Error(read);
+  return read;
+};
+
+const routes = parsed({
+  '/': 'web',
+  '/api': { service: 'api', tag: 'blue' },
+  '/api/v2/': 'new-api',
+  '/café': 'bar',
+  '/a%20b': 'blank',
+});
+
+it.each([
+  ['/', 'web'],
+  ['/apix', 'web'],
+  ['/api', 'api'],
+  ['/api/', 'api'],
+  ['/api?/x', 'api'],
+  ['/api/v2', 'api'],
+  ['/api/v2/x', 'new-api'],
+  ['/%61pi/x', 'api'],
+  ['/api%2Fx', 'api'],
+  ['//api//v2///x', 'new-api'],
+  ['\\api\\x', 'api'],
+  ['/API', 'web'],
+  ['/%2561pi', 'web'],
+  ['/caf%c3%A9/x', 'bar'],
+  ['/a%20b', 'blank'],
+  ['/100%', 'web'],
+  ['/..x/.y/z..', 'web'],
+])('%s leads to %s', (target, service) => {
+  expect(routeIn(routes, routePath(target) ?? '')?.service).toBe(service);
+});
+
+it.each([
+  '/..',
+  '/api/../x',
+  '/api/./x',
+  '/api/%2e%2E/x',
+  '/api%2f..%2fx',
+  '/api/..\\x',
+  '/api/..;a=b/x',
+  '/api/x%5C..',
+])('%s could lead to two', (target) => {
+  expect(routePath(target)).toBeNull();
+});
+
+it('leads nowhere where no route holds', () => {
+  expect(routeIn(parsed({ '/api': 'api' }), '/')).toBeNull();
+  expect(routeIn(parsed({}), '/')).toBeNull();
+});
+
+it.each([
+  ['Shop.Example:8080', 'shop.example'],
+  ['shop.example.', 'shop.example'],
+  ['xn--bcher-kva.example', 'xn--bcher-kva.example'],
+  ['a_b.example', 'a_b.example'],
+  ['10.0.0.1:80', '10.0.0.1'],
+  ['-', null],
+  ['', null],
+  ['a..b', null],
+  ['[::1]:80', null],
+  ['a/b', null],
+  ['x'.repeat(254), null],
+])('the host of %s is %s', (text, host) => {
+  expect(routeHost(text)).toBe(host);
+});
+
+it.each([
+  ['web.localhost', 'web'],
+  ['web.service.doozer', 'web'],
+  ['i-1.web.service.doozer', null],
+  ['web.service.other', null],
+  ['localhost', null],
+  ['.localhost', null],
+])('%s is named after the service %s', (host, service) => {
+  expect(serviceOfHost(host, 'doozer')).toBe(service);
+});
+
+it.each([
+  ['nothing', 'no JSON'],
+  ['["/"]', 'no JSON object'],
+  ['{"api":"web"}', '"api" is no path'],
+  ['{"/a?b":"web"}', '"/a?b" is no path'],
+  ['{"/a/../b":"web"}', 'is no path'],
+  ['{"/\\ud800":"web"}', 'is no path'],
+  ['{"/":7}', 'has to lead to a service'],
+  ['{"/":{"service":"web","tag":1}}', 'has to lead to a service'],
+  ['{"/":"Web"}', '"Web" is no name of a service: it may hold a-z'],
+  [`{"/":"${'x'.repeat(65_536)}"}`, 'more than 65536 bytes'],
+])('says why %.30s holds no routes', (text, why) => {
+  expect(parseRoutes(utf8(text))).toContain(why);
+});
+
+it('writes routes as it reads them', () => {
+  expect(parsed(JSON.parse(routesText(routes)))).toEqual(routes);
+});

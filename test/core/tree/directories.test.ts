@@ -1,0 +1,100 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import {
+  ancestorsOf,
+  comparePaths,
+  nameOf,
+  parentOf,
+  path,
+} from '../../../src/core/paths/index.ts';
+import { shallowDepthMax } from '../../../src/core/tree/directories.ts';
+import { checkTree, encodeSnapshot, snapshotDecoder } from '../../../src/core/tree/index.ts';
+import { fileAbove } from '../../../src/core/tree/places.ts';
+import { Driver } from './driver.ts';
+
+function reloaded(state) {
+  const decoder = snapshotDecoder();
+  for (const chunk of encodeSnapshot(state)) decoder.push(chunk);
+  return decoder.finish();
+}
+
+/** The names in every directory, from the files alone. */
+function namesOf(files) {
+  const names = new Map([['/', new Set()]]);
+  for (const file of files) {
+    for (const at of [file, ...ancestorsOf(file)].slice(0, -1)) {
+      names.set(parentOf(at), (names.get(parentOf(at)) ?? new Set()).add(nameOf(at)));
+    }
+  }
+  return names;
+}
+
+test('directories at any depth agree with the files, in old states and after a snapshot', () => {
+  const anyPath = fc
+    .tuple(
+      fc.constantFrom(0, shallowDepthMax - 2, shallowDepthMax + 1),
+      fc.array(fc.constantFrom('a', 'a', 'a', 'a-', 'b'), { minLength: 1, maxLength: 7 }),
+    )
+    .map(([depth, names]) => path(`${'/a'.repeat(depth)}/${names.join('/')}`));
+  const step = fc.tuple(fc.constantFrom('set', 'set', 'delete', 'undone'), anyPath, fc.nat());
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
+      const driver = new Driver();
+      driver.found({}, {}, 3);
+      const states = [];
+      for (const [kind, at, pick] of steps) {
+        const own = [...driver.state.files.entries()].filter(([file]) => !file.startsWith('/ctl'));
+        const existing = own[pick % own.length]?.[0] ?? at;
+        if (kind === 'set') driver.set(at);
+        else if (kind === 'delete') driver.delete(existing);
+        else {
+          const set = (to) => ({ kind: 'set', path: to, body: new Uint8Array(0), guard: -1 });
+          const ifTrue = [{ kind: 'delete', path: existing, guard: -1 }, set(at), set(path('/'))];
+          const { reply } = driver.command({
+            kind: 'transaction',
+            compares: [],
+            ifTrue,
+            ifFalse: [],
+          });
+          expect(reply.detail).toMatch(/^Operation [23]/);
+        }
+        states.push(driver.state);
+      }
+      const places = new Set(steps.flatMap(([, at]) => [at, ...ancestorsOf(at)]));
+      for (const state of [
+        ...states.filter((_, i) => i % 8 === 0),
+        driver.state,
+        reloaded(driver.state),
+      ]) {
+        checkTree(state);
+        const files = [...state.files.entries()].map(([file]) => file);
+        const names = namesOf(files);
+        const above = (at) => ancestorsOf(at).find((each) => files.includes(each)) ?? null;
+        expect(
+          [...places].map((at) => [at, state.directories.get(at), fileAbove(state, at)]),
+        ).toEqual([...places].map((at) => [at, names.get(at)?.size, above(at)]));
+      }
+    }),
+    { numRuns: 100 },
+  );
+});
+
+test('a file 2,000 directories deep takes a few entries, which go with it', () => {
+  const driver = new Driver();
+  const deep = `/d${'/a'.repeat(2000)}`;
+  driver.set(deep);
+  expect(driver.state.directories.size).toBe(shallowDepthMax + 2);
+  expect(reloaded(driver.state).directories.size).toBe(shallowDepthMax + 2);
+  expect(driver.state.directories.get(path(deep.slice(0, 2000)))).toBe(1);
+  driver.delete(deep);
+  expect(driver.state.directories.size).toBe(1);
+});
+
+test('long paths sort like short ones, wherever they differ', () => {
+  for (let at = 1; at < 600; at++) {
+    const around = (middle) => path(`/${'a'.repeat(at)}${middle}${'a'.repeat(600 - at)}`);
+    expect(comparePaths(around('/'), around('-'))).toBeLessThan(0);
+    expect(comparePaths(around('b'), around('-'))).toBeGreaterThan(0);
+    expect(comparePaths(around('b'), around('b'))).toBe(0);
+  }
+});

@@ -1,0 +1,249 @@
+import { expect, test } from 'vitest';
+import {
+  type KeyForm,
+  type KeySet,
+  keysIn,
+  limits,
+  must,
+  textOf,
+  utf8,
+} from '../../../src/base/index.ts';
+import { path } from '../../../src/core/paths/index.ts';
+import {
+  authorOf,
+  type Command,
+  digestText,
+  encodeSnapshot,
+  fileAt,
+  keysInNextEpoch,
+  newestVersion,
+  type Reply,
+  snapshotDecoder,
+  type TreeState,
+} from '../../../src/core/tree/index.ts';
+import { leftIn } from '../../../src/core/tree/keys.ts';
+import { Driver } from './driver.ts';
+
+type Asked = Partial<Extract<Command, { kind: 'takeKeys' }>>;
+
+const take = (space: string, asked: Asked = {}): Command => ({
+  ...{ kind: 'takeKeys', space, form: null, count: 1, random: 5 },
+  ...{ start: null, skip: null, begin: null, ...asked },
+});
+
+const founded = (version = newestVersion, files = {}): Driver => {
+  const driver = new Driver();
+  driver.found(files, {}, version);
+  return driver;
+};
+
+const ask = (driver: Driver, space: string, asked?: Asked): Reply =>
+  must(driver.command(take(space, asked)).reply, 'a command has a reply');
+
+/** The keys that came, or why none did. */
+function keys(driver: Driver, space: string, asked?: Asked): readonly unknown[] | string {
+  const reply = ask(driver, space, asked);
+  if (reply.kind === 'refused') return reply.detail;
+  const set = reply as KeySet;
+  return Array.from({ length: set.count }, (_, place) => keysIn(set)(place));
+}
+
+const spaceAt = (state: TreeState, space: string): unknown =>
+  JSON.parse(textOf(must(fileAt(state, path(`/ctl/keys/${space}`)), 'it is there').body));
+
+test('numbers begin with the epoch, short ones where they are told to', () => {
+  const driver = founded();
+  expect(keys(driver, 'tickets', { form: 'number', count: 2 })).toEqual([1e12 + 1, 1e12 + 2]);
+  expect(keys(driver, 'tickets')).toEqual([1e12 + 3]);
+  expect(keys(driver, 'invoices', { form: 'short', start: 10_001 })).toEqual([10_001]);
+  // A program says the same each time it starts.
+  expect(keys(driver, 'invoices', { form: 'short', start: 10_001 })).toEqual([10_002]);
+  expect(spaceAt(driver.state, 'invoices')).toEqual({
+    ...{ form: 'short', sets: 2, next: 10_003, start: 10_001, skip: 10_000 },
+  });
+  expect(spaceAt(driver.state, 'tickets')).toEqual({ form: 'number', sets: 2, epoch: 1, next: 4 });
+});
+
+test('UUIDs have revision, random bits and place in this order', () => {
+  const driver = founded();
+  const all: unknown[] = [];
+  for (const [revision, random] of [
+    [1, 0],
+    [2 ** 53 - 3, 2 ** 49 - 1],
+  ]) {
+    driver.state = { ...driver.state, revision } as TreeState;
+    const reply = must(
+      driver.command(take('orders', { random: random as number, count: 3 })).reply,
+      'one',
+    );
+    expect(reply).toMatchObject({ form: 'uuid', first: reply.revision, random });
+    all.push(...[0, 1, 2 ** 20 - 1].map(keysIn(reply as KeySet)));
+    // Revisions that were passed over are in no digest that the driver may check.
+    driver.state = founded().state;
+  }
+  expect(all).toEqual([
+    '00000000-0000-8100-8000-000000000000',
+    '00000000-0000-8100-8000-000000000001',
+    '00000000-0000-8100-8000-0000000fffff',
+    'ffffffff-ffff-8f7f-bfff-fffffff00000',
+    'ffffffff-ffff-8f7f-bfff-fffffff00001',
+    'ffffffff-ffff-8f7f-bfff-ffffffffffff',
+  ]);
+});
+
+test('a repeated request of a session is given the same keys, also by a node that has a snapshot', () => {
+  const driver = founded();
+  const session = driver.command({ kind: 'grant', lengthMs: 5000, window: 4 }).reply;
+  const lease = session?.kind === 'granted' ? session.lease : 0;
+  const first = driver.ask(take('orders', { count: 3 }), lease, 1);
+  const digest = digestText(driver.state);
+  const decoder = snapshotDecoder();
+  for (const chunk of encodeSnapshot(driver.state)) decoder.push(chunk);
+  const restored = new Driver(decoder.finish());
+  expect(digestText(restored.state)).toBe(digest);
+  for (const one of [driver, restored]) {
+    expect(one.ask(take('orders', { count: 3, random: 9 }), lease, 1)).toEqual(first);
+    expect(spaceAt(one.state, 'orders')).toEqual({ form: 'uuid', sets: 1 });
+  }
+});
+
+test.each<[string, string, Asked, RegExp]>([
+  ['another form', 'orders', { form: 'number' }, /has the form uuid for good.*ask for uuid/],
+  ['a capital letter', 'Orders', {}, /has a capital letter.*take "orders"/],
+  ['a slash', 'orders/eu', {}, /has a slash.*take "orders-eu"/],
+  ['a blank', 'my orders', {}, /has a blank.*take "my-orders"/],
+  ['a line end', 'orders\r\n', {}, /has a blank.*take "orders"$/s],
+  ['quotes', '"orders"', {}, /take "orders"$/],
+  ['no name', '', {}, /^"" is no name of a key space: it begins with/],
+  ['no keys', 'orders', { count: 0 }, /^Cannot take 0 keys: ask for 1 to 1000000$/],
+  ['too many keys', 'orders', { count: 1_000_001 }, /only 1000000: take several sets/],
+  ['a start for UUIDs', 'new', { start: 7 }, /ask for short/],
+  ['another start', 'invoices', { start: 7 }, /began at 1 .* -begin 2 or higher/],
+  ['a beginning below what was given', 'invoices', { begin: 1 }, /given 1: begin above it/],
+  ['an epoch that was', 'tickets', { begin: 1 }, /an epoch from 2 to 9006, not 1/],
+  ['a beginning for UUIDs', 'orders', { begin: 7 }, /leave -begin out/],
+])('%s: refused with the way out', (_, space, asked, words) => {
+  const driver = founded();
+  for (const form of ['uuid', 'number', 'short'] as const) {
+    const name = { uuid: 'orders', number: 'tickets', short: 'invoices' }[form];
+    keys(driver, name, { form });
+  }
+  const { files } = driver.state;
+  expect(keys(driver, space, asked)).toMatch(words);
+  expect([...driver.state.files.entries()].filter(([at]) => at !== '/ctl/err')).toEqual([
+    ...files.entries(),
+  ]);
+});
+
+test('a space that is used up says so, and what else there is', () => {
+  const driver = founded();
+  const most = Number.MAX_SAFE_INTEGER;
+  keys(driver, 'invoices', { form: 'short', start: most - 2 });
+  expect(keys(driver, 'invoices', { count: 2 })).toMatch(/used up, with 1 keys left: take another/);
+  expect(keys(driver, 'invoices')).toEqual([most - 1]);
+  expect(keys(driver, 'invoices')).toMatch(/used up/);
+  keys(driver, 'tickets', { form: 'number', begin: 9006, count: 0 });
+  expect(keys(driver, 'tickets')).toEqual([9006e12 + 1]);
+  // Each restore begins an epoch of its own: beyond 2^53 no number could be told from the next.
+  const space = { form: 'number', sets: 1, next: 1 };
+  expect(leftIn({ ...space, epoch: 9007 })).toBe(2 ** 53 - 9007e12 - 1);
+  expect(leftIn({ ...space, epoch: 9008 })).toBe(0);
+});
+
+test('there are only so many spaces', () => {
+  const driver = founded();
+  const directories = driver.state.directories.withCount(path('/ctl/keys'), limits.keySpacesMax);
+  const full = new Driver({ ...driver.state, directories }, false);
+  expect(keys(full, 'orders')).toMatch(/has 10000 key spaces.*take one that is there/);
+});
+
+test('K5: nothing else writes what was given, alone, in a transaction or with a lease', () => {
+  const driver = founded();
+  keys(driver, 'orders');
+  const given = driver.state.files.get(path('/ctl/keys/orders'));
+  const [file, body, guard] = [path('/ctl/keys/orders'), utf8('{}'), -1];
+  const [fresh] = [path('/ctl/keys/fresh')];
+  const writes: Command[] = [
+    { kind: 'set', path: file, body, guard },
+    { kind: 'set', path: fresh, body, guard },
+    { kind: 'delete', path: file, guard },
+    { kind: 'count', path: fresh, delta: 1, guard },
+    { kind: 'create', prefix: '/ctl/keys/x', body },
+    { kind: 'set', path: path('/ctl/keys/HELD'), body, guard },
+  ];
+  for (const by of [null, authorOf('operator', '10.0.0.7')]) {
+    driver.authorship = { by, wallSeconds: 0 };
+    for (const write of writes) {
+      const why = { code: 'ERR_BAD_ARGUMENT', detail: expect.stringContaining('"doozer keys"') };
+      expect(driver.command(write).reply).toMatchObject(why);
+      const inside = { kind: 'transaction', compares: [], ifTrue: [write], ifFalse: [] };
+      expect(driver.command(inside as unknown as Command).reply).toMatchObject(why);
+    }
+  }
+  expect(driver.state.files.get(file)).toBe(given);
+  expect(driver.state.directories.get(path('/ctl/keys'))).toBe(1);
+});
+
+test('what stood there before there were keys can be deleted, and is no space', () => {
+  const driver = founded(2, { '/ctl/keys/orders': 'mine' });
+  expect(ask(driver, 'tickets')).toMatchObject({ code: 'ERR_UNKNOWN_VERB' });
+  driver.command({ kind: 'raiseVersion', behaviourVersion: 3 });
+  expect(keys(driver, 'orders')).toMatch(/was there before.*delete it/);
+  expect(driver.delete('/ctl/keys/orders').reply).toMatchObject({ kind: 'applied' });
+  expect(keys(driver, 'orders')).toHaveLength(1);
+});
+
+const forms: readonly KeyForm[] = ['uuid', 'number', 'short'];
+
+test('in a copy nothing is given that counts, until somebody says where it begins', () => {
+  const before = founded();
+  for (const form of forms) keys(before, `old-${form}`, { form, count: 9 });
+  const driver = new Driver(keysInNextEpoch(before.state, 2, null));
+  expect(keys(driver, 'old-uuid')).toHaveLength(1);
+  expect(keys(driver, 'new-uuid')).toHaveLength(1);
+  for (const name of ['old-number', 'new-number']) {
+    expect(keys(driver, name, { form: 'number' })).toMatch(/an epoch N.*-form number -begin N/);
+    expect(keys(driver, name, { form: 'number', begin: 7, count: 0 })).toEqual([]);
+    expect(keys(driver, name)).toEqual([7e12 + 1]);
+  }
+  for (const name of ['old-short', 'new-short']) {
+    // Nor does a program that knows where it once began.
+    expect(keys(driver, name, { form: 'short', start: 1 })).toMatch(/a number N above all/);
+    keys(driver, name, { form: 'short', begin: 500, count: 0 });
+    expect(keys(driver, name)).toEqual([500]);
+  }
+});
+
+test('where an operator says how a short space began, programs that say the same are given keys', () => {
+  const driver = new Driver(keysInNextEpoch(founded().state, 2, null));
+  const asked = { form: 'short', start: 10_001 } as const;
+  expect(keys(driver, 'invoices', asked)).toContain('-start 10001 -begin N invoices');
+  keys(driver, 'invoices', { ...asked, begin: 20_001, count: 0 });
+  expect(keys(driver, 'invoices', asked)).toEqual([20_001]);
+  const other = { start: 7, skip: 50 };
+  expect(keys(driver, 'invoices', other)).toContain('with -start 7 -skip 50 -begin 20002 or');
+  keys(driver, 'invoices', { ...other, begin: 20_002, count: 0 });
+  expect(keys(driver, 'invoices', other)).toEqual([20_002]);
+});
+
+test('an epoch that only one can begin gives what none before it gave', () => {
+  const old = founded();
+  keys(old, 'tickets', { form: 'number', count: 9 });
+  keys(old, 'invoices', { form: 'short', skip: 100 });
+  const newest = new Driver(old.state);
+  keys(newest, 'invoices', { count: 50 });
+  keys(newest, 'late', { form: 'short', skip: 10 });
+  keys(newest, 'tickets', { begin: 4, count: 1 });
+  const driver = new Driver(keysInNextEpoch(old.state, 2, [newest.state]));
+  expect(keys(driver, 'tickets')).toEqual([5e12 + 1]);
+  expect(keys(driver, 'invoices')).toEqual([152]);
+  expect(keys(driver, 'late')).toEqual([12]);
+});
+
+test('what is held stays so in the next epoch', () => {
+  const before = founded();
+  keys(before, 'tickets', { form: 'number' });
+  const copy = keysInNextEpoch(before.state, 2, null);
+  const driver = new Driver(keysInNextEpoch(copy, 3, [copy]));
+  expect(keys(driver, 'tickets')).toMatch(/gives nothing yet/);
+});

@@ -1,0 +1,119 @@
+// The files of a snapshot stay bytes until something is written near them; nobody may see a difference.
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { noLease, textOf, utf8 } from '../../../src/base/index.ts';
+import { comparePaths, path } from '../../../src/core/paths/index.ts';
+import { authorOf } from '../../../src/core/tree/authors.ts';
+import { ByteWriter } from '../../../src/core/tree/bytes.ts';
+import { hashOf } from '../../../src/core/tree/hash.ts';
+import { KeptFile } from '../../../src/core/tree/kept.ts';
+import { PackedFilesBuilder } from '../../../src/core/tree/packed-files-builder.ts';
+import { PathMap } from '../../../src/core/tree/path-map.ts';
+
+const numbered = (i) => path(`/d${i % 7}/n-${i % 3}/${i}`);
+const inOrder = (count) => Array.from({ length: count }, (_, i) => numbered(i)).sort(comparePaths);
+const authors = [null, authorOf('deploy', '10.0.0.7'), authorOf('backup', 'fe80::1')];
+
+/** The nth file: many small ones, and some that fill a piece. */
+function fileOf(n, bytes = n % 97 === 0 ? 70_000 : n % 40) {
+  const by = authors[n % authors.length];
+  return new KeptFile(utf8(`${n}`.padEnd(bytes, '-')), n + 1, n + 2, noLease, by, by ? n : 0);
+}
+
+function packed(paths) {
+  const builder = new PackedFilesBuilder();
+  for (const [n, each] of paths.entries()) {
+    const { created, changed, lease, by, wallSeconds, body } = fileOf(n);
+    const record = new ByteWriter();
+    record.raw(utf8(each));
+    for (const number of [created, changed, lease]) record.number(number);
+    // The first time an author is named, and then "as before".
+    record.byte(by === null ? 0 : n < authors.length ? 2 : 1);
+    if (by !== null && n < authors.length) {
+      record.text(by.name);
+      record.text(by.address);
+    }
+    if (by !== null) record.number(wallSeconds);
+    record.raw(body);
+    const bytes = record.bytes();
+    const path = { bytes, at: 0, length: each.length };
+    builder.add(path, fileOf(n), bytes.length - body.length, bytes.length);
+  }
+  return builder.finish(true);
+}
+
+const plain = (file) => {
+  if (file === undefined) return undefined;
+  const { created, changed, lease, by, wallSeconds, body } = file;
+  return { created, changed, lease, by, wallSeconds, body: textOf(body) };
+};
+const listed = (entries) => [...entries].map(([each, file]) => [each, plain(file)]);
+
+function written(paths) {
+  let map = PathMap.empty();
+  for (const [n, each] of paths.entries()) map = map.with(each, fileOf(n));
+  return map;
+}
+
+test('a map of packed files is the one that writing them makes, wherever it is read first', () => {
+  for (const size of [0, 1, 2, 255, 256, 257, 1500]) {
+    const paths = inOrder(size);
+    const [map, model] = [packed(paths), written(paths)];
+    expect(map.size).toBe(size);
+    for (const each of [...paths, path('/d3'), path('/a'), path('/z'), path('/d1/n-1/x')]) {
+      expect(plain(map.get(each))).toEqual(plain(model.get(each)));
+      expect(map.nextAfter(each)).toBe(model.nextAfter(each));
+    }
+    expect(listed(map.entries())).toEqual(listed(model.entries()));
+  }
+});
+
+test('packed files are written over, deleted and joined by others, and old maps stay as they were', () => {
+  const step = fc.record({ at: fc.nat({ max: 1800 }), isGone: fc.boolean(), keeps: fc.boolean() });
+  fc.assert(
+    fc.property(fc.nat({ max: 1500 }), fc.array(step, { maxLength: 60 }), (size, steps) => {
+      const paths = inOrder(size);
+      let [map, model] = [packed(paths), written(paths)];
+      const kept = [[map, model]];
+      for (const { at, isGone, keeps } of steps) {
+        const file = fileOf(at, 3);
+        map = isGone ? map.without(numbered(at)) : map.with(numbered(at), file);
+        model = isGone ? model.without(numbered(at)) : model.with(numbered(at), file);
+        expect(map.size).toBe(model.size);
+        if (keeps) kept.push([map, model]);
+      }
+      for (const [old, its] of kept) {
+        const seek = numbered(steps.length);
+        expect(plain(old.get(seek))).toEqual(plain(its.get(seek)));
+        expect(listed(old.entries(seek))).toEqual(listed(its.entries(seek)));
+        expect(old.nextAfter(seek)).toBe(its.nextAfter(seek));
+        expect(old.size).toBe(its.size);
+      }
+    }),
+    { numRuns: 30, seed: 23 },
+  );
+});
+
+test('paths that were chosen to have one hash are found like others, and soon', () => {
+  const paths = [];
+  for (let i = 0; paths.length < 700; i++) {
+    const each = path(`/${i}`);
+    if ((hashOf(each) & 2047) === 7) paths.push(each);
+  }
+  paths.sort(comparePaths);
+  const map = packed(paths);
+  expect(map.size).toBe(700);
+  expect(listed(map.entries())).toEqual(listed(written(paths).entries()));
+  for (const [n, each] of paths.entries()) expect(plain(map.get(each))).toEqual(plain(fileOf(n)));
+  expect(map.get(path('/no'))).toBe(undefined);
+  expect(map.without(paths[699]).size).toBe(699);
+});
+
+test('what was unpacked does not keep the bytes of its neighbours', () => {
+  const paths = inOrder(200);
+  const map = packed(paths).without(paths[100]);
+  const buffers = new Set(paths.map((each) => map.get(each)?.body.buffer));
+  const kept = [...buffers].reduce((sum, buffer) => sum + (buffer?.byteLength ?? 0), 0);
+  const bytes = paths.reduce((sum, each) => sum + (map.get(each)?.body.length ?? 0), 0);
+  expect(kept).toBeLessThan(1.2 * bytes + 8192);
+});

@@ -1,0 +1,90 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { path } from '../../../src/core/paths/index.ts';
+import {
+  commandGrowth,
+  encodeSnapshot,
+  snapshotDecoder,
+  treeUsage,
+  usualLimits,
+} from '../../../src/core/tree/index.ts';
+import { PathMap } from '../../../src/core/tree/path-map.ts';
+import { Undo, undoBytesMax } from '../../../src/core/tree/undo.ts';
+import { Driver } from './driver.ts';
+
+function founded() {
+  const driver = new Driver();
+  driver.members({ voters: 'A' });
+  driver.found({}, usualLimits, 3);
+  // A refused command writes this file; create it up front with the longest note.
+  driver.set('/ctl/err', 'x'.repeat(100));
+  return driver;
+}
+
+const set = (at, length, more = {}) => ({
+  kind: 'set',
+  path: path(at),
+  body: new Uint8Array(length),
+  guard: -1,
+  ...more,
+});
+
+test('commandGrowth bounds the real growth, and a snapshot restores the same usage', () => {
+  const paths = fc.constantFrom('/a', '/b/c', '/b/d/e/f', '/g/h');
+  const write = fc.oneof(
+    fc
+      .tuple(paths, fc.nat(3000), fc.boolean())
+      .map(([at, length, isLeased]) => set(at, length, isLeased && { lease: 4 })),
+    paths.map((at) => ({ kind: 'delete', path: path(at), guard: -1 })),
+    fc.nat(3000).map((length) => ({ kind: 'create', prefix: '/q/', body: new Uint8Array(length) })),
+  );
+  const command = fc.oneof(
+    write,
+    fc
+      .array(write, { maxLength: 4 })
+      .map((ifTrue) => ({ kind: 'transaction', compares: [], ifTrue, ifFalse: [] })),
+    fc.constant({ kind: 'grant', lengthMs: 5000, window: 0 }),
+    fc.constant({ kind: 'count', path: path('/n/m'), delta: 0, guard: -1 }),
+  );
+  fc.assert(
+    fc.property(fc.array(command, { maxLength: 30 }), (commands) => {
+      const driver = founded();
+      expect(driver.command({ kind: 'grant', lengthMs: 5000, window: 0 }).reply.lease).toBe(4);
+      for (const each of commands) {
+        const bound = treeUsage(driver.state) + commandGrowth(driver.state, each);
+        expect(treeUsage(driver.command(each).state)).toBeLessThanOrEqual(bound);
+      }
+      const decoder = snapshotDecoder();
+      for (const chunk of encodeSnapshot(driver.state)) decoder.push(chunk);
+      expect(treeUsage(decoder.finish())).toBe(treeUsage(driver.state));
+    }),
+  );
+});
+
+test('overwriting or shrinking a file is no growth', () => {
+  const driver = founded();
+  driver.set('/a', 'x'.repeat(100));
+  const growth = [100, 1, 101].map((length) => commandGrowth(driver.state, set('/a', length)));
+  expect(growth).toEqual([0, 0, 1]);
+});
+
+test('slots are exempt only up to their limit', () => {
+  const driver = new Driver(founded().state, false);
+  expect(commandGrowth(driver.state, set('/ctl/cal/new', 0))).toBe(0);
+  for (let i = 0; i < limits.slotsMax; i++) driver.set(`/ctl/cal/${i}`, '');
+  expect(commandGrowth(driver.state, set('/ctl/cal/new', 0))).toBeGreaterThan(0);
+});
+
+test('the undo log starts a new piece once its replaced values are large', () => {
+  const piece = new Undo();
+  expect(piece.note(path('/a'), 1, undoBytesMax - 1)).toBe(piece);
+  expect(piece.note(path('/a'), 2, 1)).not.toBe(piece);
+});
+
+test('old maps are found across pieces of different lengths', () => {
+  const first = PathMap.empty((was) => (was % 3 === 0 ? undoBytesMax : 0)).with(path('/a'), 0);
+  let map = first;
+  for (let i = 1; i <= 20; i++) map = map.with(path('/a'), i);
+  for (let i = 0; i <= 20; i++) expect(first.later(i).get(path('/a'))).toBe(i);
+});

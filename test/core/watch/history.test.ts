@@ -1,0 +1,235 @@
+import { describe, expect, test } from 'vitest';
+import { must } from '../../../src/base/index.ts';
+import { parsePath } from '../../../src/core/paths/index.ts';
+import {
+  checkTree,
+  type Event,
+  encodeSnapshot,
+  snapshotDecoder,
+} from '../../../src/core/tree/index.ts';
+import { History, type HistoryOptions } from '../../../src/core/watch/index.ts';
+import { plainEvent } from '../../support/plain.ts';
+import { Driver } from '../tree/driver.ts';
+
+const roomy: HistoryOptions = {
+  revisionsMax: 1000,
+  bytesMax: 1e9,
+  eventSweeps: 0,
+  eventBytesMax: 1e9,
+};
+
+function recorded(options = roomy) {
+  const [driver, history] = [new Driver(), new History(options)];
+  history.start(driver.state);
+  const push = ({ state, events }: { state: Driver['state']; events: readonly Event[] }) =>
+    history.push(state, events);
+  const write = (count: number, body = 'x'): void => {
+    for (let i = 0; i < count; i++) push(driver.set(`/n/${i % 10}`, body));
+  };
+  return { driver, history, push, write };
+}
+
+const revisionsOf = (events: Iterable<Event> | 'compacted') =>
+  events === 'compacted' ? events : [...events].map(({ revision }) => revision as number);
+
+describe('history', () => {
+  test('returns the view and event of every revision since it started', () => {
+    const { history, write } = recorded();
+    write(30);
+    for (let revision = 1; revision <= 30; revision++) {
+      const [view, event] = [history.viewAt(revision), history.eventAt(revision)];
+      expect(view).toMatchObject({ revision });
+      expect(event).toMatchObject({ kind: 'set', revision });
+    }
+    expect(history.viewAt(31)).toBe('future');
+    expect(history.eventAt(31)).toBe('future');
+    expect(revisionsOf(history.eventsFrom(28))).toEqual([28, 29, 30]);
+    expect(revisionsOf(history.eventsFrom(31))).toEqual([]);
+  });
+
+  test('treats a revision below 1 as 1', () => {
+    const { history, write } = recorded();
+    expect(history.viewAt(0)).toBe('future');
+    write(2);
+    for (const revision of [1, 0, -1, -5]) {
+      expect(history.viewAt(revision)).toMatchObject({ revision: 1 });
+      expect(revisionsOf(history.eventsFrom(revision))).toEqual([1, 2]);
+    }
+  });
+
+  test('returns the final state for any revision within a multi-event change', () => {
+    const { driver, history, push } = recorded();
+    push(driver.members({ voters: 'A' }));
+    push(driver.found({ '/a': '', '/b': '', '/c': '' }));
+    for (const revision of [1, 2, 3]) expect(history.viewAt(revision)).toBe(driver.state);
+    expect(revisionsOf(history.eventsFrom(2))).toEqual([2, 3]);
+  });
+
+  test('returns the latest state after an entry that does not advance the revision', () => {
+    const { driver, history, push, write } = recorded();
+    write(1);
+    push(driver.take({ kind: 'nothing' }, 77));
+    expect(history.viewAt(1)).toMatchObject({ clusterTime: 77 });
+    expect(history.current).toBe(driver.state);
+  });
+
+  test('rejects a gap', () => {
+    const { driver, history } = recorded();
+    driver.set('/lost');
+    const { state, events } = driver.set('/a');
+    expect(() => history.push(state, events)).toThrow('T1: history has no gap');
+    expect(() => history.push(state, [])).toThrow('T1');
+  });
+
+  test('evicts revisions beyond revisionsMax, but only in a sweep', () => {
+    const { history, write } = recorded({ ...roomy, revisionsMax: 20 });
+    write(60);
+    expect(history.oldest).toBe(0);
+    history.sweep();
+    // Everything up to current - revisionsMax is evicted.
+    expect(history.oldest).toBe(41);
+    expect(history.viewAt(40)).toBe('compacted');
+    expect(history.eventsFrom(40)).toBe('compacted');
+    expect(history.viewAt(41)).toMatchObject({ revision: 41 });
+    write(1);
+    expect(history.viewAt(41)).toMatchObject({ revision: 41 });
+    history.sweep();
+    expect(history.viewAt(41)).toBe('compacted');
+  });
+
+  test('keeps only the latest view when past views are evicted, and continues from it', () => {
+    const { history, write } = recorded({ ...roomy, revisionsMax: 20 });
+    write(10);
+    history.outrun();
+    expect(history.oldest).toBe(10);
+    expect(history.viewAt(9)).toBe('compacted');
+    expect(history.eventAt(10)).toMatchObject({ revision: 10 });
+    write(15);
+    history.sweep();
+    expect(history.oldest).toBe(10);
+    expect(history.viewAt(10)).toMatchObject({ revision: 10 });
+  });
+
+  test('stays consistent over thousands of revisions and sweeps', () => {
+    const { history, write } = recorded({ ...roomy, revisionsMax: 50 });
+    for (let i = 0; i < 150; i++) {
+      write(40);
+      history.sweep();
+      const newest = history.current.revision;
+      expect(history.oldest).toBe(Math.max(0, newest - 49));
+      expect(history.viewAt(newest)).toBe(history.current);
+      expect(history.eventAt(newest - 39)).toMatchObject({ revision: newest - 39 });
+      const older = history.eventAt(newest - 50);
+      if (i > 0) expect(older).toBe('compacted');
+      else expect(older).toMatchObject({ revision: 1 });
+    }
+  });
+
+  test('retains every view that was current within the last viewSweeps sweeps', () => {
+    const { history, write } = recorded({ ...roomy, viewSweeps: 3, eventSweeps: 5 });
+    const seen: number[][] = [];
+    for (let i = 0; i < 8; i++) {
+      write(10);
+      history.sweep();
+      seen.push([history.oldest, history.oldestEvent]);
+    }
+    // Revision 10 was the latest three sweeps ago.
+    expect(seen.slice(0, 5)).toEqual([
+      [0, 0],
+      [0, 0],
+      [0, 0],
+      [10, 0],
+      [20, 0],
+    ]);
+    expect(seen.at(-1)).toEqual([50, 0]);
+  });
+
+  test('remembers when a file was deleted for as long as it retains the event', () => {
+    const { driver, history, push, write } = recorded({ ...roomy, revisionsMax: 5 });
+    write(1);
+    push(driver.delete('/n/0'));
+    const goneAt = () => history.goneAt(must(parsePath('/n/0'), 'a path'));
+    expect(goneAt()).toBe(2);
+    write(10);
+    history.sweep();
+    expect(history.oldestEvent).toBeGreaterThan(2);
+    expect(goneAt()).toBe(0);
+  });
+
+  test('applies a long retention time to within 0.1 %', () => {
+    const { history, write } = recorded({ ...roomy, revisionsMax: 1e6, viewSweeps: 3000 });
+    for (let i = 0; i < 6000; i++) {
+      write(1);
+      history.sweep();
+    }
+    expect(history.oldest).toBeGreaterThan(6000 - 3004);
+    expect(history.oldest).toBeLessThanOrEqual(6000 - 3000);
+  });
+
+  test('retains events after their views are evicted, up to eventBytesMax', () => {
+    const options = { ...roomy, revisionsMax: 20, eventSweeps: 3, eventBytesMax: 50_000 };
+    const { history, write } = recorded(options);
+    write(60);
+    history.sweep();
+    expect([history.oldest, history.oldestEvent]).toEqual([41, 0]);
+    expect(history.viewAt(7)).toBe('compacted');
+    expect(history.eventAt(7)).toMatchObject({ revision: 7 });
+    history.outrun();
+    expect([history.oldest, history.oldestEvent]).toEqual([60, 0]);
+    for (let i = 0; i < 4; i++) history.sweep();
+    expect([history.oldest, history.oldestEvent]).toEqual([60, 60]);
+    write(200, 'x'.repeat(1000));
+    history.outrun();
+    // Each event counts its own 1,000 bytes and those of the replaced file.
+    expect(260 - history.oldestEvent).toBeGreaterThan(20);
+    expect(260 - history.oldestEvent).toBeLessThan(25);
+    write(1);
+    expect(revisionsOf(history.eventsFrom(history.oldestEvent))).toHaveLength(
+      262 - history.oldestEvent,
+    );
+  });
+
+  test('evicts the oldest views immediately above bytesMax, but never the latest', () => {
+    const { history, write } = recorded({ ...roomy, bytesMax: 100_000 });
+    // The replaced body also counts, because only the history may still reference it.
+    write(100, 'x'.repeat(4000));
+    expect(history.current.revision - history.oldest).toBeLessThan(13);
+    expect(history.current.revision - history.oldest).toBeGreaterThan(7);
+    write(1, 'x'.repeat(200_000));
+    expect(history.oldest).toBe(101);
+    expect(history.eventAt(101)).toMatchObject({ revision: 101 });
+    // The next write to that file retains the large body as its previous value.
+    write(5);
+    expect(history.oldest).toBe(103);
+    write(200);
+    expect(history.current.revision - history.oldest).toBeGreaterThan(40);
+  });
+});
+
+test('history starts with the last event of a loaded snapshot', () => {
+  const endings: ((driver: Driver) => unknown)[] = [
+    (driver) => driver.set('/a', 'new'),
+    (driver) => driver.delete('/a'),
+    (driver) => driver.delete('/missing'),
+    (driver) => driver.command({ kind: 'nop' }),
+    (driver) => driver.set('/a', 'refused', 0),
+  ];
+  for (const end of endings) {
+    const driver = new Driver();
+    driver.found({ '/a': 'older' }, {}, 2);
+    driver.set('/a', 'old');
+    end(driver);
+    const decoder = snapshotDecoder();
+    for (const chunk of encodeSnapshot(driver.state)) decoder.push(chunk);
+    const state = decoder.finish();
+    checkTree(state);
+    const history = new History(roomy);
+    history.start(state);
+    expect(history.oldest).toBe(3);
+    const [known, last] = [history.eventAt(3) as Event, must(driver.state.lastEvent, 'an event')];
+    expect(plainEvent(known)).toEqual(plainEvent(last));
+    expect(history.viewAt(3)).toBe(state);
+    expect(history.viewAt(2)).toBe('compacted');
+    expect(history.eventsFrom(2)).toBe('compacted');
+  }
+});

@@ -1,0 +1,121 @@
+// A listing in progress keeps its revision, within limits of time and memory.
+import { expect, test } from 'vitest';
+import { limits, textOf } from '../../../src/base/index.ts';
+import { History } from '../../../src/core/watch/index.ts';
+import { Driver } from '../tree/driver.ts';
+
+function begin(bytesMax = 1e9) {
+  const driver = new Driver(undefined, false);
+  const history = new History({ revisionsMax: 10, bytesMax, eventSweeps: 0, eventBytesMax: 1e9 });
+  history.start(driver.state);
+  const take = ({ state, events }) => history.push(state, events);
+  const set = (path, body = 'new') => take(driver.set(path, body));
+  const pin = () => {
+    history.pin(driver.state.revision, 'begin');
+    return driver.state.revision;
+  };
+  const sweep = (count = 1) => {
+    for (let i = 0; i < count; i++) history.sweep();
+  };
+  const compact = () => {
+    for (let i = 0; i < 20; i++) set('/busy');
+    sweep();
+  };
+  const read = (at) => {
+    const view = history.viewAt(at);
+    if (typeof view === 'string') return view;
+    return [...view.files.entries()].map(([path, { body }]) => `${path}=${textOf(body)}`);
+  };
+  return { history, set, remove: (path) => take(driver.delete(path)), pin, sweep, compact, read };
+}
+
+test('a pinned revision and the events after it outlive the history', () => {
+  const { compact, history, pin, read, remove, set } = begin();
+  for (const name of 'ab') set(`/d/${name}`, 'old');
+  const at = pin();
+  set('/d/a');
+  remove('/d/b');
+  for (let i = 0; i < 3000; i++) set(`/d/c${i}`);
+  compact();
+  expect(read(at)).toEqual(['/d/a=old', '/d/b=old']);
+  expect(history.viewAt(at).directories.get('/d')).toBe(2);
+  expect(history.eventAt(at + 1)).toMatchObject({ path: '/d/a' });
+  expect([read(at - 1), read(at + 1)]).toEqual(['compacted', 'compacted']);
+});
+
+test('a pin expires when it is not read, and a compacted revision cannot be pinned', () => {
+  const { compact, history, pin, read, set, sweep } = begin();
+  set('/a');
+  const at = pin();
+  compact();
+  for (let i = 0; i < 3; i++) {
+    expect(read(at)).toEqual(['/a=new']);
+    sweep(limits.pinIdleSeconds);
+  }
+  sweep();
+  history.pin(at, 'continue');
+  expect(read(at)).toBe('compacted');
+});
+
+test('a pin ends shortly after the last of its listings', () => {
+  const { compact, history, pin, read, set, sweep } = begin();
+  set('/a');
+  const at = pin();
+  pin();
+  compact();
+  history.pin(at, 'end');
+  sweep(limits.pinLingerSeconds + 1);
+  history.pin(at, 'end');
+  expect(read(at)).toEqual(['/a=new']);
+  sweep(limits.pinLingerSeconds + 1);
+  expect(read(at)).toBe('compacted');
+});
+
+test('repeated writes to one file cost a pin nothing, and it releases their values', () => {
+  const { history, pin, read, set } = begin(100_000);
+  set('/a', 'old');
+  const at = pin();
+  for (let i = 0; i < 200; i++) set('/a', 'x'.repeat(10_000));
+  expect(history.viewAt(at).files.lag).toBe(0);
+  expect(read(at)).toEqual(['/a=old']);
+});
+
+test('pins share the byte limit with the history, and are dropped beyond half of it', () => {
+  const { history, pin, read, remove, set } = begin(200_000);
+  for (let i = 0; i < 30; i++) set(`/d/${i}`, 'x'.repeat(10_000));
+  const at = pin();
+  for (let i = 0; i < 9; i++) remove(`/d/${i}`);
+  for (let i = 0; i < 30; i++) set('/busy', 'x'.repeat(5000));
+  expect(read(at)).toHaveLength(30);
+  // The pin retains 90 KB, which leaves room for ten revisions of 10 KB.
+  expect(history.current.revision - history.oldest).toBeLessThan(11);
+  remove('/d/9');
+  expect(read(at)).toBe('compacted');
+});
+
+test('many new listings evict each other, not one that depends on its pin', () => {
+  const { compact, pin, read, set } = begin();
+  set('/a');
+  const at = pin();
+  compact();
+  const others = Array.from({ length: 2 * limits.pinnedRevisionsMax }, () => {
+    set('/busy');
+    return pin();
+  });
+  compact();
+  expect(read(at)).toEqual(['/a=new']);
+  const kept = others.filter((revision) => read(revision) !== 'compacted');
+  expect(kept).toHaveLength(limits.pinnedRevisionsMax - 1);
+});
+
+test('one entry detaches a bounded number of writes, however many pins lag', () => {
+  const { history, set } = begin();
+  for (let i = 0; i < 1000; i++) set('/busy');
+  const revisions = Array.from({ length: 50 }, (_, i) => i + 1);
+  for (const revision of revisions) history.pin(revision, 'begin');
+  const lag = () => revisions.reduce((sum, at) => sum + history.viewAt(at).files.lag, 0);
+  const before = lag();
+  set('/busy');
+  expect(before - lag()).toBeGreaterThan(0);
+  expect(before - lag()).toBeLessThanOrEqual(limits.pinDetachWritesMax);
+});

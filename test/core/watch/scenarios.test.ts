@@ -1,0 +1,91 @@
+import { must } from '../../../src/base/index.ts';
+import { compileGlob, path } from '../../../src/core/paths/index.ts';
+import { type Applied, describeEvent, fileAt } from '../../../src/core/tree/index.ts';
+import { History, Hub } from '../../../src/core/watch/index.ts';
+import { type Directive, describeScenarios } from '../../support/datadriven.ts';
+import { Driver } from '../tree/driver.ts';
+
+describeScenarios(new URL('../../scenarios/watch/', import.meta.url), () => {
+  const driver = new Driver();
+  let history = new History({
+    revisionsMax: 1000,
+    bytesMax: 1e9,
+    eventSweeps: 0,
+    eventBytesMax: 1e9,
+  });
+  history.start(driver.state);
+  let hub = new Hub(history, setImmediate);
+  const cancels = new Map<string, () => void>();
+  const heard: string[] = [];
+
+  const publish = ({ state, events }: Applied): string => {
+    history.push(state, events);
+    hub.publish(events);
+    return [...events.map(describeEvent), ...heard.splice(0)].join('\n');
+  };
+  const word = ({ words }: Directive, i: number): string =>
+    must(words[i], 'an argument is missing');
+  const ask = (d: Directive) => ({
+    name: word(d, 0),
+    glob: must(compileGlob(word(d, 1)), 'not a glob'),
+    from: Number(d.args.get('from')),
+  });
+
+  return {
+    // hist N [sweeps=M]: resets the history to keep N revisions, and events for M more sweeps
+    hist: (d) => {
+      history = new History({
+        revisionsMax: Number(word(d, 0)),
+        bytesMax: 1e9,
+        eventSweeps: Number(d.args.get('sweeps') ?? 0),
+        eventBytesMax: 1e9,
+      });
+      history.start(driver.state);
+      hub = new Hub(history, setImmediate);
+      return '';
+    },
+    // set PATH [BODY]
+    set: (d) => publish(driver.set(word(d, 0), d.words[1] ?? 'x')),
+    // del PATH
+    del: (d) => publish(driver.delete(word(d, 0))),
+    // nop
+    nop: () => publish(driver.command({ kind: 'nop' })),
+    // found [/PATH]...: bootstraps with these files, as one change with an event for each
+    found: (d) => publish(driver.found(Object.fromEntries(d.words.map((at) => [at, 'x'])))),
+    // watch NAME GLOB from=N
+    watch: (d) => {
+      const { name, glob, from } = ask(d);
+      const before = hub.size;
+      const cancel = hub.watch(glob, from, {
+        event: (event) => heard.push(`${name} gets ${describeEvent(event)}`),
+        compacted: (oldest) => heard.push(`${name} compacted oldest=${oldest}`),
+      });
+      cancels.set(name, cancel);
+      return [...heard.splice(0), ...(hub.size > before ? ['watching'] : [])].join('\n');
+    },
+    // cancel NAME
+    cancel: (d) => {
+      must(cancels.get(word(d, 0)), 'there is no watch with that name')();
+      return `${hub.size} left`;
+    },
+    // read PATH at=N
+    read: (d) => {
+      const [at, view] = [path(word(d, 0)), history.viewAt(Number(d.args.get('at')))];
+      if (typeof view === 'string') return view;
+      const file = fileAt(view, at);
+      return file === null ? 'missing' : `changed=${file.changed}`;
+    },
+    // sweep
+    sweep: () => {
+      history.sweep();
+      return `oldest=${history.oldest}`;
+    },
+    // install revisions=N: installs a snapshot that is N revisions ahead
+    install: (d) => {
+      for (let n = Number(d.args.get('revisions')); n > 0; n--) driver.set('/elsewhere');
+      history.start(driver.state);
+      hub.restart();
+      return heard.splice(0).join('\n');
+    },
+  };
+});

@@ -1,0 +1,14 @@
+import { getEventListeners } from 'node:events';
+import { expect, it } from 'vitest';
+import { aborted } from '../../../src/io/async/aborted.ts';
+
+it('waits for one signal any number of times with one listener', async () => {
+  const ending = new AbortController();
+  const { signal } = ending;
+  const all = [aborted(signal), aborted(signal), aborted(signal)];
+  expect(getEventListeners(signal, 'abort')).toHaveLength(1);
+  ending.abort();
+  await Promise.all(all);
+  await aborted(signal);
+  await aborted(AbortSignal.abort());
+});

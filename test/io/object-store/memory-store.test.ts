@@ -1,0 +1,29 @@
+import { describe, expect, test } from 'vitest';
+import { utf8 } from '../../../src/base/index.ts';
+import { holdsClaims } from '../../../src/io/object-store/index.ts';
+import { describeStore } from '../../contracts/store.contract.ts';
+import { memoryStore } from './support/memory-store.ts';
+
+describe('the store in memory that tests use', () => {
+  describeStore(async () => memoryStore());
+
+  test('is out of reach, refuses, is full and loses answers as told', async () => {
+    const store = memoryStore();
+    store.fault = (call) => (call === 'read' ? 'unreachable' : 'refused');
+    await expect(store.read('a')).rejects.toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
+    await expect(store.create('a', utf8('x'))).rejects.toMatchObject({ code: 'ERR_STORE_REFUSED' });
+    store.fault = () => 'lost';
+    await expect(store.claim('a', utf8('x'))).rejects.toMatchObject({
+      code: 'ERR_OUTCOME_UNKNOWN',
+    });
+    store.fault = () => null;
+    expect(await store.read('a')).toEqual(utf8('x'));
+    store.roomBytes = 3;
+    await expect(store.create('b', utf8('xyz'))).rejects.toMatchObject({
+      code: 'ERR_STORE_REFUSED',
+    });
+    store.roomBytes = 100;
+    store.overwrites = true;
+    expect(await holdsClaims(store)).toBe(false);
+  });
+});

@@ -1,0 +1,64 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { utf8 } from '../../../src/base/index.ts';
+import { findCredentials } from '../../../src/io/object-store/credentials.ts';
+import { openStore, verifyStore } from '../../../src/io/object-store/index.ts';
+import { openBucket } from '../../../src/io/object-store/open.ts';
+import { describeStore, namesOf } from '../../contracts/store.contract.ts';
+import { s3Env } from './support/env.ts';
+import { hasMinio, type Minio, minioKeys, startMinio } from './support/minio.ts';
+
+describe.skipIf(!hasMinio)('a real S3 server (left out without MinIO)', () => {
+  let server: Minio;
+  let opened = 0;
+  beforeAll(async () => {
+    server = await startMinio();
+  });
+  afterAll(() => server?.stop());
+
+  const open = (secret = minioKeys.secretAccessKey, url = `s3://backups/é +%/${++opened}`) =>
+    openStore(url, s3Env(server.endpoint, { AWS_SECRET_ACCESS_KEY: secret }));
+
+  describeStore(() => open());
+
+  test('lists page by page', async () => {
+    const env = s3Env(server.endpoint, { AWS_SECRET_ACCESS_KEY: minioKeys.secretAccessKey });
+    const store = await openBucket('s3://backups/pages', env, 10_000, 3);
+    const names = Array.from({ length: 10 }, (_, i) => `${i % 2}/${i}`).sort();
+    for (const name of names) await store.create(name, utf8('x'));
+    expect(await namesOf(store)).toEqual(names);
+    expect(await namesOf(store, '1/', '1/1')).toEqual(names.slice(6));
+  });
+
+  test('accepts the signature of a request for a role, and the credentials that it returns', async () => {
+    const { accessKeyId, secretAccessKey } = minioKeys;
+    const home = mkdtempSync(join(tmpdir(), 'doozer-aws-'));
+    onTestFinished(() => rmSync(home, { recursive: true }));
+    writeFileSync(
+      join(home, 'config'),
+      `[default]\nrole_arn = arn:aws:iam::1:role/backup\naws_access_key_id = ${accessKeyId}\naws_secret_access_key = ${secretAccessKey}`,
+    );
+    const env = s3Env(server.endpoint, {
+      AWS_CONFIG_FILE: join(home, 'config'),
+      AWS_ACCESS_KEY_ID: '',
+      AWS_SECRET_ACCESS_KEY: '',
+    });
+    expect((await findCredentials(env, 'us-east-1')).sessionToken).toBeDefined();
+    await verifyStore(await openStore('s3://backups/role', env));
+  });
+
+  test('refuses a wrong secret and a bucket that is not there', async () => {
+    const stranger = await open('wrong');
+    await expect(stranger.create('a', utf8('x'))).rejects.toMatchObject({
+      code: 'ERR_STORE_REFUSED',
+      message: expect.stringContaining('the secret key does not fit'),
+    });
+    const astray = await open(undefined, 's3://backup');
+    await expect(namesOf(astray)).rejects.toMatchObject({
+      code: 'ERR_STORE_REFUSED',
+      message: expect.stringContaining('there is no such bucket'),
+    });
+  });
+});

@@ -1,0 +1,124 @@
+import { randomBytes } from 'node:crypto';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { openBucket } from '../../../src/io/object-store/open.ts';
+import { ProgressWatchdog, uploadOptions } from '../../../src/io/object-store/s3-transfer.ts';
+import { s3Env } from './support/env.ts';
+
+afterEach(() => vi.useRealTimers());
+
+async function storeServedBy(
+  handle: (request: IncomingMessage, response: ServerResponse) => unknown,
+  idleMs = 10_000,
+) {
+  const server = createServer((request, response) => void handle(request, response));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => {
+    server.close();
+    server.closeAllConnections();
+  });
+  const { port } = server.address() as AddressInfo;
+  return openBucket('s3://backups', s3Env(`http://127.0.0.1:${port}`), idleMs);
+}
+
+/** Writes the head of the response to a GET, and returns the body that belongs to it. */
+function writeHead(range: string | undefined, response: ServerResponse, all: Buffer, etag = '"1"') {
+  const [, from, to] = /^bytes=(\d+)-(\d+)$/.exec(range ?? '') ?? [];
+  if (Number(from) >= all.length) {
+    response.writeHead(416);
+    return Buffer.from('<Error><Code>InvalidRange</Code></Error>');
+  }
+  const body = from === undefined ? all : all.subarray(Number(from), Number(to) + 1);
+  response.writeHead(from === undefined ? 200 : 206, {
+    etag,
+    'content-length': body.length,
+    ...(from && {
+      'content-range': `bytes ${from}-${Number(from) + body.length - 1}/${all.length}`,
+    }),
+  });
+  return body;
+}
+
+/** Sends at most 100 bytes, and then stalls. */
+function sendStart(response: ServerResponse, body: Buffer) {
+  if (body.length <= 100) response.end(body);
+  else response.write(body.subarray(0, 100));
+}
+
+const object = randomBytes(800);
+
+test('completes a download that is slower than the timeout but makes progress', async () => {
+  let requests = 0;
+  const store = await storeServedBy(async ({ headers }, response) => {
+    requests++;
+    const body = writeHead(headers.range, response, object);
+    for (let at = 0; at < body.length; at += 40) {
+      response.write(body.subarray(at, at + 40));
+      await delay(50);
+    }
+    response.end();
+  }, 700);
+  expect(Buffer.from((await store.read('a'))!)).toEqual(object);
+  expect(requests).toBe(1);
+});
+
+test.each([
+  ['an object', undefined, object],
+  ['a range', { from: 30, bytes: 750 }, object.subarray(30, 780)],
+])('resumes %s more often than the retry limit', async (_, range, expected) => {
+  const ranges = new Set<unknown>();
+  const store = await storeServedBy(({ headers }, response) => {
+    ranges.add(headers.range);
+    sendStart(response, writeHead(headers.range, response, object));
+  }, 80);
+  expect(Buffer.from((await store.read('a', range))!)).toEqual(expected);
+  expect(ranges.size).toBeGreaterThan(limits.storeTriesMax);
+});
+
+test.each([
+  ['was replaced', randomBytes(800), '"2"', true],
+  ['was replaced by a shorter one', randomBytes(50), '"2"', true],
+  ['is served without ranges', object, '"1"', false],
+])('restarts a download if the object %s', async (_, next, etag, hasRanges) => {
+  let requests = 0;
+  const store = await storeServedBy(({ headers }, response) => {
+    if (requests++ === 0) return sendStart(response, writeHead(undefined, response, object));
+    return response.end(writeHead(hasRanges ? headers.range : undefined, response, next, etag));
+  }, 150);
+  expect(Buffer.from((await store.read('a'))!)).toEqual(next);
+});
+
+test('streams a large upload with its length, as S3 requires', async () => {
+  const body = randomBytes(300_000);
+  const received: unknown[] = [];
+  const store = await storeServedBy(async (request, response) => {
+    const isSame = Buffer.concat(await request.toArray()).equals(body);
+    received.push([
+      request.headers['content-length'],
+      request.headers['transfer-encoding'],
+      isSame,
+    ]);
+    response.writeHead(received.length === 1 ? 500 : 200, { etag: '"1"' }).end();
+  });
+  await store.create('a', body);
+  expect(received).toEqual(Array(2).fill(['300000', undefined, true]));
+});
+
+test('aborts an upload only when the socket stops accepting data', async () => {
+  vi.useFakeTimers();
+  const watchdog = new ProgressWatchdog(limits.storeTryMs);
+  watchdog.start();
+  const { body } = uploadOptions(new Uint8Array(16 * 2 ** 20), watchdog);
+  const reader = (body as ReadableStream).getReader();
+  // 64 KiB in 8 s, for half an hour.
+  for (let chunk = 0; chunk < 225; chunk++) {
+    await reader.read();
+    await vi.advanceTimersByTimeAsync(8000);
+  }
+  expect(watchdog.signal.aborted).toBe(false);
+  await vi.advanceTimersByTimeAsync(300_000);
+  expect(watchdog.signal.aborted).toBe(true);
+});

@@ -1,0 +1,196 @@
+// A small S3 server on loopback that can have bad days. It does not check signatures; MinIO does (minio.ts).
+import { createHash } from 'node:crypto';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { compareText } from '../../../../src/base/index.ts';
+
+export type Asked = {
+  readonly method: string;
+  /** Decoded, without the bucket. */
+  readonly key: string;
+  readonly query: URLSearchParams;
+  readonly headers: IncomingMessage['headers'];
+  readonly body: Buffer;
+};
+
+/** `cut`: half of the answer. `lost`: done, and no answer. `stall`: nothing at all. */
+type Fault =
+  | 'cut'
+  | 'lost'
+  | 'stall'
+  | { status: number; code: string; more?: string; headers?: Record<string, string> };
+
+export type S3Server = {
+  readonly endpoint: string;
+  readonly objects: Map<string, { bytes: Buffer; storedMs: number }>;
+  readonly asked: Asked[];
+  /** What goes wrong with this call; nothing, if undefined. */
+  fault: (asked: Asked) => Fault | undefined;
+  /** What it answers to every listing; empty: what is there. */
+  page: string;
+  /** As some servers do it: a claim overwrites. */
+  ignoresConditions: boolean;
+  /** It confirms server-side encryption; otherwise it ignores the header. */
+  encrypts: boolean;
+  /** How far its clock is ahead. */
+  aheadMs: number;
+  region: string;
+  accessKeys: string[];
+  readonly close: () => Promise<void>;
+};
+
+const xml = (text: string): string => text.replace(/[&<>"]/g, (c) => `&#${c.charCodeAt(0)};`);
+
+const failure = (status: number, code: string, more = '') => ({ status, code, more, headers: {} });
+
+export async function s3Server(bucket = 'backups'): Promise<S3Server> {
+  const objects: S3Server['objects'] = new Map();
+
+  const answer = (asked: Asked, response: ServerResponse): void => {
+    const now = Date.now() + server.aheadMs;
+    response.setHeader('date', new Date(now).toUTCString());
+    const fail = ({ status, code, more = '', headers = {} }: Exclude<Fault, string>) => {
+      response.writeHead(status, { 'content-type': 'application/xml', ...headers });
+      response.end(
+        `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${code}</Code><Message>It says ${code}</Message>${more}</Error>`,
+      );
+    };
+    const fault = server.fault(asked);
+    if (fault === 'stall') return;
+    if (typeof fault === 'object') return fail(fault);
+    const refusal = refusalOf(asked, now);
+    if (refusal !== null) return fail(refusal);
+    if (fault === 'lost') {
+      carryOut(asked, now);
+      response.destroy();
+      return;
+    }
+    const done = carryOut(asked, now);
+    if ('code' in done) return fail(done);
+    response.writeHead(done.status, { 'content-length': done.body.length, ...done.headers });
+    if (fault === 'cut') {
+      response.write(done.body.subarray(0, done.body.length / 2), () => response.destroy());
+      return;
+    }
+    response.end(done.body);
+  };
+
+  const refusalOf = ({ headers }: Asked, now: number) => {
+    const [, key = '', region = ''] =
+      /Credential=([^/]+)\/\d{8}\/([^/]+)\/s3\/aws4_request/.exec(headers.authorization ?? '') ??
+      [];
+    const date = String(headers['x-amz-date']).replace(
+      /^(....)(..)(..T..)(..)(..Z)$/,
+      '$1-$2-$3:$4:$5',
+    );
+    if (!server.accessKeys.includes(key)) return failure(403, 'InvalidAccessKeyId');
+    if (region !== server.region)
+      return failure(400, 'AuthorizationHeaderMalformed', `<Region>${server.region}</Region>`);
+    if (!(Math.abs(Date.parse(date) - now) < 900_000)) return failure(403, 'RequestTimeTooSkewed');
+    return null;
+  };
+
+  const carryOut = (asked: Asked, now: number) => {
+    const { method, key, query, headers, body } = asked;
+    const there = objects.get(key);
+    const ok = (status: number, bytes: Buffer, more: Record<string, string> = {}) => ({
+      status,
+      body: bytes,
+      headers: more,
+    });
+    if (method === 'PUT') {
+      if (headers['content-md5'] !== createHash('md5').update(body).digest('base64'))
+        return failure(400, 'BadDigest');
+      if (headers['if-none-match'] === '*' && there !== undefined && !server.ignoresConditions)
+        return failure(412, 'PreconditionFailed');
+      objects.set(key, { bytes: body, storedMs: now });
+      const sse = 'x-amz-server-side-encryption';
+      const confirmed = server.encrypts && headers[sse] ? { [sse]: String(headers[sse]) } : {};
+      return ok(200, Buffer.alloc(0), { etag: '"x"', ...confirmed });
+    }
+    if (method === 'DELETE') {
+      objects.delete(key);
+      return ok(204, Buffer.alloc(0));
+    }
+    if (key === '') return ok(200, Buffer.from(server.page || pageOf(query)));
+    if (there === undefined) return failure(404, 'NoSuchKey');
+    const [, from, to] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? '') ?? [];
+    if (from === undefined) return ok(200, there.bytes, { etag: '"x"' });
+    const all = there.bytes.length;
+    if (Number(from) >= all) return failure(416, 'InvalidRange');
+    const part = there.bytes.subarray(Number(from), Number(to) + 1);
+    const range = `bytes ${from}-${Number(from) + part.length - 1}/${all}`;
+    return ok(206, part, { 'content-range': range, etag: '"x"' });
+  };
+
+  const pageOf = (query: URLSearchParams): string => {
+    const after = query.get('continuation-token')?.slice(2) ?? query.get('start-after') ?? '';
+    const prefix = query.get('prefix') ?? '';
+    const delimiter = query.get('delimiter');
+    const shown = (name: string) => {
+      const end = delimiter === null ? -1 : name.indexOf(delimiter, prefix.length);
+      return end === -1 ? name : name.slice(0, end + 1);
+    };
+    const names = [
+      ...new Set([...objects.keys()].filter((name) => name.startsWith(prefix)).map(shown)),
+    ]
+      .sort(compareText)
+      .filter((name) => name > after);
+    const page = names.slice(0, Number(query.get('max-keys')));
+    const isMore = page.length < names.length;
+    // As AWS does it: a blank becomes a plus sign.
+    const written = (name: string) => encodeURIComponent(name).replaceAll('%20', '+');
+    return `<?xml version="1.0" encoding="UTF-8"?>
+<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Name>${bucket}</Name><Prefix/>
+<EncodingType>url</EncodingType><IsTruncated>${isMore}</IsTruncated>${page
+      .map((name) => {
+        if (delimiter !== null && name.endsWith(delimiter))
+          return `<CommonPrefixes><Prefix>${xml(written(name))}</Prefix></CommonPrefixes>`;
+        const { bytes, storedMs } = objects.get(name)!;
+        const date = new Date(storedMs).toISOString();
+        return `<Contents><Key>${xml(written(name))}</Key><LastModified>${date}</LastModified><Size>${bytes.length}</Size></Contents>`;
+      })
+      .join(
+        '',
+      )}${isMore ? `<NextContinuationToken>t&amp;${xml(page.at(-1)!)}</NextContinuationToken>` : ''}</ListBucketResult>`;
+  };
+
+  const http = createServer((request, response) => {
+    const pieces: Buffer[] = [];
+    request.on('data', (piece: Buffer) => pieces.push(piece));
+    request.on('end', () => {
+      const url = new URL(request.url ?? '', 'http://localhost');
+      const isVirtualHosted = request.headers.host?.startsWith(`${bucket}.`);
+      const path = (isVirtualHosted ? `/${bucket}` : '') + decodeURIComponent(url.pathname);
+      const asked: Asked = {
+        method: request.method ?? '',
+        key: path.slice(bucket.length + 2),
+        query: url.searchParams,
+        headers: request.headers,
+        body: Buffer.concat(pieces),
+      };
+      server.asked.push(asked);
+      if (path.split('/')[1] === bucket) return answer(asked, response);
+      response.writeHead(404).end('<Error><Code>NoSuchBucket</Code></Error>');
+    });
+  });
+  await new Promise<void>((resolve) => http.listen(0, '127.0.0.1', resolve));
+  const server: S3Server = {
+    endpoint: `http://127.0.0.1:${(http.address() as AddressInfo).port}`,
+    objects,
+    asked: [],
+    fault: () => undefined,
+    page: '',
+    ignoresConditions: false,
+    encrypts: true,
+    aheadMs: 0,
+    region: 'us-east-1',
+    accessKeys: ['AKTEST'],
+    close: () =>
+      new Promise((resolve) => {
+        http.close(() => resolve());
+        http.closeAllConnections();
+      }),
+  };
+  return server;
+}

@@ -1,0 +1,35 @@
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, test, vi } from 'vitest';
+import { isDiskFull } from '../../../src/base/index.ts';
+import { diskFailed } from '../../../src/io/system/failure.ts';
+import { freeSpaceAt } from '../../../src/io/system/index.ts';
+
+afterEach(() => vi.unstubAllEnvs());
+
+test('counts free space in fragments, even if Node does not report their size', async () => {
+  const found = { bavail: 1024, bsize: 1024 * 1024 };
+  expect(await freeSpaceAt('/', async () => ({ ...found, frsize: 4096 }))()).toBe(4096 * 1024);
+  const free = () => freeSpaceAt('/', async () => found)();
+  const folder = mkdtempSync(join(tmpdir(), 'doozer-stat-'));
+  writeFileSync(join(folder, 'stat'), '#!/bin/sh\necho 512\n');
+  chmodSync(join(folder, 'stat'), 0o755);
+  vi.stubEnv('PATH', folder);
+  if (process.platform === 'linux') expect(await free()).toBe(512 * 1024);
+  rmSync(folder, { recursive: true });
+  expect(await free()).toBe(found.bavail * found.bsize);
+});
+
+test.runIf(process.platform === 'linux')('treats an exceeded quota as a full disk', () => {
+  // The error as Node 20 to 26 report it.
+  const refusal = Object.assign(new Error('Unknown system error -122'), {
+    errno: -122,
+    code: 'Unknown system error -122',
+  });
+  const error = diskFailed('write', 'a', refusal);
+  expect([isDiskFull(error), error.message]).toEqual([
+    true,
+    'Cannot write "a": EDQUOT; the disk quota is exceeded',
+  ]);
+});

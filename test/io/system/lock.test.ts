@@ -1,0 +1,208 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Writable } from 'node:stream';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { must } from '../../../src/base/index.ts';
+import { openDisk } from '../../../src/io/system/index.ts';
+import { lockFile } from '../../../src/io/system/lock.ts';
+
+let folder: string;
+let path: string;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'doozer-lock-'));
+  path = join(folder, 'lock');
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const quick = { renewMs: 10, validMs: 20, silentMs: 60, settleMs: 40 };
+/** With these timeouts, waiting for an unresponsive holder would outlast the test. */
+const patient = { renewMs: 10, validMs: 20, silentMs: 60_000, settleMs: 60_000 };
+
+const bootId = () => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+const startOfSelf = () => {
+  const stat = readFileSync('/proc/self/stat', 'utf8');
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
+};
+/** A holder in another namespace or on another machine that has the same pid as this process. */
+const elsewhere = (lock = 'a') =>
+  `pid ${process.pid}\nstarted 1\nboot b\nlock ${lock}\nhost db-2\nsince 2026-01-02T03:04:05.000Z\nplace b net:[1] x\n`;
+
+const held = { code: 'ERR_LOCKED' };
+
+describe('a locked directory', () => {
+  test.runIf(process.platform === 'linux')(
+    'is rejected before its holder has written the lock file',
+    async () => {
+      const lock = await lockFile(path);
+      rmSync(path);
+      await expect(lockFile(path)).rejects.toThrow('another process holds it; stop that process');
+      await lock.release();
+    },
+  );
+
+  test('is rejected with the name of its holder, and is free after release', async () => {
+    const lock = await lockFile(path);
+    await expect(lockFile(path)).rejects.toThrow(`process ${process.pid} holds it, on host`);
+    expect(readdirSync(folder)).toEqual(['lock']);
+    await lock.release();
+    expect(readdirSync(folder)).toEqual([]);
+  });
+
+  test('is rejected without modification if a remote holder renews the lock', async () => {
+    writeFileSync(path, elsewhere());
+    const before = statSync(folder, { bigint: true }).mtimeNs;
+    const touching = setInterval(() => utimesSync(path, new Date(), new Date()), 10);
+    await expect(lockFile(path, { ...quick, silentMs: 5000 })).rejects.toThrow(
+      `Cannot use directory "${folder}": process ${process.pid} holds it, on host "db-2" since 2026-01-02T03:04:05.000Z;`,
+    );
+    clearInterval(touching);
+    expect(statSync(folder, { bigint: true }).mtimeNs).toBe(before);
+    expect(readFileSync(path, 'utf8')).toBe(elsewhere());
+  });
+
+  test('is taken over immediately from a dead local process', async () => {
+    const lock = await lockFile(path);
+    const left = readFileSync(path, 'utf8').replace(/^lock .*/m, 'lock other');
+    await lock.release();
+    writeFileSync(path, left);
+    await (await lockFile(path, patient)).release();
+  });
+
+  test('is taken over if a remote holder is unresponsive or the lock file is torn', async () => {
+    for (const text of [elsewhere(), '']) {
+      writeFileSync(path, text);
+      const lock = await lockFile(path, quick);
+      expect(readFileSync(path, 'utf8')).toContain(`pid ${process.pid}\n`);
+      expect(readdirSync(folder)).toEqual(['lock']);
+      await lock.release();
+    }
+  });
+
+  test.each(['linux', 'darwin'] as const)(
+    'is granted to exactly one of many concurrent contenders (%s)',
+    async (os) => {
+      // Without Linux's abstract sockets, contenders behave as if they were on different machines.
+      vi.spyOn(process, 'platform', 'get').mockReturnValue(os);
+      for (const before of [null, elsewhere(), 'pid 0\n']) {
+        if (before !== null) writeFileSync(path, before);
+        const tries = await Promise.allSettled(
+          Array.from({ length: 8 }, () => lockFile(path, quick)),
+        );
+        const taken = tries.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+        expect(taken).toHaveLength(1);
+        expect(readdirSync(folder)).toEqual(['lock']);
+        await taken[0]?.release();
+      }
+    },
+  );
+
+  test('does not block a new directory that reuses its inode number', async () => {
+    const lost = await (await openDisk(join(folder, 'lost'))).lock('lock');
+    rmSync(join(folder, 'lost'), { recursive: true });
+    // ext4 reuses the inode number immediately. On other file systems this test proves little.
+    const next = Array.from({ length: 20 }, (_, i) => join(folder, String(i)));
+    for (const one of next) await (await (await openDisk(one)).lock('lock')).release();
+    await lost.release();
+  });
+});
+
+describe('a paused lock holder', () => {
+  test('modifies nothing after another process has taken over', async () => {
+    const disk = await openDisk(folder);
+    const lock = await disk.lock('lock');
+    const file = must(await disk.open('file', 'create'), 'the file was created');
+    await file.write(0, [new Uint8Array([1])]);
+    writeFileSync(join(folder, 'next'), elsewhere());
+    renameSync(join(folder, 'next'), path);
+    const wakeUpMs = Date.now() + 10_000;
+    vi.spyOn(Date, 'now').mockReturnValue(wakeUpMs);
+    const changes = [
+      () => file.write(1, [new Uint8Array([2])]),
+      () => file.truncate(0),
+      () => file.sync(),
+      () => disk.open('other', 'create'),
+      () => disk.makeFolder('other'),
+      () => disk.rename('file', 'other'),
+      () => disk.remove('file'),
+      () => disk.free?.(),
+    ];
+    for (const change of changes)
+      await expect(change()).rejects.toThrow('holds it, on host "db-2"');
+    await file.close();
+    await lock.release();
+    expect(readdirSync(folder)).toEqual(['file', 'lock']);
+    expect(readFileSync(join(folder, 'file'))).toEqual(Buffer.from([1]));
+    expect(readFileSync(path, 'utf8')).toBe(elsewhere());
+  });
+
+  test('continues if the lock is still its own, and fails if the lock file is gone', async () => {
+    const lock = await lockFile(path, { ...patient, validMs: 0 });
+    lock.assertHeld();
+    rmSync(path);
+    expect(() => lock.assertHeld()).toThrow('its lock file was removed');
+    await lock.release();
+  });
+});
+
+// 0.1.0 writes the pid, start time and boot id, and never renews the file.
+describe.runIf(process.platform === 'linux')('the lock of an older release', () => {
+  const old = (pid: number | undefined, started: string | undefined) =>
+    `pid ${pid}\nstarted ${started}\nboot ${bootId()}\nlock a\n`;
+
+  test('is respected while its process is alive', async () => {
+    writeFileSync(path, old(process.pid, startOfSelf()));
+    await expect(lockFile(path, quick)).rejects.toMatchObject(held);
+  });
+
+  test('is taken over if its process has exited or the pid was reused', async () => {
+    const child = spawn(process.execPath, ['-e', '']);
+    await once(child, 'exit');
+    for (const pid of [child.pid, process.pid]) {
+      writeFileSync(path, old(pid, '1'));
+      await (await lockFile(path, quick)).release();
+    }
+  });
+
+  test('is taken over from a zombie process', async () => {
+    // A shell that execs `sleep` never reaps its child.
+    const script = 'cat <&3 & echo $!; exec 3<&-; exec sleep 60';
+    const shell = spawn('sh', ['-c', script], { stdio: ['ignore', 'pipe', 'ignore', 'pipe'] });
+    const [line] = (await once(must(shell.stdout, 'stdout is a pipe'), 'data')) as [Buffer];
+    const pid = Number(line.toString());
+    const soon = () => new Promise((resolve) => setImmediate(resolve));
+    while (readFileSync(`/proc/${shell.pid}/comm`, 'utf8') !== 'sleep\n') await soon();
+    (shell.stdio[3] as Writable).end();
+    const stat = () => readFileSync(`/proc/${pid}/stat`, 'utf8');
+    while (!stat().includes(') Z ')) await soon();
+    const started = stat()
+      .slice(stat().lastIndexOf(')') + 2)
+      .split(' ')[19];
+    writeFileSync(path, old(pid, started));
+    await (await lockFile(path, quick)).release();
+    shell.kill('SIGKILL');
+  });
+
+  test('has the same leading fields as the current lock file', async () => {
+    const lock = await lockFile(path);
+    const text = readFileSync(path, 'utf8');
+    expect(text.startsWith(old(process.pid, startOfSelf()).slice(0, -'lock a\n'.length))).toBe(
+      true,
+    );
+    await lock.release();
+  });
+});

@@ -1,0 +1,69 @@
+// As test/server/api/rpc/hidden.test.ts, by HTTP and for a browser without scripts.
+import { expect, onTestFinished, test } from 'vitest';
+import { prng } from '../../../../src/base/index.ts';
+import { compileGlob, type Path, path } from '../../../../src/core/paths/index.ts';
+import { openWeb } from '../listeners/support/web.ts';
+import { changeHidden, hasRoomAt, oneOf, someGlob, somePath } from '../rpc/support/hidden.ts';
+import { accessFile } from '../rpc/support/names.ts';
+
+async function openWorld() {
+  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  await served.listener.start();
+  onTestFinished(() => served.listener.stop());
+  served.node.found(3);
+  return { node: served.node, web: at, http: `http://${served.listener.address()}/v1/tree` };
+}
+
+test('two trees that differ in what a client may not read look the same by HTTP', async () => {
+  const worlds = [await openWorld(), await openWorld()];
+  const chance = prng(1);
+  const statuses = new Set<number>();
+  for (let round = 0; round < 15; round++) {
+    const rights = { read: [someGlob(chance)], write: [someGlob(chance)] };
+    const globs = [...rights.read, ...rights.write].map((text) => compileGlob(text));
+    const mayRead = (at: Path) => globs.some((glob) => glob?.matches(at));
+    for (const { node } of worlds) {
+      // What the last rights left visible is to be the same.
+      for (const [at] of node.state.files.entries()) {
+        if (!at.startsWith('/ctl')) node.apply({ kind: 'delete', path: at, guard: -1 });
+      }
+      while (node.state.revision < 200 * (round + 1)) node.apply({ kind: 'nop' });
+      node.set('/ctl/access/app', accessFile(rights, 'app.one'));
+    }
+    for (let step = 0; step < 10; step++) {
+      for (const { node } of worlds) changeHidden(node, chance, mayRead, false);
+      const at = somePath(chance);
+      const isFree = worlds.every(({ node }) => hasRoomAt(node, at));
+      if (isFree && mayRead(at)) for (const { node } of worlds) node.set(at, String(step));
+      const place = oneOf(chance, [somePath(chance), '/', '/ctl/access', at]);
+      const query = oneOf(chance, ['', '?recursive', '?local', '/']);
+      const method = isFree && place === at ? oneOf(chance, ['PUT', 'DELETE', 'GET']) : 'GET';
+      const answers = worlds.map(async ({ http, web }) => {
+        const headers = { authorization: 'Bearer app.one' };
+        const told = await fetch(`${http}${place}${query}`, { method, headers });
+        const page = await fetch(`${web}${place}/?plain`.replace('//?', '/?'), { headers });
+        const { status } = told;
+        statuses.add(status);
+        return [status, told.headers.get('etag'), await told.text(), await page.text()];
+      });
+      const [one, other] = await Promise.all(answers);
+      expect(one, `${method} ${place}${query} ${JSON.stringify(rights)}`).toEqual(other);
+    }
+  }
+  expect([...statuses].sort()).toEqual(expect.arrayContaining([200, 403, 404]));
+});
+
+test('a watch by HTTP ends when its secret does not count any more', async () => {
+  const { node, http } = await openWorld();
+  node.set('/ctl/access/app', accessFile({ read: ['/config/**'] }, 'app.one'));
+  const headers = { authorization: 'Bearer app.one' };
+  const watch = await fetch(http.replace('tree', 'watch?glob=/**&from=0'), { headers });
+  node.set('/private/x', '1');
+  node.apply({ kind: 'delete', path: path('/ctl/access/app'), guard: -1 });
+  const text = await watch.text();
+  expect(text).not.toContain('private');
+  expect(JSON.parse(text.trimEnd().split('\n').at(-1) ?? '')).toMatchObject({
+    event: 'end',
+    code: 'ERR_ACCESS_DENIED',
+  });
+});

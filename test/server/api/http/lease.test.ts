@@ -1,0 +1,111 @@
+import { expect, test } from 'vitest';
+import { authorsVersion, leaseKey } from '../../../../src/core/tree/index.ts';
+import { Served } from '../listeners/support/served.ts';
+import { ask } from './support/ask.ts';
+
+test('?length: a file on a lease of its own; the same again is a sign of life and writes nothing', async () => {
+  const served = await Served.open();
+  const { node } = served;
+  node.found(2);
+  const put = async (body: string, length: string, headers = {}) => {
+    const { json, status } = await ask(served, `PUT /v1/tree/svc?length=${length}`, {
+      body,
+      headers,
+    });
+    return [status, json.revision ?? json.code];
+  };
+  const lease = () => node.state.files.get('/svc' as never)?.lease as never;
+  expect(await put('up', '10s')).toEqual([201, 1]);
+  const first = lease();
+  expect(node.state.leases.get(leaseKey(first))?.lengthMs).toBe(10_000);
+  const { appliedIndex } = node.state;
+  expect(await put('up', '10s')).toEqual([200, 1]);
+  expect(node.kept).toEqual([first]);
+  expect(node.state.appliedIndex).toBe(appliedIndex);
+  // Another body is a write, on the same lease; another length needs another lease.
+  expect(await put('busy', '10s')).toEqual([200, 2]);
+  expect(lease()).toBe(first);
+  expect(await put('busy', '20s')).toEqual([200, 3]);
+  expect(lease()).not.toBe(first);
+  // A lock: who has the tag holds on to it.
+  expect(await put('busy', '20s', { 'if-none-match': '*' })).toEqual([412, 3]);
+  expect(await put('busy', '20s', { 'if-match': '"3"' })).toEqual([200, 3]);
+  const count = node.state.leases.size;
+  expect(await put('x', '0s')).toEqual([400, 'ERR_BAD_ARGUMENT']);
+  expect(node.state.leases.size).toBe(count);
+});
+
+test('a lease with other files is not renewed, and one that nothing went with is ended', async () => {
+  const served = await Served.open();
+  const { node } = served;
+  node.found(2);
+  const granted = node.apply({ kind: 'grant', lengthMs: 10_000, window: 0 });
+  if (granted.kind !== 'granted') throw new Error('no lease');
+  const { lease } = granted;
+  const body = Buffer.from('x');
+  for (const path of ['/a', '/b'] as never[])
+    node.apply({ kind: 'set', path, body, guard: -1, lease });
+  expect((await ask(served, 'PUT /v1/tree/a?length=10s', { body })).status).toBe(200);
+  expect(node.kept).toEqual([]);
+  const count = node.state.leases.size;
+  expect((await ask(served, 'PUT /v1/tree/a/b?length=10s', { body })).status).toBe(409);
+  expect(node.state.leases.size).toBe(count);
+});
+
+test.each(['10', '10S', ' 10s ', '0s', '500ms', '1e3s', 'P1D', '-5s', '25h', '"10s"', ''])(
+  'a length of %j is refused, with what one looks like',
+  async (length) => {
+    const served = await Served.open();
+    served.node.found(authorsVersion);
+    const query = encodeURIComponent(length);
+    const { json } = await ask(served, `PUT /v1/tree/a?length=${query}`, { body: 'x' });
+    expect(json.detail).toBe(
+      `"length" is a length of time from 1s to 86400s, such as 30s, not "${length}"`,
+    );
+  },
+);
+
+test('a file that is deleted, or written without a length or with another, takes its lease along', async () => {
+  const served = await Served.open();
+  const { node } = served;
+  node.found(authorsVersion);
+  const put = (query: string) => ask(served, `PUT /v1/tree/${query}`, { body: 'x' });
+  for (const query of ['a?length=24h', 'b?length=24h', 'c?length=24h']) await put(query);
+  await ask(served, 'DELETE /v1/tree/a');
+  await put('b');
+  await put('c?length=10s');
+  const left = [...node.state.leases.entries()].map(([, { lengthMs }]) => lengthMs);
+  expect(left).toEqual([10_000]);
+});
+
+test('one of an earlier epoch is not renewed: the file is written anew at once', async () => {
+  const served = await Served.open();
+  const { node } = served;
+  node.found(2);
+  const put = async () => (await ask(served, 'PUT /v1/tree/a?length=10s', { body: 'x' })).json;
+  const lease = () => node.state.files.get('/a' as never)?.lease;
+  const { revision } = await put();
+  const first = lease();
+  node.leftMs = () => 9000;
+  expect(await put()).toMatchObject({ revision: revision + 1 });
+  expect(lease()).not.toBe(first);
+});
+
+test.each([
+  ['service/web/i-7', '{"address":"10.0.0.5:80"}', null],
+  ['service/web/i-7.weight', '0', null],
+  ['service/web/i-7', '10.0.0.5:80', 'it is no JSON, as in {"address":"10.0.0.5:8080"}'],
+  ['service/web/i-7', '{"address":"http://web/"}', 'has to be an IP address and a port'],
+  ['service/Web/i-7', '{"address":"10.0.0.5:80"}', '"Web" is no name, it may hold'],
+  ['service/web/i-7.weight', 'less', 'a weight is from 0 to 1000'],
+  ['service/web', '{"address":"10.0.0.5:80"}', 'the path has to be /service/NAME/INSTANCE'],
+  ['service/web/i/7', '{"address":"10.0.0.5:80"}', 'the path has to be /service/NAME/INSTANCE'],
+])('an instance of a service at %s with %s: %s', async (path, body, why) => {
+  const served = await Served.open();
+  served.node.found(2);
+  const { json, status } = await ask(served, `PUT /v1/tree/${path}?length=10s`, { body });
+  expect(status).toBe(why === null ? 201 : 400);
+  if (why !== null) expect(json.detail).toContain(why);
+  // Without a length people may keep there what they like.
+  expect((await ask(served, `PUT /v1/tree/${path}`, { body })).status).toBeLessThan(300);
+});

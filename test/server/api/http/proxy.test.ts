@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest';
+import type { Clock } from '../../../../src/io/interfaces/index.ts';
+import { realClock, Served, until } from '../listeners/support/served.ts';
+import { ask, Stream } from './support/ask.ts';
+import { startProxy } from './support/proxy.ts';
+
+const bearer = (secret: string) => ({ headers: { authorization: `Bearer ${secret}` } });
+
+test('clients that share a connection behind a proxy have the rights of their own secrets', async () => {
+  const served = await Served.open({ secrets: { rw: 'w', ro: 'r' } });
+  const proxy = await startProxy(served, { prefix: '/doozer' });
+  const url = '/doozer/v1/tree/a%2Fb';
+  const asked = [
+    ask(proxy, `PUT ${url}`, { ...bearer('w'), body: 'x' }),
+    ask(proxy, `PUT ${url}`, { ...bearer('r'), body: 'y' }),
+    ask(proxy, `GET ${url}`),
+    ask(proxy, `GET ${url}`, bearer('r')),
+    ask(proxy, `DELETE ${url}`, bearer('w')),
+  ];
+  const answers = await Promise.all(asked);
+  expect(answers.map(({ status }) => status)).toEqual([201, 403, 401, 200, 200]);
+  expect(answers[3]?.text).toBe('x');
+  expect(proxy.sockets.size).toBe(1);
+});
+
+test('a watch outlives a proxy that cuts who is silent for a minute', async () => {
+  /** A minute takes 1.2 s. */
+  const clock: Clock = { ...realClock, after: (ms, then) => realClock.after(ms / 50, then) };
+  const served = await Served.open({ clock });
+  const proxy = await startProxy(served, { idleMs: 60_000 / 50 });
+  const watch = new Stream(proxy, '/v1/watch');
+  const beganMs = performance.now();
+  await until(() => watch.isOver || performance.now() - beganMs > 1500);
+  served.node.set('/a', 'x');
+  expect(await watch.has(1)).toMatchObject([{ path: '/a', revision: 1 }]);
+});
+
+test('through a proxy that passes on only whole answers, "wait" tells each change', async () => {
+  const served = await Served.open();
+  const proxy = await startProxy(served, { buffers: true });
+  const seen: string[] = [];
+  for (let from = '0'; seen.length < 3; ) {
+    const asked = ask(proxy, `GET /v1/watch?glob=/a&wait=30s&from=${from}`);
+    if (from !== '0') await until(() => served.node.watches.size === 1);
+    served.node.set('/a', String(seen.length));
+    const lines = (await asked).text.trimEnd().split('\n');
+    const values = lines.map((line) => JSON.parse(line));
+    seen.push(...values.flatMap(({ body }) => body ?? []));
+    from = values.at(-1).id;
+  }
+  expect(seen).toEqual(['0', '1', '2']);
+});

@@ -1,0 +1,208 @@
+import { expect, test } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
+import { realClock, Served, until } from '../listeners/support/served.ts';
+import { ask, Stream } from './support/ask.ts';
+
+const id = (revision: number) => `CCCCDDDDEEEEFFFF-1-${revision}`;
+const set = (path: string, revision: number, body: string) => ({
+  ...{ path, revision, event: 'set', body },
+});
+
+test('a watch tells changes as JSON lines, from now on or from an id, each once', async () => {
+  const served = await Served.open();
+  served.node.set('/a/old', 'x');
+  const watch = new Stream(served, '/v1/watch?glob=/a/**');
+  await until(() => served.node.watches.size === 1);
+  served.node.set('/b', 'x');
+  served.node.set('/a/new', 'line\n"quoted"');
+  served.node.apply({ kind: 'delete', path: '/a/new' as never, guard: -1 });
+  expect(await watch.has(2)).toEqual([
+    { ...set('/a/new', 3, 'line\n"quoted"'), id: id(3) },
+    { path: '/a/new', revision: 4, event: 'del', id: id(4) },
+  ]);
+  expect(watch.headers).toMatchObject({
+    'content-type': 'application/x-ndjson',
+    'x-accel-buffering': 'no',
+  });
+  const again = new Stream(served, `/v1/watch?glob=/a/**&from=${id(3)}`);
+  expect((await again.has(1))[0].revision).toBe(4);
+  // A revision alone does as well.
+  expect((await new Stream(served, '/v1/watch?from=1').has(3)).length).toBe(3);
+  watch.leave();
+  await until(() => served.node.watches.size === 2);
+});
+
+test('who asks a node before it has joined its cluster gets ids that lead on', async () => {
+  const served = await Served.open();
+  const { node } = served;
+  const status = node.status.bind(node);
+  node.status = () => ({ ...status(), lineage: null });
+  const watch = new Stream(served, '/v1/watch');
+  await until(() => node.watches.size === 1);
+  node.status = status;
+  node.set('/a', 'x');
+  expect((await watch.has(1))[0].id).toBe(id(1));
+});
+
+test('server-sent events have an id at the beginning, and Last-Event-ID beats "from"', async () => {
+  const served = await Served.open();
+  served.node.set('/a', 'one');
+  const headers = { accept: 'text/event-stream' };
+  const watch = new Stream(served, '/v1/watch', headers);
+  await until(() => watch.text !== '');
+  expect(watch.headers['content-type']).toBe('text/event-stream');
+  served.node.set('/a', 'two');
+  await until(() => watch.text.includes('two'));
+  const event = JSON.stringify(set('/a', 2, 'two'));
+  expect(watch.text).toBe(`id: ${id(1)}\n\nid: ${id(2)}\ndata: ${event}\n\n`);
+  served.node.set('/a', 'three');
+  const more = { ...headers, 'last-event-id': id(2) };
+  const again = new Stream(served, `/v1/watch?from=${id(1)}`, more);
+  await until(() => again.text !== '');
+  expect(again.text).toContain('"revision":3');
+  expect(again.text).not.toContain('"revision":2');
+});
+
+test('what is forgotten, or of another cluster or epoch, is told, and then the files as they are', async () => {
+  const served = await Served.open();
+  for (const body of ['one', 'two']) served.node.set('/a', body);
+  served.node.set('/b', 'x');
+  served.node.forget(3);
+  const all = [
+    { event: 'forgotten', revision: 3, id: id(0) },
+    set('/a', 2, 'two'),
+    set('/b', 3, 'x'),
+    { event: 'current', revision: 3, id: id(3) },
+  ];
+  // Nothing is remembered; an earlier epoch; a revision that is still to come, so of another cluster; everything, please.
+  for (const from of [id(1), 'CCCCDDDDEEEEFFFF-2ABC-2', '9', '0', id(0)]) {
+    const watch = new Stream(served, `/v1/watch?from=${from}`);
+    expect(await watch.has(4), from).toEqual(all);
+    watch.leave();
+  }
+  const events = { accept: 'text/event-stream', 'last-event-id': 'nonsense' };
+  const watch = new Stream(served, '/v1/watch', events);
+  await until(() => watch.text.includes('event: current'));
+  expect(watch.text).toMatch(/^event: forgotten\nid: \S+-0\ndata: .*\n\ndata: .*"\/a"/);
+  served.node.set('/a', 'three');
+  await until(() => watch.text.includes('three'));
+  expect((await ask(served, 'GET /v1/watch?from=nonsense')).status).toBe(400);
+});
+
+test('with "wait" a watch answers once: what has happened, what happens first, or that nothing did', async () => {
+  const served = await Served.open();
+  served.node.set('/a', 'one');
+  const values = async (query: string) =>
+    (await ask(served, `GET /v1/watch?${query}`)).text
+      .trimEnd()
+      .split('\n')
+      .map((line) => JSON.parse(line));
+  expect(await values(`from=${id(0)}&wait=30s`)).toHaveLength(3);
+  expect(await values('wait=20ms')).toEqual([{ event: 'current', revision: 1, id: id(1) }]);
+  const waiting = values(`from=${id(1)}&wait=30s`);
+  await until(() => served.node.watches.size === 1);
+  served.node.set('/a', 'two');
+  served.node.set('/a', 'three');
+  const [first, last] = await waiting;
+  expect(first.revision).toBe(2);
+  expect(last).toEqual({ event: 'current', revision: 2, id: id(2) });
+  expect((await values(`from=${last.id}&wait=0`))[0].revision).toBe(3);
+  expect(served.node.watches.size).toBe(0);
+  for (const wait of ['301s', '-1s', 'x', '']) {
+    expect((await ask(served, `GET /v1/watch?wait=${wait}`)).status, wait).toBe(400);
+  }
+});
+
+test('a bad glob is refused, and so is another method', async () => {
+  const served = await Served.open();
+  const bad = await ask(served, 'GET /v1/watch?glob=a');
+  expect(bad.json).toMatchObject({ status: 400, code: 'ERR_BAD_GLOB' });
+  expect((await ask(served, 'GET /v1/watch?glob=a&from=0')).json).toEqual(bad.json);
+  expect((await ask(served, 'POST /v1/watch')).headers.allow).toBe('GET, OPTIONS');
+});
+
+test('a client that does not read is sent no more than fits, and misses nothing', async () => {
+  const served = await Served.open();
+  const socket = (await served.dial()).socket;
+  socket.removeAllListeners('data');
+  socket.pause();
+  socket.write('GET /v1/watch HTTP/1.1\r\nhost: x\r\n\r\n');
+  await until(() => served.node.watches.size === 1);
+  let count = 0;
+  for (; served.node.watches.size > 0; count++) {
+    served.node.set('/a', 'x'.repeat(50_000));
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  // From here on the watch is kept as a number.
+  for (let i = 0; i < 20; i++, count++) served.node.set('/a', 'later');
+  let text = '';
+  socket.on('data', (chunk: Buffer) => {
+    text += chunk.toString();
+  });
+  socket.resume();
+  await until(() => text.includes(`"revision":${count},`));
+  const revisions = [...text.matchAll(/"revision":(\d+)/g)].map(([, digits]) => Number(digits));
+  expect(revisions).toEqual(Array.from({ length: count }, (_, i) => i + 1));
+});
+
+test('a client that reads slowly is told everything; one that takes nothing for three beats is gone', async () => {
+  let beat = () => {};
+  const clock = {
+    ...realClock,
+    after: (ms: number, then: () => void) => {
+      if (ms !== limits.httpBeatMs) return realClock.after(ms, then);
+      beat = then;
+      return { cancel: () => {} };
+    },
+  };
+  const served = await Served.open({ clock });
+  for (let i = 0; i < 40; i++) served.node.set(`/a/${i}`, 'x'.repeat(1_000_000));
+  const client = await served.dial();
+  const { socket } = client;
+  const [port] = served.server.ports;
+  const isFull = () => [...(port?.open() ?? [])].some(({ report }) => report.unsentBytes > 0);
+  let bytes = 0;
+  socket.removeAllListeners('data');
+  socket.on('data', (chunk: Buffer) => {
+    bytes += chunk.length;
+  });
+  socket.write('GET /v1/watch?from=0 HTTP/1.1\r\nhost: x\r\n\r\n');
+  for (let read = 4_000_000; read <= 24_000_000; read += 4_000_000) {
+    await until(() => bytes >= read || client.closed);
+    socket.pause();
+    await until(() => isFull() || client.closed);
+    beat();
+    socket.resume();
+  }
+  await until(() => bytes > 40_000_000 || client.closed);
+  expect(client.closed).toBe(false);
+  socket.pause();
+  for (let i = 0; i < 40; i++) served.node.set(`/a/${i}`, 'x'.repeat(1_000_000));
+  await until(() => {
+    beat();
+    return served.node.watches.size === 0 && served.listener.connections === 0;
+  });
+});
+
+test('a node that stops, or whose state is wrong, ends its watches with the reason', async () => {
+  const served = await Served.open();
+  const first = new Stream(served, '/v1/watch');
+  await until(() => served.node.watches.size === 1);
+  served.node.diverge();
+  expect(await first.has(1)).toMatchObject([{ event: 'end', code: 'ERR_CONDEMNED' }]);
+  // A browser tries again only after an answer with events.
+  const headers = { accept: 'text/event-stream' };
+  const [plain, events] = [
+    await ask(served, 'GET /v1/watch'),
+    await ask(served, 'GET /v1/watch', { headers }),
+  ];
+  expect([plain.status, events.status]).toEqual([503, 200]);
+  expect(events.text).toMatch(/^event: end\ndata: \{.*"ERR_CONDEMNED".*\}\n\n$/);
+  served.node.isDiverged = false;
+  const second = new Stream(served, '/v1/watch');
+  await until(() => served.node.watches.size === 1);
+  const begun = performance.now();
+  await served.listener.stop();
+  expect(performance.now() - begun).toBeLessThan(limits.drainMs / 2);
+  expect(await second.has(1)).toMatchObject([{ event: 'end', code: 'ERR_STOPPED' }]);
+});

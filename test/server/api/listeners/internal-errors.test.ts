@@ -1,0 +1,78 @@
+// An unexpected exception in a route, a page or a stream fails only that request.
+import { afterEach, expect, test, vi } from 'vitest';
+import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
+import { authorsVersion } from '../../../../src/core/tree/index.ts';
+import { Conditions } from '../../../../src/server/api/http/conditions.ts';
+import { ServiceList } from '../../../../src/server/api/web/service-list.ts';
+import { ask } from '../http/support/ask.ts';
+import { Served } from './support/served.ts';
+import { openWeb, StreamClient } from './support/web.ts';
+
+const boom = (): never => {
+  throw new TypeError('boom');
+};
+
+afterEach(() => vi.restoreAllMocks());
+
+const meters = { links: () => null, saveSeconds: new Histogram(secondsBounds), ofProcess: false };
+
+test('a route responds 500 before its write is proposed, and the metric counts it', async () => {
+  const served = await Served.open({ rethrows: false, meters });
+  vi.spyOn(Conditions.prototype, 'judge').mockImplementationOnce(boom);
+  const { json } = await ask(served, 'PUT /v1/tree/a', { headers: { 'if-none-match': '*' } });
+  expect(json).toMatchObject({ status: 500, code: 'ERR_INTERNAL', effect: 'none' });
+  expect(served.node.proposed).toEqual([]);
+  expect((await ask(served, 'GET /metrics')).text).toContain(
+    'doozer_internal_errors_total{source="http"} 1',
+  );
+  expect((await ask(served, 'PUT /v1/tree/a')).status).toBe(201);
+});
+
+test('a route reports an unknown outcome once its write is proposed', async () => {
+  const served = await Served.open({ rethrows: false });
+  served.node.found(authorsVersion);
+  // The second call follows the grant of the lease.
+  vi.spyOn(Conditions.prototype, 'judge').mockReturnValueOnce('holds').mockImplementationOnce(boom);
+  const headers = { 'if-none-match': '*' };
+  const { json } = await ask(served, 'PUT /v1/tree/a?length=10s', { headers });
+  expect(json).toMatchObject({ status: 504, code: 'ERR_OUTCOME_UNKNOWN', effect: 'unknown' });
+});
+
+test.each(['/metrics', '/readyz'])('%s responds 500', async (path) => {
+  const served = await Served.open({ rethrows: false, meters });
+  vi.spyOn(served.node, 'status').mockImplementationOnce(boom);
+  expect((await ask(served, `GET ${path}`)).status).toBe(500);
+  expect((await ask(served, `GET ${path}`)).status).toBe(200);
+});
+
+test('a page responds 500', async () => {
+  const { served, at } = await openWeb({ rethrows: false });
+  const spy = vi.spyOn(served.node, 'status').mockImplementation(boom);
+  expect((await fetch(`${at}/?plain`)).status).toBe(500);
+  spy.mockRestore();
+  expect((await fetch(`${at}/?plain`)).status).toBe(200);
+});
+
+test('a list of the web view fails, and the other lists of the page continue', async () => {
+  const { served, at } = await openWeb({ rethrows: false });
+  vi.spyOn(ServiceList.prototype, 'update').mockImplementation(boom);
+  const page = new StreamClient(`${at}/$live`);
+  await page.until(() => page.socket.readyState === page.socket.OPEN);
+  page.socket.send(JSON.stringify({ kind: 'hello' }));
+  for (const list of ['s/service', 'd/']) page.socket.send(JSON.stringify({ kind: 'open', list }));
+  await page.until(() => page.frames.some(({ kind }) => kind === 'refused'));
+  expect(page.frames.find(({ kind }) => kind === 'refused')?.['why']).toContain('Internal error');
+  served.node.set('/later', 'x');
+  await page.until(() => JSON.stringify(page.frames).includes('"later"'));
+  expect(served.server.errors.counts).toEqual([['web', 1]]);
+});
+
+test('an event stream closes, and the write that it was sending succeeds', async () => {
+  const { served, at } = await openWeb({ rethrows: false });
+  const stream = new StreamClient(`${at}/$events/`);
+  await vi.waitFor(() => expect(served.node.watches.size).toBe(1), 10_000);
+  vi.spyOn(served.node, 'serves').mockImplementationOnce(boom);
+  expect(served.node.set('/a', 'x')).toBe(1);
+  await stream.until(() => stream.closed);
+  expect(served.server.errors.counts).toEqual([['web', 1]]);
+});

@@ -1,0 +1,185 @@
+// What Prometheus reads: the page, its table in the docs, and whoever queries it.
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { expect, test } from 'vitest';
+import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
+import { Alarms } from '../../../../src/core/health/index.ts';
+import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
+import { metricRows } from '../../../../src/server/api/listeners/metrics.ts';
+import { request } from '../rpc/support/doozer.ts';
+import { Served, type ServedOptions, until } from './support/served.ts';
+
+const read = (path: string) =>
+  readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8');
+
+const saveSeconds = new Histogram(secondsBounds);
+const links = () => ({
+  linked: 2,
+  framesSent: 7,
+  framesReceived: 6,
+  framesDropped: 1,
+  bytesSent: 70,
+  bytesReceived: 60,
+});
+
+const open = (options: ServedOptions = {}): Promise<Served> =>
+  Served.open({ meters: { links, saveSeconds, ofProcess: true }, ...options });
+
+const page = async (of: Served, headers: { [name: string]: string } = {}) => {
+  const response = await fetch(`http://${of.listener.address()}/metrics`, { headers });
+  return {
+    status: response.status,
+    type: response.headers.get('content-type'),
+    text: await response.text(),
+  };
+};
+
+/** Names in a page, without what a histogram adds to its own. */
+const namesIn = (text: string) =>
+  [...text.matchAll(/^# TYPE (\w+) /gm)].map(([, name]) => name ?? '');
+
+/** Names that a query mentions. */
+const namesAsked = (query: string) =>
+  [...query.matchAll(/\b((?:doozer(?!_gateway_|_proxy_)|nodejs|process)_\w+)/g)].map(([, name]) =>
+    (name ?? '').replace(/_(?:bucket|sum|count)$/, ''),
+  );
+
+test('a scrape tells what was done since the last one, by verb, and what stands now', async () => {
+  const of = await open();
+  const before = await page(of);
+  expect(before).toMatchObject({
+    status: 200,
+    type: expect.stringContaining('text/plain; version=') as string,
+  });
+  expect(before.text).toContain('\ndoozer_connections 1\n');
+  expect(before.text).not.toContain('verb="SELF"');
+  const client = await of.dial();
+  client.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
+  await client.got(1);
+  client.write(encodeDoozerRequest({ ...request(null, { tag: 2 }), verb: 77 }));
+  await client.got(2);
+  saveSeconds.note(0.003);
+  saveSeconds.note(9);
+  const { text } = await page(of);
+  expect(text).toContain('\ndoozer_requests_total{protocol="doozer",verb="SELF"} 1\n');
+  expect(text).toContain('\ndoozer_requests_total{protocol="doozer",verb="other"} 1\n');
+  expect(text).toContain('\ndoozer_peer_frames_total{way="dropped"} 1\n');
+  expect(text).toContain('\ndoozer_log_save_seconds_bucket{le="0.002"} 0\n');
+  expect(text).toContain('\ndoozer_log_save_seconds_bucket{le="0.005"} 1\n');
+  expect(text).toContain('\ndoozer_log_save_seconds_bucket{le="5"} 1\n');
+  expect(text).toContain('\ndoozer_log_save_seconds_bucket{le="+Inf"} 2\n');
+  expect(text).toContain('\ndoozer_log_save_seconds_count 2\n');
+  expect(text).toMatch(/\ndoozer_received_bytes_total [1-9]/);
+  // Not known here, so not told: there is no process to speak of.
+  expect(text).not.toMatch(/\ndoozer_disk_free_bytes /);
+});
+
+test('what was sent does not fall when a client leaves that did not read', async () => {
+  const of = await open();
+  of.node.set('/big', 'x'.repeat(1_000_000));
+  const client = await of.dial();
+  client.socket.pause();
+  const number = async (name: string) =>
+    Number((await page(of)).text.split(`\n${name} `)[1]?.split('\n')[0]);
+  // Each answer in a write of its own: all but the first wait in the socket.
+  for (let tag = 1; tag <= 8; tag++) {
+    client.write(encodeDoozerRequest(request('GET', { tag, path: '/big' })));
+    while ((await number('doozer_requests_total{protocol="doozer",verb="GET"}')) < tag);
+  }
+  const before = await number('doozer_sent_bytes_total');
+  const { connections } = of.listener;
+  client.socket.destroy();
+  await until(() => of.listener.connections < connections);
+  expect(await number('doozer_sent_bytes_total')).toBeGreaterThanOrEqual(before);
+});
+
+test('an alarm is a metric for as long as it stands', async () => {
+  const alarms = new Alarms();
+  const backup = { newestMs: 4000, behindMs: 500, provedMs: null };
+  const of = await open({
+    host: {
+      alarms,
+      disk: () => ({ freeBytes: 5, dataBytes: null }),
+      syncMs: () => 5,
+      backup: () => backup,
+      clockMs: () => 10_000,
+      logLevel: () => 'info',
+      lostLogLines: () => 7,
+      setLogLevel: () => undefined,
+      uptimeMs: () => 1500,
+    },
+  });
+  alarms.raise({ name: 'disk-full', cause: 'c', next: 'n' });
+  const { text } = await page(of);
+  expect(text).toContain('\ndoozer_alarm{alarm="disk-full"} 1\n');
+  expect(text).toContain('\ndoozer_disk_free_bytes 5\n');
+  expect(text).toContain('\ndoozer_uptime_seconds 1.5\n');
+  expect(text).toContain('\ndoozer_backup_age_seconds 6\n');
+  expect(text).toContain('\ndoozer_backup_behind_seconds 0.5\n');
+  expect(text).not.toContain('\ndoozer_backup_proved_seconds ');
+  expect(text).toContain('\ndoozer_log_lines_lost_total 7\n');
+  alarms.clear('disk-full');
+  expect((await page(of)).text).not.toContain('disk-full');
+});
+
+test('in a cluster with secrets only who shows one sees numbers', async () => {
+  const of = await open({ secrets: { rw: 'w', ro: 'r' } });
+  expect((await page(of)).status).toBe(401);
+  expect((await page(of, { authorization: 'Bearer x' })).status).toBe(401);
+  expect((await page(of, { authorization: 'Bearer r' })).status).toBe(200);
+  const basic = Buffer.from('prometheus:w').toString('base64');
+  expect((await page(of, { authorization: `Basic ${basic}` })).status).toBe(200);
+});
+
+test('/readyz says why not, in its body', async () => {
+  const of = await open();
+  const ask = async () => {
+    const response = await fetch(`http://${of.listener.address()}/readyz`);
+    return `${response.status} ${await response.text()}`;
+  };
+  expect(await ask()).toBe('200 ready\n');
+  of.node.age = null;
+  expect(await ask()).toBe('503 catching up\n');
+  of.node.age = 6000;
+  expect(await ask()).toBe('503 behind\n');
+  of.node.leader = null;
+  expect(await ask()).toBe('503 no leader\n');
+  of.node.diverge();
+  expect(await ask()).toBe('503 condemned\n');
+});
+
+test('docs/metrics.md lists every metric as the node describes it, and no other', async () => {
+  const of = await open();
+  const own = namesIn((await page(of)).text).filter((name) => name.startsWith('doozer_'));
+  const rows = read('docs/metrics.md')
+    .split('\n')
+    .filter((line) => /^\| `doozer_(?!gateway_|proxy_)/.test(line));
+  expect(rows).toEqual(metricRows);
+  expect(rows.map((row) => row.split('`')[1])).toEqual(own);
+});
+
+test.each(['docs/grafana/doozer.json', 'docs/grafana/alerts.yml', 'docs/metrics.md'])(
+  '%s asks for nothing that does not exist',
+  async (path) => {
+    const known = new Set(namesIn((await page(await open())).text));
+    const asked = namesAsked(read(path));
+    expect(asked.length).toBeGreaterThan(5);
+    expect(asked.filter((name) => !known.has(name))).toEqual([]);
+  },
+);
+
+const promtool = (...words: string[]) =>
+  execFileSync('promtool', words, { encoding: 'utf8', stdio: 'pipe' });
+const hasPromtool = (() => {
+  try {
+    return promtool('--version') !== '';
+  } catch {
+    return false;
+  }
+})();
+
+test.skipIf(!hasPromtool)('alerts fire when they should (skipped without promtool)', () => {
+  const file = fileURLToPath(new URL('alerts.yml', import.meta.url));
+  expect(promtool('test', 'rules', file)).toContain('SUCCESS');
+});

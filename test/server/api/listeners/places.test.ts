@@ -1,0 +1,142 @@
+import { EventEmitter } from 'node:events';
+import type { Socket } from 'node:net';
+import { expect, test, vi } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
+import { Alarms } from '../../../../src/core/health/index.ts';
+import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
+import { Places } from '../../../../src/server/api/listeners/index.ts';
+import { request } from '../rpc/support/doozer.ts';
+import { realClock, Served } from './support/served.ts';
+
+let nextPort = 1024;
+
+function from(remoteAddress: string): Socket {
+  const socket = Object.assign(new EventEmitter(), {
+    remoteAddress,
+    remotePort: nextPort++,
+    localAddress: '10.0.0.1',
+    destroyed: false,
+    destroy: () => {
+      socket.destroyed = true;
+      socket.emit('close');
+    },
+  });
+  return socket as unknown as Socket;
+}
+
+/** Connections that come one after the other, and why each may not stay. */
+const enter = (places: Places, ...addresses: string[]) =>
+  addresses.map((address) => {
+    const socket = from(address);
+    return places.enter(socket) ? places.refusal(socket) : 'closed';
+  });
+
+test('an address has its own bound, however it is written, and others do not feel it', () => {
+  const places = new Places({ perAddressMax: 2 });
+  const why = 'This node has 2 connections from 10.0.0.7 and takes no more from there';
+  expect(enter(places, '10.0.0.7', '::ffff:10.0.0.7', '10.0.0.7', '10.0.0.8')).toEqual([
+    null,
+    null,
+    why,
+    null,
+  ]);
+  expect(places.refused).toEqual({ node: 0, address: 1 });
+});
+
+test('peers do not count, and what has closed makes room', () => {
+  const places = new Places({ perAddressMax: 1 });
+  const [peer, client] = [from('10.0.0.7'), from('10.0.0.7')];
+  places.enter(peer);
+  places.release(peer);
+  places.enter(client);
+  expect(places.refusal(client)).toBeNull();
+  client.emit('close');
+  peer.emit('close');
+  expect(enter(places, '10.0.0.7', '10.0.0.7')).toEqual([null, expect.any(String)]);
+});
+
+test('of many that come at once as many stay as may', () => {
+  const places = new Places({ perAddressMax: 2 });
+  const sockets = Array.from({ length: 5 }, () => from('10.0.0.7'));
+  for (const socket of sockets) places.enter(socket);
+  const staying = sockets.filter((socket) => places.refusal(socket) === null);
+  expect(staying).toEqual(sockets.slice(3));
+});
+
+test('a full reserve evicts its oldest idle connection, but no client or peer', () => {
+  const places = new Places({ connectionsMax: 1 });
+  const sockets = Array.from({ length: places.allMax }, () => from('10.0.0.7'));
+  for (const socket of sockets) places.enter(socket);
+  places.release(sockets[1]);
+  expect(enter(places, '10.0.0.8')).toEqual(['This node has 1 connections and takes no more']);
+  expect(sockets.filter(({ destroyed }) => destroyed)).toEqual([sockets[2]]);
+  expect(places.refused.node).toBe(2);
+});
+
+test('a reserve that is full of peers takes no connection', () => {
+  const places = new Places({ connectionsMax: 1 });
+  for (let i = 0; i < places.allMax; i++) {
+    const socket = from('10.0.0.7');
+    places.enter(socket);
+    if (i > 0) places.release(socket);
+  }
+  expect(enter(places, '10.0.0.8')).toEqual(['closed']);
+});
+
+test('a client gets the reason while idle connections fill the reserve', async () => {
+  const places = new Places({ openFilesMax: 16 });
+  const served = await Served.open({ places });
+  for (let i = 0; i < places.allMax + 3; i++) await served.dial('127.0.0.2');
+  const client = await served.dial('127.0.0.3');
+  client.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
+  await client.until(() => client.closed);
+  expect(client.bytes.toString()).toContain('takes no more');
+});
+
+test('beyond the reserve of an address its refused connections make room for new ones', () => {
+  const places = new Places({ perAddressMax: 1 });
+  const all = enter(places, ...Array<string>(limits.connectionsReserve + 2).fill('10.0.0.7'));
+  expect(all.at(-1)).toContain('from 10.0.0.7');
+  expect(places.refused.address).toBe(limits.connectionsReserve + 1);
+  expect(enter(places, '10.0.0.8')).toEqual([null]);
+});
+
+test('the alarm is told once, and stands until nobody was turned away for a minute', () => {
+  vi.useFakeTimers();
+  try {
+    const told: string[] = [];
+    const alarms = new Alarms(({ name }, state) => told.push(`${name} ${state}`));
+    const places = new Places({ perAddressMax: 1, alarms });
+    enter(places, '10.0.0.7', '10.0.0.7', '10.0.0.8', '10.0.0.8');
+    vi.advanceTimersByTime(limits.addressFullMs - 1);
+    enter(places, '10.0.0.7');
+    vi.advanceTimersByTime(limits.addressFullMs - 1);
+    expect(told).toEqual(['address-full raised']);
+    vi.advanceTimersByTime(1);
+    expect(told).toEqual(['address-full raised', 'address-full cleared']);
+  } finally {
+    vi.useRealTimers();
+  }
+});
+
+test('whoever is silent beyond the bound is closed in time', async () => {
+  let later = () => {};
+  const clock = {
+    ...realClock,
+    after: (ms: number, then: () => void) => {
+      if (ms !== limits.requestTimeoutMs) return realClock.after(ms, then);
+      later = then;
+      return { cancel: () => {} };
+    },
+  };
+  const served = await Served.open({ clock, places: new Places({ perAddressMax: 1 }) });
+  const self = encodeDoozerRequest(request('SELF', { tag: 1 }));
+  const first = await served.dial('127.0.0.2');
+  first.write(self);
+  await first.got(1);
+  const second = await served.dial('127.0.0.2');
+  await vi.waitFor(() => expect(served.listener.connections).toBe(2));
+  later();
+  await second.until(() => second.closed);
+  expect(first.closed).toBe(false);
+});

@@ -1,0 +1,173 @@
+import { connect, type Socket } from 'node:net';
+import { onTestFinished } from 'vitest';
+import type { Clock, Host } from '../../../../../src/io/interfaces/index.ts';
+import { systemRandom } from '../../../../../src/io/system/index.ts';
+import {
+  DoozerFramer,
+  type DoozerResponse,
+  decodeDoozerResponse,
+} from '../../../../../src/protocol/legacy/index.ts';
+import {
+  ClientListener,
+  type ClientListenerParts,
+} from '../../../../../src/server/api/listeners/index.ts';
+import { Server, type ServerParts } from '../../../../../src/server/api/rpc/index.ts';
+import { describe } from '../../rpc/support/doozer.ts';
+import { FakeNode } from '../../rpc/support/fake-node.ts';
+import { sha256 } from '../../rpc/support/names.ts';
+import { silentLogger } from '../../rpc/support/silent.ts';
+
+export const realClock: Clock = {
+  now: () => performance.now(),
+  after: (ms, then) => {
+    const timer = setTimeout(then, ms);
+    return { cancel: () => clearTimeout(timer) };
+  },
+  soon: (then) => {
+    setImmediate(then);
+  },
+};
+
+export type ServedOptions = Partial<
+  Pick<
+    ClientListenerParts,
+    | 'browsers'
+    | 'peers'
+    | 'places'
+    | 'unsentBytesMax'
+    | 'unfinishedBytesMax'
+    | 'unfinishedMs'
+    | 'meters'
+  >
+> &
+  Partial<Pick<ServerParts, 'secrets' | 'limits' | 'rethrows'>> & {
+    readonly host?: Host;
+    readonly clock?: Clock;
+  };
+
+/** A fake node behind real listener on a free port of loopback. */
+export class Served {
+  readonly node = new FakeNode();
+  readonly server: Server;
+  readonly listener: ClientListener;
+
+  constructor(options: ServedOptions = {}) {
+    const { clock = realClock } = options;
+    this.server = new Server({
+      node: this.node,
+      clock,
+      random: systemRandom(),
+      logger: silentLogger,
+      secrets: options.secrets ?? { rw: '', ro: '' },
+      sha256,
+      rethrows: options.rethrows ?? true,
+      about: {
+        address: () => this.listener.address(),
+        version: 'test',
+        ...(options.host && { host: options.host }),
+      },
+      limits: options.limits ?? {},
+    });
+    this.listener = new ClientListener({
+      address: '127.0.0.1:0',
+      server: this.server,
+      clock,
+      logger: silentLogger,
+      peers: options.peers ?? (() => '404 Not Found'),
+      ...(options.meters && { meters: options.meters }),
+      ...(options.browsers && { browsers: options.browsers }),
+      ...(options.places && { places: options.places }),
+      ...(options.unsentBytesMax !== undefined && { unsentBytesMax: options.unsentBytesMax }),
+      ...(options.unfinishedBytesMax !== undefined && {
+        unfinishedBytesMax: options.unfinishedBytesMax,
+      }),
+      ...(options.unfinishedMs !== undefined && { unfinishedMs: options.unfinishedMs }),
+    });
+  }
+
+  /** It stops when the test ends. */
+  static async open(options: ServedOptions = {}): Promise<Served> {
+    const served = new Served(options);
+    await served.listener.start();
+    onTestFinished(() => served.listener.stop());
+    return served;
+  }
+
+  get port(): number {
+    return Number(this.listener.address().split(':').at(-1));
+  }
+
+  /** `from`: another address than the node's own makes a client of another machine. */
+  async dial(from = '127.0.0.1'): Promise<Client> {
+    const socket = connect({
+      port: this.port,
+      host: '127.0.0.1',
+      localAddress: from,
+      noDelay: true,
+    });
+    await new Promise<void>((resolve, reject) => {
+      socket.once('connect', resolve);
+      socket.once('error', reject);
+    });
+    return new Client(socket);
+  }
+}
+
+/** A doozer client that shows what arrives, and in which pieces. */
+export class Client {
+  readonly socket: Socket;
+  readonly chunks: Buffer[] = [];
+  readonly responses: DoozerResponse[] = [];
+  closed = false;
+  readonly #framer = new DoozerFramer();
+  #changed: () => void = () => {};
+
+  constructor(socket: Socket) {
+    this.socket = socket;
+    socket.on('data', (chunk: Buffer) => {
+      this.chunks.push(chunk);
+      for (const frame of this.#framer.push(chunk)) {
+        const response = decodeDoozerResponse(frame);
+        if (response === null) throw new Error('a response does not decode');
+        this.responses.push(response);
+      }
+      this.#changed();
+    });
+    socket.on('close', () => {
+      this.closed = true;
+      this.#changed();
+    });
+    socket.on('error', () => {});
+  }
+
+  get answers(): string[] {
+    return this.responses.map(describe);
+  }
+
+  get bytes(): Buffer {
+    return Buffer.concat(this.chunks);
+  }
+
+  write(bytes: Uint8Array): void {
+    this.socket.write(bytes);
+  }
+
+  async until(reached: (client: Client) => boolean): Promise<void> {
+    while (!reached(this)) {
+      await new Promise<void>((resolve) => {
+        this.#changed = resolve;
+      });
+    }
+  }
+
+  /** The first `count` answers, once they are there. */
+  async got(count: number): Promise<string[]> {
+    await this.until((client) => client.responses.length >= count || client.closed);
+    return this.answers;
+  }
+}
+
+/** Resolves once `reached` holds; looks at every turn of the loop. */
+export async function until(reached: () => boolean): Promise<void> {
+  while (!reached()) await new Promise((resolve) => setImmediate(resolve));
+}

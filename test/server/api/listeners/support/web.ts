@@ -1,0 +1,86 @@
+import { onTestFinished } from 'vitest';
+import { WebSocket } from 'ws';
+import { WebListener } from '../../../../../src/server/api/listeners/index.ts';
+import { silentLogger } from '../../rpc/support/silent.ts';
+import { realClock, Served, type ServedOptions } from './served.ts';
+
+/** A web listener on a free port before a fake node, until the test ends. */
+export async function openWeb(
+  options: ServedOptions = {},
+): Promise<{ served: Served; web: WebListener; at: string }> {
+  const served = new Served(options);
+  const web = new WebListener({
+    address: '127.0.0.1:0',
+    server: served.server,
+    metrics: null,
+    clock: realClock,
+    logger: silentLogger,
+    nodeAddress: () => '127.0.0.1:8046',
+  });
+  await web.start();
+  onTestFinished(() => web.stop());
+  return { served, web, at: `http://${web.address()}` };
+}
+
+export const basic = (password: string): { authorization: string } => ({
+  authorization: `Basic ${Buffer.from(`me:${password}`).toString('base64')}`,
+});
+
+type Frame = Record<string, unknown>;
+
+/** One end of a stream, and what came through it. */
+export class StreamClient {
+  readonly frames: Frame[] = [];
+  readonly socket: WebSocket;
+  /** The status with which the upgrade was refused. */
+  refused: number | null = null;
+  closed = false;
+  #changed: () => void = () => {};
+
+  constructor(url: string, headers: Record<string, string> = {}) {
+    this.socket = new WebSocket(url.replace('http', 'ws'), { headers });
+    onTestFinished(() => this.socket.terminate());
+    this.socket.on('message', (data: Buffer, isBinary) => {
+      if (isBinary) throw new Error('a frame is binary');
+      // Pages get lists of messages, old dashboards one event a frame.
+      const said = JSON.parse(data.toString('utf8')) as Frame | Frame[];
+      this.frames.push(...(Array.isArray(said) ? said : [said]));
+      this.#changed();
+    });
+    this.socket.on('unexpected-response', (_request, response) => {
+      this.refused = response.statusCode ?? 0;
+      this.socket.terminate();
+      this.#changed();
+    });
+    this.socket.on('error', () => {});
+    this.socket.on('open', () => this.#changed());
+    this.socket.on('close', () => {
+      this.closed = true;
+      this.#changed();
+    });
+  }
+
+  async until(reached: () => boolean): Promise<void> {
+    while (!reached()) {
+      await new Promise<void>((resolve) => {
+        this.#changed = resolve;
+      });
+    }
+  }
+
+  /** Open, or why not. */
+  async outcome(): Promise<number | 'open'> {
+    await this.until(() => this.refused !== null || this.socket.readyState === WebSocket.OPEN);
+    return this.refused ?? 'open';
+  }
+
+  ask(request: object): void {
+    this.socket.send(JSON.stringify(request));
+  }
+
+  /** The first frame for which it holds. */
+  async got(holds: (frame: Frame) => boolean): Promise<Frame | undefined> {
+    await this.until(() => this.closed || this.frames.some(holds));
+    return this.frames.find(holds);
+  }
+}

@@ -1,0 +1,262 @@
+// What a browser and an old dashboard meet at the web port before any page runs.
+import { connect } from 'node:net';
+import { gunzipSync } from 'node:zlib';
+import { expect, test, vi } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
+import { path } from '../../../../src/core/paths/index.ts';
+import { Assets } from '../../../../src/server/api/listeners/assets.ts';
+import { Tickets } from '../../../../src/server/api/listeners/tickets.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { accessFile } from '../rpc/support/names.ts';
+import { nextAccepted, upgradeTo } from './support/raw.ts';
+import { Served, until } from './support/served.ts';
+import { basic, openWeb, StreamClient } from './support/web.ts';
+
+const ticketFrom = async (at: string, headers: Record<string, string> = {}): Promise<string> => {
+  const response = await fetch(`${at}/$ticket`, { headers });
+  return ((await response.json()) as { ticket: string }).ticket;
+};
+
+test('who breaks off while a wrong secret waits for its answer harms nobody', async () => {
+  const { served, web } = await openWeb({ secrets: { rw: 'secret', ro: '' } });
+  const judged = new Promise<void>((resolve) => {
+    const judge = served.server.judge.bind(served.server);
+    vi.spyOn(served.server, 'judge').mockImplementation((...secret) => {
+      resolve();
+      return judge(...secret);
+    });
+  });
+  const accepted = nextAccepted();
+  const [host, port] = web.address().split(':');
+  const client = connect({ host, port: Number(port) });
+  client.write(upgradeTo('/$live', 'websocket', 'authorization: Bearer wrong\r\n'));
+  const socket = await accepted;
+  // Not with `once` of node:events, which listens for the error as well.
+  const closed = new Promise((resolve) => socket.once('close', resolve));
+  await judged;
+  // An error that nobody listens for would end the process.
+  client.resetAndDestroy();
+  await closed;
+  expect(socket.errored).toMatchObject({ code: 'ECONNRESET' });
+});
+
+test('the page and its files come from this node alone, and a script in a path stays text', async () => {
+  const { at } = await openWeb();
+  for (const place of ['/', '/svc/web/', '/$cluster', "/%3Cscript%3Ealert(1)%3C/script%3E'%22/"]) {
+    const response = await fetch(at + place);
+    const html = await response.text();
+    expect(response.status).toBe(200);
+    const policy = response.headers.get('content-security-policy') ?? '';
+    expect(policy).toMatch(/^default-src 'none'; script-src 'self'; style-src 'self';/);
+    expect(policy).not.toMatch(/unsafe|https?:|\*/);
+    expect(html).not.toContain('<script>');
+    expect(html.match(/<script/g)).toHaveLength(1);
+    for (const [, target] of html.matchAll(/(?:src|href)="([^"]*)"/g)) {
+      expect(target).toMatch(/^(\/\$web\/|\?plain)/);
+      if (target?.startsWith('/')) expect((await fetch(at + target)).status).toBe(200);
+    }
+  }
+  expect((await fetch(`${at}/$web/../web.ts`)).status).toBe(404);
+  expect((await fetch(`${at}/$web/none.js`)).status).toBe(404);
+});
+
+test('all of the page is less than 60 KB over the wire, and is not sent again', async () => {
+  const { at } = await openWeb();
+  const assets = new Assets();
+  let bytes = (await (await fetch(`${at}/`)).text()).length;
+  for (const name of assets.names) {
+    const asset = assets.get(name);
+    if (asset === null) throw new Error(`no ${name}`);
+    expect(gunzipSync(asset.gzip)).toEqual(asset.text);
+    bytes += asset.gzip.length + 400;
+    const again = await fetch(`${at}/$web/${name}`, { headers: { 'if-none-match': asset.etag } });
+    expect(again.status).toBe(304);
+  }
+  expect(bytes).toBeLessThan(60_000);
+  const packed = await fetch(`${at}/$web/main.js`);
+  expect(packed.headers.get('content-encoding')).toBe('gzip');
+  expect(await packed.text()).toBe(assets.get('main.js')?.text.toString('utf8'));
+});
+
+test('a page of this host may open a stream, a page of any other may not', async () => {
+  const { at } = await openWeb();
+  const ticket = await ticketFrom(at);
+  const own = new StreamClient(`${at}/$live?ticket=${ticket}`, { origin: at });
+  expect(await own.outcome()).toBe('open');
+  for (const origin of ['http://evil.example', 'null', 'http://127.0.0.1:1', 'not a url']) {
+    for (const where of ['/$live', '/$events/']) {
+      expect(await new StreamClient(at + where, { origin }).outcome()).toBe(403);
+    }
+  }
+  expect(await new StreamClient(`${at}/$other`).outcome()).toBe(404);
+});
+
+test('where a secret is set a stream needs a ticket or the secret, and a ticket is good once', async () => {
+  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  expect((await fetch(`${at}/$ticket`)).status).toBe(401);
+  expect((await fetch(`${at}/$web/main.js`)).status).toBe(401);
+  expect(await new StreamClient(`${at}/$live`).outcome()).toBe(401);
+  expect(await new StreamClient(`${at}/$live?ticket=guess`).outcome()).toBe(401);
+  expect(await new StreamClient(`${at}/$events/`, basic('guess')).outcome()).toBe(401);
+  const ticket = await ticketFrom(at, basic('w'));
+  expect(await new StreamClient(`${at}/$live?ticket=${ticket}`).outcome()).toBe('open');
+  expect(await new StreamClient(`${at}/$live?ticket=${ticket}`).outcome()).toBe(401);
+  expect(await new StreamClient(`${at}/$events/`, basic('w')).outcome()).toBe('open');
+  expect(served.node.watches.size).toBeGreaterThan(0);
+});
+
+test('each page shows what its secret may read, until its rights change', async () => {
+  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { node } = served;
+  node.found(3);
+  node.set('/open/a', '1');
+  node.set('/private/b', '1');
+  node.set('/ctl/access/app', accessFile({ read: ['/open/*'] }, 'app.one'));
+  const plain = await fetch(`${at}/?plain`, { headers: basic('app.one') });
+  const html = await plain.text();
+  expect(html).toContain('open/');
+  expect(html).not.toMatch(/private|ctl/);
+  const pages = ['app.one', 'w'].map(async (secret) => {
+    const ticket = await ticketFrom(at, basic(secret));
+    const page = new StreamClient(`${at}/$live?ticket=${ticket}`);
+    await page.outcome();
+    page.ask({ kind: 'hello', from: null, cluster: null });
+    page.ask({ kind: 'open', list: 'd/', pages: 1 });
+    page.ask({ kind: 'open', list: 'g/**', pages: 1 });
+    page.ask({ kind: 'look', path: '/private/b' });
+    await page.until(() => page.frames.some(({ kind }) => kind === 'file'));
+    return page;
+  });
+  const [own, all] = await Promise.all(pages);
+  const old = new StreamClient(`${at}/$events/`, basic('app.one'));
+  await old.until(() => old.frames.length > 0);
+  node.set('/private/b', '2');
+  node.set('/open/a', '2');
+  const changed = (page: StreamClient | undefined) =>
+    page?.until(() => /"revision":5,"bytes"/.test(JSON.stringify(page.frames)));
+  await Promise.all([changed(own), changed(all), old.until(() => old.frames.length > 1)]);
+  expect(JSON.stringify(all?.frames)).toContain('"/private/b"');
+  const shown = JSON.stringify([own?.frames, old.frames]);
+  expect(shown).toContain('{"kind":"file","path":"/private/b","revision":3,"file":null}');
+  expect(shown.replaceAll('"path":"/private/b"', '')).not.toMatch(/private|ctl/);
+  node.set('/ctl/access/app', accessFile({ read: ['/private/*'] }, 'app.one'));
+  await Promise.all([own?.until(() => own.closed), old.until(() => old.closed)]);
+  expect(all?.closed).toBe(false);
+});
+
+test('of the services a page shows those that its secret may read', async () => {
+  const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
+  const { node } = served;
+  node.found(3);
+  for (const name of ['api', 'web', 'zoo']) {
+    node.set(`/service/${name}/a`, '{"address":"10.0.0.1:80","static":true}');
+  }
+  node.set('/ctl/access/app', accessFile({ read: ['/service/web/*'] }, 'app.one'));
+  const ticket = await ticketFrom(at, basic('app.one'));
+  const page = new StreamClient(`${at}/$live?ticket=${ticket}`);
+  await page.outcome();
+  page.ask({ kind: 'hello', from: null, cluster: null });
+  page.ask({ kind: 'open', list: 's/service', pages: 1 });
+  page.ask({ kind: 'open', list: 's/service/api', pages: 1 });
+  await page.got(({ list, more }) => list === 's/service' && more === 0);
+  node.set('/service/api/b', '{"address":"10.0.0.2:80","static":true}');
+  node.set('/service/web/b', '{"address":"10.0.0.2:80","static":true}');
+  await page.got(({ kind }) => kind === 'changes');
+  const lists = page.frames.filter(({ kind }) => kind === 'listing' || kind === 'changes');
+  expect(JSON.stringify(lists)).toContain('"name":"web","entries":2');
+  expect(JSON.stringify(lists)).not.toMatch(/"name":"(a|api|zoo)"/);
+});
+
+test('a ticket is void after ten seconds, and the oldest when there are too many', async () => {
+  const clock = new FakeClock();
+  const tickets = new Tickets(clock);
+  const rights = new Served().server.anonymous;
+  const [first, second] = [tickets.issue(rights), tickets.issue(rights)];
+  for (let i = 1; i < limits.webTicketsMax; i++) tickets.issue(rights);
+  expect([tickets.redeem(first), tickets.redeem(second)]).toEqual([null, rights]);
+  const late = tickets.issue(rights);
+  await clock.advance(limits.webTicketMs + 1);
+  expect(tickets.redeem(late)).toBeNull();
+});
+
+test('a stream tells what is open and follows it; it only reads', async () => {
+  const { served, at } = await openWeb();
+  served.node.set('/a', '1');
+  const page = new StreamClient(`${at}/$live`);
+  await page.outcome();
+  page.ask({ kind: 'hello', from: null, cluster: null });
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  page.ask({ kind: 'set', path: '/a', body: 'x' });
+  expect(await page.got(({ kind }) => kind === 'listing')).toMatchObject({ rows: [{ name: 'a' }] });
+  expect(await page.got(({ kind }) => kind === 'refused')).toBeDefined();
+  served.node.set('/b', '');
+  expect(await page.got(({ kind }) => kind === 'changes')).toMatchObject({ set: [{ name: 'b' }] });
+  expect(served.node.proposed).toEqual([]);
+  page.socket.send('x'.repeat(2 * limits.pathBytesMax));
+  await page.until(() => page.closed);
+  await until(() => served.node.watches.size === 0);
+});
+
+test('a node that stops ends its streams', async () => {
+  const { at, web } = await openWeb();
+  const [page, old] = [new StreamClient(`${at}/$live`), new StreamClient(`${at}/$events/`)];
+  await Promise.all([page.outcome(), old.outcome()]);
+  web.stop();
+  await Promise.all([page, old].map((client) => client.until(() => client.closed)));
+});
+
+test("an old dashboard is told the files, then each change, in doozerd's frames", async () => {
+  const { served, at } = await openWeb();
+  served.node.set('/svc/web/1', 'up');
+  served.node.set('/other', 'x');
+  const dashboard = new StreamClient(`${at}/$events/svc/`);
+  expect(await dashboard.outcome()).toBe('open');
+  expect(await dashboard.got(() => true)).toEqual({
+    Seqn: 0,
+    Path: '/web/1',
+    Body: 'up',
+    Rev: 1,
+    Mut: '',
+    Err: null,
+    Getter: null,
+  });
+  await until(() => served.node.watches.size === 1);
+  served.node.set('/svc/db', 'down');
+  served.node.set('/other', 'y');
+  served.node.apply({ kind: 'delete', path: path('/svc/db'), guard: -1 });
+  await dashboard.until(() => dashboard.frames.length === 3);
+  expect(dashboard.frames.slice(1)).toMatchObject([
+    { Seqn: 3, Path: '/db', Body: 'down', Rev: 3, Mut: '-1:/svc/db=down' },
+    { Seqn: 5, Path: '/db', Body: '', Rev: 0, Mut: '-1:/svc/db' },
+  ]);
+  dashboard.socket.terminate();
+  await until(() => served.node.watches.size === 0);
+});
+
+test('an old dashboard of everything is told NOPs too; one of nothing that can be is refused', async () => {
+  const { served, at } = await openWeb();
+  const dashboard = new StreamClient(`${at}/$events/`);
+  await dashboard.outcome();
+  await until(() => served.node.watches.size === 1);
+  served.node.apply({ kind: 'nop' });
+  expect(await dashboard.got(() => true)).toMatchObject({ Path: '/', Rev: -3, Mut: 'nop:' });
+  expect(await new StreamClient(`${at}/$events/a//`).outcome()).toBe(400);
+  expect(await new StreamClient(`${at}/$events/%zz/`).outcome()).toBe(400);
+  expect((await fetch(`${at}/$events/`)).status).toBe(400);
+});
+
+test('beyond so many streams a node takes no more, and of old dashboards fewer', async () => {
+  const { at } = await openWeb();
+  const old = Array.from(
+    { length: limits.webOldViewsMax },
+    () => new StreamClient(`${at}/$events/`),
+  );
+  await Promise.all(old.map((client) => client.outcome()));
+  expect(await new StreamClient(`${at}/$events/`).outcome()).toBe(503);
+  const all = Array.from(
+    { length: limits.webViewsMax - old.length },
+    () => new StreamClient(`${at}/$live`),
+  );
+  await Promise.all(all.map((client) => client.outcome()));
+  expect(await new StreamClient(`${at}/$live`).outcome()).toBe(503);
+});

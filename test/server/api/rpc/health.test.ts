@@ -1,0 +1,147 @@
+// Operator requests to a node, and the alarms that it raises.
+import { expect, test } from 'vitest';
+import { type LogLevel, nodeId } from '../../../../src/base/index.ts';
+import { Alarms } from '../../../../src/core/health/index.ts';
+import type { Host } from '../../../../src/io/interfaces/index.ts';
+import { AlarmWatch } from '../../../../src/server/api/rpc/index.ts';
+import { NativeConversation, request } from './support/native.ts';
+
+class FakeHost implements Host {
+  level: LogLevel = 'info';
+  readonly alarms = new Alarms();
+  readonly uptimeMs = () => 5000;
+  readonly lostLogLines = () => 0;
+  readonly disk = () => ({ freeBytes: 1, dataBytes: null });
+  sync: number | null = 5;
+  readonly syncMs = () => this.sync;
+  readonly sustainedSyncMs = () => this.sync ?? 0;
+  readonly clockMs = () => 1_700_000_000_000;
+  readonly backup = () => null;
+  readonly logLevel = () => this.level;
+  readonly setLogLevel = (level: LogLevel) => {
+    this.level = level;
+  };
+}
+
+const names = ({ alarms }: FakeHost) => alarms.standing.map(({ name }) => name);
+
+test('reports members, slots and alarms to any reader, even on a diverged node', () => {
+  const host = new FakeHost();
+  const talk = new NativeConversation({ host });
+  talk.node.set('/ctl/cal/0', talk.node.id);
+  talk.node.set('/ctl/cal/1', '');
+  host.alarms.raise({ name: 'disk-full', cause: 'c', next: 'n' });
+  expect(talk.ask(request('health'))).toBe('1 health voter 0,spare null empty=1 alarms=disk-full');
+  talk.node.diverge();
+  expect(talk.ask(request('health', { tag: 2 }))).toContain('2 health');
+  const stranger = new NativeConversation({ rw: 'w', ro: 'r' });
+  expect(stranger.ask(request('health'))).toBe('1 ERR_ACCESS_DENIED');
+  const reader = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r' });
+  expect(reader.ask(request('health'))).toContain('1 health');
+});
+
+test('lets readers query the log level and operators change it', () => {
+  const host = new FakeHost();
+  const reader = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r', host });
+  expect(reader.ask(request('logLevel', { level: null }))).toBe('1 log level info');
+  expect(reader.ask(request('logLevel', { level: 'debug' }))).toBe('1 ERR_ACCESS_DENIED');
+  const writer = new NativeConversation({ rw: 'w', ro: 'r', secret: 'w', host });
+  expect(writer.ask(request('logLevel', { level: 'debug' }))).toBe('1 log level debug');
+  expect(host.level).toBe('debug');
+});
+
+test('rejects a leadership transfer from a read-only client', () => {
+  const reader = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r' });
+  expect(reader.ask(request('transfer', { to: null }))).toBe('1 ERR_ACCESS_DENIED');
+});
+
+test('raises no-leader after a delay and clears it when a leader returns', () => {
+  const host = new FakeHost();
+  const { node, clock } = new NativeConversation();
+  const watch = new AlarmWatch({ node, clock, host });
+  watch.start();
+  node.leader = null;
+  clock.pass(5000);
+  expect(names(host)).toEqual([]);
+  clock.pass(2000);
+  expect(names(host)).toEqual(['no-leader']);
+  node.leader = node.id;
+  clock.pass(1000);
+  expect(names(host)).toEqual([]);
+  node.leader = null;
+  clock.pass(10_000);
+  watch.stop();
+  expect(names(host)).toEqual([]);
+  expect(clock.timers).toBe(0);
+});
+
+test('includes peer connection errors in the no-leader alarm', () => {
+  const host = new FakeHost();
+  const { node, clock } = new NativeConversation();
+  const watch = new AlarmWatch({ node, clock, host });
+  const peer = { id: nodeId('PEERPEERPEERPEER'), address: 'n2:1', silentMs: null, behindMs: null };
+  node.peers = [
+    { ...peer, trouble: 'secret: peer has another' },
+    { ...peer, address: 'n3:1', trouble: 'connect ECONNREFUSED n3:1' },
+    { ...peer, address: 'n4:1', trouble: null },
+  ];
+  node.leader = null;
+  watch.start();
+  clock.pass(7000);
+  expect(host.alarms.standing[0]?.cause).toMatch(
+    /cut off; no link with n2:1: secret: peer has another; no link with n3:1: connect ECONNREFUSED$/,
+  );
+  watch.stop();
+});
+
+test('raises slot-empty on the leader after a spare has had time to fill the slot', () => {
+  const host = new FakeHost();
+  const { node, clock } = new NativeConversation();
+  const watch = new AlarmWatch({ node, clock, host });
+  node.set('/ctl/cal/1', '');
+  node.isLeading = true;
+  watch.start();
+  clock.pass(10_000);
+  expect(names(host)).toEqual([]);
+  clock.pass(7000);
+  expect(names(host)).toEqual(['slot-empty']);
+  expect(host.alarms.standing[0]).toMatchObject({
+    cause: 'slot 1 is empty: 1 vote, 2 are wanted',
+    next: expect.stringContaining('`doozerd -c test ') as string,
+  });
+  node.isLeading = false;
+  clock.pass(1000);
+  expect(names(host)).toEqual([]);
+  watch.stop();
+});
+
+test('raises disk-slow only after syncs have been slow for a while', () => {
+  const host = new FakeHost();
+  const { node, clock } = new NativeConversation();
+  const watch = new AlarmWatch({ node, clock, host });
+  watch.start();
+  host.sync = 400;
+  clock.pass(3000);
+  expect(names(host)).toEqual([]);
+  clock.pass(4000);
+  expect(names(host)).toEqual(['disk-slow']);
+  watch.stop();
+});
+
+test.each([
+  ['connect ECONNREFUSED', true],
+  [null, false],
+])('without a leader and with peer error %s, advises -a: %s', (trouble, advises) => {
+  const host = new FakeHost();
+  const { node, clock } = new NativeConversation();
+  node.leader = null;
+  const status = node.status();
+  const peers = [{ id: nodeId('NODEBBBBBBBBBBBB'), address: 'b:1', silentMs: 9000, trouble }];
+  node.status = () => ({ ...status, peers });
+  const watch = new AlarmWatch({ node, clock, host });
+  watch.start();
+  clock.pass(7000);
+  const { next } = host.alarms.standing.find(({ name }) => name === 'no-leader');
+  expect(next.includes('-a HOST:PORT')).toBe(advises);
+  watch.stop();
+});

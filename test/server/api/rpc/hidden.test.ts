@@ -1,0 +1,256 @@
+// Unreadable data must not leak. If two trees differ only in what a client may not read, every
+// request in every protocol must return the same response on both.
+
+import { expect, test } from 'vitest';
+import { type LeaseId, type Prng, prng, textOf, utf8 } from '../../../../src/base/index.ts';
+import { compileGlob, type Glob, type Path, path } from '../../../../src/core/paths/index.ts';
+import {
+  Cursors,
+  children,
+  matchesOf,
+  namesOf,
+  type Source,
+  scanEach,
+  scanIsDirectory,
+  scanStat,
+  stat,
+} from '../../../../src/core/tree/index.ts';
+import { systemRandom } from '../../../../src/io/system/index.ts';
+import type { DoozerRequest, DoozerResponse } from '../../../../src/protocol/legacy/index.ts';
+import type { NativeRequest } from '../../../../src/protocol/native/index.ts';
+import { Scope } from '../../../../src/server/api/rpc/auth/scope.ts';
+import { SeenViews } from '../../../../src/server/api/rpc/auth/seen-view.ts';
+import {
+  type DoozerSession,
+  type NativeSession,
+  Server,
+} from '../../../../src/server/api/rpc/index.ts';
+import { LiveView, OldStream, type WebStream } from '../../../../src/server/api/web/index.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { strictErrors } from '../../../support/internal-errors.ts';
+import { finish } from '../../../support/scan.ts';
+import { request as asked, describe as told } from './support/doozer.ts';
+import { FakeNode } from './support/fake-node.ts';
+import { changeHidden, hasRoomAt, oneOf, someGlob, somePath } from './support/hidden.ts';
+import { accessFile, type Patterns, sha256 } from './support/names.ts';
+import { request } from './support/native.ts';
+import { silentLogger } from './support/silent.ts';
+
+const compiled = (text: string): Glob => compileGlob(text) as Glob;
+const isHidden = (at: string) => /^\/ctl\/(access|seen)(\/|$)/.test(at);
+
+function all<T>(source: Source<T>, after: Path | null = null): T[] {
+  const items: T[] = [];
+  finish(scanEach(source, after, (item) => items.push(item) > 0));
+  return items;
+}
+
+test('a scoped view contains exactly the matching files, for every query and start position', () => {
+  const chance = prng(1);
+  for (let run = 0; run < 80; run++) {
+    const node = new FakeNode();
+    for (let i = 0; i < 30; i++)
+      node.apply({ kind: 'set', path: somePath(chance), body: utf8(''), guard: -1 });
+    for (const name of ['access/x', 'seen/x', 'y'].slice(chance.below(3)))
+      node.set(`/ctl/${name}`, '');
+    const globs = Array.from({ length: 1 + chance.below(3) }, () => compiled(someGlob(chance)));
+    const seen = new SeenViews(new Scope(globs, [], null)).of(node.state);
+    const mayRead = (at: Path) => !isHidden(at) && globs.some((glob) => glob.matches(at));
+    const expected = new FakeNode();
+    for (const [at] of node.state.files.entries()) if (mayRead(at)) expected.set(at, '');
+    const paths = [...expected.state.files.entries()].map(([at]) => at);
+    const context = `${globs.map(({ text }) => text).join(' ')} in ${[...node.state.files.entries()].map(([at]) => at).join(' ')}`;
+    expect(
+      all(matchesOf(seen, compiled('/**'))).map((found) => found.path),
+      context,
+    ).toEqual(paths);
+    for (const place of [
+      path('/'),
+      path('/ctl'),
+      ...Array.from({ length: 20 }, () => somePath(chance)),
+    ]) {
+      const from = [...expected.state.files.entries(place)]
+        .map(([at]) => at)
+        .filter((at) => at !== place);
+      expect(
+        all(matchesOf(seen, compiled('/**')), place).map((found) => found.path),
+        `${place}: ${context}`,
+      ).toEqual(from);
+      expect(finish(scanIsDirectory(seen, place)), context).toBe(
+        expected.state.directories.has(place),
+      );
+      expect(seen.files.has(place), context).toBe(expected.state.files.has(place));
+      const { kind, ...details } = stat(expected.state, place);
+      for (const cursors of [null, new Cursors(10)]) {
+        expect(finish(scanStat(seen, place, cursors)), `${place}: ${context}`).toMatchObject(
+          kind === 'directory' ? { kind, ...details } : { kind },
+        );
+      }
+      expect(all(namesOf(seen, place))).toEqual([...children(expected.state, place)]);
+    }
+    const glob = compiled(someGlob(chance));
+    expect(
+      all(matchesOf(seen, glob)).map((found) => found.path),
+      glob.text,
+    ).toEqual(paths.filter((at) => glob.matches(at)));
+  }
+});
+
+/** A tree, with one client connected to it through every front end. */
+class World {
+  readonly node = new FakeNode();
+  readonly clock = new FakeClock();
+  readonly heard: unknown[] = [];
+  readonly #server = new Server({
+    rethrows: true,
+    node: this.node,
+    clock: this.clock,
+    random: systemRandom(),
+    logger: silentLogger,
+    secrets: { rw: 'w', ro: '' },
+    sha256,
+    about: { address: () => '127.0.0.1:8046', version: 'test' },
+  });
+  readonly native: NativeSession;
+  readonly doozer: DoozerSession;
+  readonly page: WebStream;
+
+  constructor(rights: Patterns) {
+    this.node.found(3);
+    this.node.set('/ctl/access/app', accessFile(rights, 'app.one'));
+    const hear = (what: unknown) => void this.heard.push(what);
+    const hello = { version: 6, clusterName: null, secret: 'app.one', client: '' };
+    const sink = { answer: hear, room: () => true };
+    const { session } = this.#server.openNative(hello, sink, () => {});
+    if (session === null) throw new Error('the secret counts');
+    this.native = session;
+    const answer = (response: DoozerResponse) => hear(told(response));
+    this.doozer = this.#server.openDoozer({ answer, drop: hear }, () => {});
+    this.doozer.handle(asked('ACCESS', { value: 'app.one' }));
+    const verdict = this.#server.judge('app.one', '');
+    if (verdict.kind !== 'right') throw new Error('the secret counts');
+    const { node } = verdict.rights;
+    const frames = (frame: Uint8Array) => {
+      const messages: { kind?: string }[] = [JSON.parse(textOf(frame))].flat();
+      // Cluster-wide totals are not confidential.
+      hear(messages.filter(({ kind }) => kind !== 'now'));
+    };
+    const web = { send: frames, unsentBytes: () => 0, close: hear };
+    const live = new LiveView({
+      scheduler: this.#server.scheduler,
+      errors: strictErrors,
+      node: this.node,
+      clock: this.clock,
+      health: () => this.#server.health(),
+      address: () => '',
+      version: 'test',
+      saveSeconds: null,
+    });
+    live.start();
+    this.page = live.open(web, node);
+    this.#look({ kind: 'hello', from: null, cluster: null });
+    for (const list of ['d/', 'd/a', 'g/**']) this.#look({ kind: 'open', list, pages: 1 });
+    new OldStream({
+      node,
+      errors: strictErrors,
+      clock: this.clock,
+      sink: web,
+      directory: '/',
+    }).start();
+  }
+
+  #look(what: object): void {
+    this.page.receive(JSON.stringify(what));
+  }
+
+  ask(question: Question): void {
+    if ('verb' in question) this.doozer.handle(question);
+    else if ('look' in question) this.#look({ kind: 'look', path: question.look });
+    else this.native.handle(question);
+    this.clock.pass(50);
+    this.clock.runAll();
+  }
+}
+
+type Question = NativeRequest | DoozerRequest | { readonly look: Path };
+
+function someQuestion(chance: Prng, tag: number, newest: number, index: number): Question {
+  const at = oneOf(chance, [somePath(chance), path('/'), path('/ctl'), path('/ctl/seen/x')]);
+  const glob = oneOf(chance, [someGlob(chance), '/**', '/ctl/**', at]);
+  const rev = oneOf(chance, [null, null, newest - chance.below(5)]);
+  const page = { tag, rev, offset: chance.below(4), limit: 1 + chance.below(4) };
+  const lease = chance.below(index + 2) as LeaseId;
+  const guess = { session: lease, seq: 1 + chance.below(2), ackedBelow: 1 };
+  const inSession = chance.below(4) === 0 ? guess : {};
+  const tied = chance.below(4) === 0 ? { lease } : {};
+  const body = utf8(String(chance.below(3)));
+  const guard = { rev: oneOf(chance, [-1, -1, 0, newest, -5]) };
+  const exists = { kind: 'exists', path: somePath(chance), exists: true };
+  const get = { kind: 'get', path: somePath(chance) };
+  const put = { kind: 'set', path: at, body, lease: 0, ...guard };
+  const old = { path: chance.below(2) === 0 ? at : glob, offset: chance.below(3), rev: newest };
+  return oneOf<() => Question>(chance, [
+    () => request('get', { tag, path: at, rev }),
+    () => request('stat', { tag, path: at, rev }),
+    () => request('list', { path: at, ...page }),
+    () => request('walk', { glob, ...page }),
+    () => request('wait', { tag, glob, rev: newest - chance.below(9) }),
+    () => request('watch', { tag, glob, from: newest - chance.below(9), previous: true }),
+    () => request('lease', { tag, lease }),
+    () =>
+      request('keepAlive', { tag, leases: [lease, 2 as LeaseId], renew: chance.below(2) === 0 }),
+    () => request('set', { tag, path: at, body, ...guard, ...inSession, ...tied }),
+    () => request('delete', { tag, path: at, ...guard, ...inSession }),
+    () => request('count', { tag, path: at, delta: 1, ...guard, ...inSession }),
+    () => request('create', { tag, prefix: `${at}/`, body, ...inSession, ...tied }),
+    () =>
+      request('transact', { tag, compares: [exists], ifTrue: [get], ifFalse: [get], ...inSession }),
+    () => request('transact', { tag, compares: [], ifTrue: [put, get], ...inSession }),
+    () => request('grant', { tag, lengthMs: 1000, window: chance.below(2), ...inSession }),
+    () => request('revoke', { tag, lease, ...inSession }),
+    () => asked(oneOf(chance, ['GET', 'STAT', 'GETDIR', 'WALK', 'WAIT', 'SET', 'DEL']), old),
+    () => ({ look: at }),
+  ])();
+}
+
+test('gives identical responses on two trees that differ only in unreadable data', () => {
+  let [answers, inTheWay] = [0, 0];
+  for (let seed = 1; seed <= 40; seed++) {
+    const chance = prng(seed);
+    const some = () => Array.from({ length: chance.below(3) }, () => someGlob(chance));
+    const rights = { read: [someGlob(chance), ...some()], write: some() };
+    const globs = [...rights.read, ...rights.write].map(compiled);
+    const mayRead = (at: Path) => globs.some((glob) => glob.matches(at));
+    const worlds = [new World(rights), new World(rights)] as const;
+    const [one, other] = worlds;
+    const isSame = (context: () => string) => {
+      const [heard, alsoHeard] = worlds.map((world) => JSON.stringify(world.heard.splice(0)));
+      answers += 1;
+      if (heard === alsoHeard) return true;
+      // A write that conflicts with a hidden file has to fail, so this difference is allowed.
+      if (!`${heard}${alsoHeard}`.includes('read what is in the way')) {
+        expect(heard, `seed ${seed}, ${JSON.stringify(rights)}: ${context()}`).toBe(alsoHeard);
+      }
+      inTheWay += 1;
+      return false;
+    };
+    for (let step = 1; step <= 60; step++) {
+      const ofLeases = chance.below(4) === 0;
+      for (const { node } of worlds) changeHidden(node, chance, mayRead, ofLeases);
+      const at = somePath(chance);
+      if (mayRead(at) && worlds.every(({ node }) => hasRoomAt(node, at))) {
+        for (const { node } of worlds) node.set(at, String(step));
+      }
+      const { revision: newest, appliedIndex } = one.node.state;
+      expect([newest, appliedIndex]).toEqual([
+        other.node.state.revision,
+        other.node.state.appliedIndex,
+      ]);
+      const question = someQuestion(chance, step, newest, appliedIndex);
+      for (const world of worlds) world.ask(question);
+      if (!isSame(() => JSON.stringify(question))) break;
+    }
+  }
+  expect(answers).toBeGreaterThan(1000);
+  expect(inTheWay).toBeLessThan(40);
+});

@@ -1,0 +1,140 @@
+// An unexpected exception fails one request, whether it is thrown at once or in a later callback.
+import { describe, expect, it, vi } from 'vitest';
+import { AssertionError } from '../../../../src/base/index.ts';
+import { systemRandom } from '../../../../src/io/system/index.ts';
+import type { NativeReply } from '../../../../src/protocol/native/index.ts';
+import { Scope } from '../../../../src/server/api/rpc/auth/scope.ts';
+import { Server } from '../../../../src/server/api/rpc/index.ts';
+import { Cluster } from '../../../support/cluster.ts';
+import { Conversation } from './support/doozer.ts';
+import { get, describe as line, NativeConversation, request, set } from './support/native.ts';
+import { Readable } from './support/reader.ts';
+import { silentLogger } from './support/silent.ts';
+
+const boom = (): never => {
+  throw new TypeError('boom');
+};
+
+describe('the native protocol', () => {
+  it.each([
+    ['read', get('/a'), '9 ERR_INTERNAL'],
+    ['propose', set(1, '/a', 'x'), '1 ERR_OUTCOME_UNKNOWN effect=unknown'],
+    ['keepAlive', request('keepAlive', { leases: [1] }), '1 ERR_INTERNAL'],
+    ['whenRevision', request('get', { path: '/a', rev: 99 }), '1 ERR_INTERNAL'],
+    ['pastEvent', request('watch', { glob: '/**' }), '1 ERR_INTERNAL'],
+    ['watch', request('wait', { glob: '/**', rev: 99 }), '1 ERR_INTERNAL'],
+    ['status', request('status'), '1 ERR_INTERNAL'],
+    [
+      'transferLeadership',
+      request('transfer', { to: null }),
+      '1 ERR_OUTCOME_UNKNOWN effect=unknown',
+    ],
+  ] as const)(
+    'fails the request in which %s throws, and leaks nothing',
+    async (method, asked, reply) => {
+      const talk = new NativeConversation({ rethrows: false });
+      vi.spyOn(talk.node, method).mockImplementationOnce(boom);
+      talk.ask(asked);
+      await talk.clock.advance(1);
+      expect(talk.news()).toEqual([reply]);
+      expect(talk.server.errors.counts).toEqual([['native', 1]]);
+      expect([talk.session.client.requests, talk.server.waiting.waits]).toEqual([0, 0]);
+      expect(talk.ask(set(2, '/b', 'x'))).toBe('2 revision 1');
+    },
+  );
+
+  it('ends the watch whose permission check throws during apply', ({ onTestFinished }) => {
+    const talk = new NativeConversation({ rethrows: false, rw: 'secret' });
+    talk.ask(request('watch', { glob: '/**' }));
+    const spy = vi.spyOn(Scope.prototype, 'mayRead').mockImplementationOnce(boom);
+    onTestFinished(() => spy.mockRestore());
+    talk.node.set('/a', 'x');
+    expect(talk.news()).toEqual(['1 ERR_INTERNAL']);
+    expect(talk.node.watches.size).toBe(0);
+  });
+
+  it('fails only the reply that cannot be encoded', async () => {
+    const cluster = await Cluster.found();
+    const node = new Readable(cluster);
+    const client = node.client();
+    await node.settle(client.set('/a', 'x', -1));
+    const status = cluster.node('A').status();
+    const broken = { ...status, raft: { ...status.raft, role: Symbol() }, id: Symbol() };
+    vi.spyOn(cluster.node('A'), 'status').mockReturnValueOnce(broken as never);
+    const both = await node.settle(Promise.allSettled([client.status(), client.get('/a')]));
+    expect(both).toMatchObject([{ reason: { code: 'ERR_INTERNAL' } }, { status: 'fulfilled' }]);
+    expect(node.lines).toHaveLength(1);
+  });
+});
+
+describe('the legacy protocol', () => {
+  it.each([
+    ['read', 'GET', 'internal error'],
+    ['read', 'REV', 'internal error'],
+    ['propose', 'SET', 'outcome unknown'],
+    ['watch', 'WAIT', 'internal error'],
+  ] as const)('fails the request when %s throws in %s', async (method, verb, detail) => {
+    const talk = new Conversation();
+    vi.spyOn(talk.node, method).mockImplementationOnce(boom);
+    talk.ask(verb, verb === 'GET' ? { path: '/a' } : { path: '/a', rev: 9 });
+    await talk.clock.advance(1);
+    expect(talk.answers).toEqual([expect.stringContaining(`OTHER "${detail}`)]);
+    expect(talk.server.errors.counts).toEqual([['doozer', 1]]);
+    expect(talk.ask('REV')).toContain('rev=0');
+  });
+});
+
+describe('the apply loop of a real node', () => {
+  /** A session whose responder throws `error` for everything but error replies. */
+  async function withBrokenResponder(error: Error) {
+    const cluster = await Cluster.found();
+    const server = new Server({
+      ...{ node: cluster.node('A'), clock: cluster.clock, random: systemRandom() },
+      ...{ logger: silentLogger, secrets: { rw: '', ro: '' } },
+      about: { address: () => 'a:1', version: 'test' },
+    });
+    const replies: string[] = [];
+    const answer = (reply: NativeReply) => {
+      if (reply.kind !== 'error') throw error;
+      replies.push(line(reply));
+    };
+    const hello = { version: 7, clusterName: null, secret: '', client: 'test' };
+    const { session } = server.openNative(hello, { answer, room: () => true }, () => {});
+    const from = cluster.node('A').view().revision + 1;
+    session?.handle(request('watch', { tag: 1, glob: '/a', from }));
+    session?.handle(request('wait', { tag: 2, glob: '/a', rev: from }));
+    session?.handle(set(3, '/a', 'x'));
+    return { cluster, replies };
+  }
+
+  it('continues when responders throw, and the applied write is reported as unknown', async () => {
+    const { cluster, replies } = await withBrokenResponder(new TypeError('boom'));
+    await cluster.until(() => replies.length === 3, 'three replies');
+    expect(replies.sort()).toEqual([
+      '1 ERR_INTERNAL',
+      '2 ERR_INTERNAL',
+      '3 ERR_OUTCOME_UNKNOWN effect=unknown',
+    ]);
+    expect((await cluster.write('A', '/a', 'y', 0)).value).toMatchObject({
+      code: 'ERR_REV_MISMATCH',
+    });
+  });
+
+  it('stops when a responder finds the replicated state broken', async () => {
+    const { cluster } = await withBrokenResponder(new AssertionError('T3: a directory is counted'));
+    await expect(cluster.run(1000)).rejects.toThrow('T3: a directory is counted');
+  });
+
+  it('stops when apply itself throws', async ({ onTestFinished }) => {
+    const cluster = await Cluster.found();
+    const node = new Readable(cluster);
+    const client = node.client();
+    await node.settle(client.rev());
+    const { files } = cluster.node('A').view();
+    // Only apply changes the map.
+    const spy = vi.spyOn(Object.getPrototypeOf(files), 'with').mockImplementation(boom);
+    onTestFinished(() => spy.mockRestore());
+    await expect(node.settle(client.set('/a', 'x', -1))).rejects.toThrow('boom');
+    expect(cluster.fatals).toHaveLength(1);
+  });
+});

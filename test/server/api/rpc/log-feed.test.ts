@@ -1,0 +1,228 @@
+// The log as readers outside the cluster get it: a real node, the real server and client, made-up time.
+import { expect, test } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
+import type { Client, LogEntries } from '../../../../src/client/index.ts';
+import type { Entry } from '../../../../src/core/raft/index.ts';
+import { digestText, snapshotDecoder } from '../../../../src/core/tree/index.ts';
+import { decodeEntry, decodeSnapshotMeta } from '../../../../src/protocol/index.ts';
+import { Cluster } from '../../../support/cluster.ts';
+import { Readable } from './support/reader.ts';
+
+const beginning = { epochId: '', index: 0, term: 0 };
+const indexes = (entries: readonly Uint8Array[]) => entries.map((it) => decodeEntry(it).index);
+
+/** All that is committed after `after`, and the answers in which it came. */
+async function readAll(node: Readable, client: Client, after = beginning) {
+  const [found, answers]: [Entry[], LogEntries[]] = [[], []];
+  for (let place = after; ; ) {
+    const answer = await node.settle(client.admin.entries(place));
+    if (answer.entries.length === 0) return { found, answers };
+    answers.push(answer);
+    found.push(...answer.entries.map(decodeEntry));
+    const { index, term } = found.at(-1) as Entry;
+    place = { ...after, index, term };
+  }
+}
+
+async function begun(writes = 3) {
+  const cluster = await Cluster.found();
+  for (let i = 0; i < writes; i++) await cluster.write('A', `/f/${i}`, `body ${i}`);
+  const node = new Readable(cluster);
+  return { cluster, node, client: node.client() };
+}
+
+test('committed entries come from the first on, without a gap, and then nothing', async () => {
+  const { cluster, node, client } = await begun();
+  const last = cluster.status('A').appliedIndex;
+  const { found, answers } = await readAll(node, client);
+  expect(found.map(({ index }) => index)).toEqual(Array.from({ length: last }, (_, i) => i + 1));
+  const committed = answers.at(-1)?.committed;
+  expect(committed?.index).toBe(last);
+  const none = await node.settle(client.admin.entries({ ...beginning, ...committed }));
+  expect(none).toMatchObject({ outcome: 'entries', entries: [], committed });
+});
+
+test('who waits gets the next entry when it is committed, and nothing when the time is up', async () => {
+  const { cluster, node, client } = await begun();
+  const { committed } = await node.settle(client.admin.entries(beginning));
+  const after = { epochId: '', ...committed };
+  const next = client.admin.entries(after, { waitMs: 5000 });
+  await cluster.run(100);
+  await cluster.write('A', '/new', 'x');
+  const { entries } = await node.settle(next);
+  expect(indexes(entries)).toEqual([committed.index + 1]);
+  const newest = { epochId: '', ...(await node.settle(client.admin.entries(after))).committed };
+  const beganMs = cluster.clock.now();
+  expect((await node.settle(client.admin.entries(newest, { waitMs: 700 }))).entries).toEqual([]);
+  expect(cluster.clock.now() - beganMs).toBeGreaterThanOrEqual(700);
+});
+
+test('an answer holds so many bytes, or a single larger entry', async () => {
+  const { node, client } = await begun(0);
+  const { entries } = await node.settle(client.admin.entries(beginning, { bytesMax: 1 }));
+  expect(indexes(entries)).toEqual([1]);
+});
+
+test('a position of another history is told, one that is not committed here is not judged', async () => {
+  const { node, client } = await begun();
+  const ask = async (place: object) => {
+    const { outcome, entries } = await node.settle(
+      client.admin.entries({ ...beginning, ...place }),
+    );
+    return `${outcome} ${entries.length}`;
+  };
+  expect(await ask({ index: 2, term: 9 })).toBe('diverged 0');
+  expect(await ask({ epochId: 'ANOTHER' })).toBe('diverged 0');
+  expect(await ask({ index: 1000, term: 9 })).toBe('entries 0');
+});
+
+test('the log begins later once a snapshot took the place of its beginning', async () => {
+  const options = { snapshotEveryBytes: 2000, logKeptBytes: 100 };
+  const cluster = await Cluster.found({ node: options });
+  Reflect.deleteProperty(cluster.store('A').log, 'read');
+  const node = new Readable(cluster);
+  for (let i = 0; i < 20; i++) await cluster.write('A', '/f', 'x'.repeat(200));
+  await cluster.until(() => cluster.status('A').raft.firstIndex > 1, 'the log is shorter');
+  const { outcome } = await node.settle(node.client().admin.entries(beginning));
+  expect(outcome).toBe('compacted');
+});
+
+test('what the core has forgotten comes from the disk, and joins what it has', async () => {
+  const options = { snapshotEveryBytes: 2000, logKeptBytes: 100 };
+  const cluster = await Cluster.found({ node: options });
+  const node = new Readable(cluster);
+  for (let i = 0; i < 20; i++) await cluster.write('A', '/f', 'x'.repeat(200));
+  await cluster.until(() => cluster.status('A').raft.firstIndex > 10, 'the log is shorter');
+  const client = node.client();
+  const { found } = await readAll(node, client);
+  const last = cluster.status('A').appliedIndex;
+  expect(found.map(({ index }) => index)).toEqual(Array.from({ length: last }, (_, i) => i + 1));
+  const other = await node.settle(client.admin.entries({ ...beginning, index: 3, term: 9 }));
+  expect(other.outcome).toBe('diverged');
+});
+
+test('digests are those on which a majority of the voters agrees', async () => {
+  const cluster = await Cluster.of('ABC');
+  await cluster.run(3 * limits.digestEveryMs);
+  const node = new Readable(cluster, 'B');
+  const { digests, committed, ageMs } = await node.settle(node.client().admin.entries(beginning));
+  expect(digests[0]?.index).toBe(committed.index);
+  expect(ageMs).toBeLessThan(1000);
+  cluster.isolate('B');
+  // What B alone has is nobody's word.
+  await cluster.write(await cluster.newLeader('B'), '/more', 'x');
+  const alone = await node.settle(node.client().admin.entries(beginning));
+  expect(alone.digests).toEqual(digests);
+});
+
+test('only the secret that lets write reads the log', async () => {
+  const cluster = await Cluster.found();
+  const node = new Readable(cluster, 'A', { rw: 'change', ro: 'look' });
+  await expect(node.settle(node.client('look').admin.entries(beginning))).rejects.toMatchObject({
+    code: 'ERR_ACCESS_DENIED',
+  });
+  expect((await node.settle(node.client('change').admin.entries(beginning))).outcome).toBe(
+    'entries',
+  );
+});
+
+test('who does not read his answers costs no further ones', async () => {
+  const { cluster, node } = await begun(20);
+  const client = node.client('', 500);
+  await node.settle(client.open());
+  const [line] = node.lines;
+  if (line === undefined) throw new Error('no line');
+  line.isFull = true;
+  const after = { ...beginning, index: 1, term: 1 };
+  const asked = [1, 2, 3].map(() => client.admin.entries(after, { timeoutMs: 10_000 }));
+  await cluster.run(1000);
+  line.drain();
+  for (const answer of asked)
+    expect((await node.settle(answer)).entries.length).toBeGreaterThan(20);
+});
+
+test('the clock tells when an entry was committed, after an idle time and one without a leader too', async () => {
+  const cluster = await Cluster.of('ABC', { controller: null });
+  const node = new Readable(cluster, 'B');
+  const client = node.client();
+  const idleMs = 10_000;
+  const committedAt = new Map<number, number>();
+  const write = async (path: string) => {
+    await cluster.write(cluster.leader() ?? '', path, 'x');
+    await cluster.converge();
+    committedAt.set(cluster.status('B').appliedIndex, cluster.wallAtZeroMs + cluster.clock.now());
+  };
+  await write('/before');
+  await cluster.run(idleMs);
+  await write('/later');
+  // Nobody leads for a while.
+  for (const letter of 'AC') await cluster.kill(letter);
+  await cluster.run(idleMs);
+  for (const letter of 'AC') cluster.start(letter);
+  await cluster.newLeader();
+  await write('/again');
+  cluster.wallAtZeroMs += 100 * idleMs;
+  await write('/after-the-clock-was-set');
+  const toldOf: number[] = [];
+  for (const { entries, clock } of (await readAll(node, client)).answers) {
+    for (const { index, time } of entries.map(decodeEntry)) {
+      const atMs = committedAt.get(index);
+      if (atMs === undefined || clock === null) continue;
+      toldOf.push(index);
+      expect(Math.abs(clock.wallMs + time - clock.clusterMs - atMs)).toBeLessThan(1000);
+    }
+  }
+  expect(toldOf).toEqual([...committedAt.keys()]);
+});
+
+test('the newest snapshot comes whole, and the log goes on behind it', async () => {
+  const { cluster, node, client } = await begun(30);
+  // A young cluster has none: it is written for this.
+  const state = await node.settle(client.admin.state());
+  const decoder = snapshotDecoder();
+  await node.settle(
+    (async () => {
+      for await (const piece of state.pieces) decoder.push(piece);
+    })(),
+  );
+  const meta = decodeSnapshotMeta(state.meta);
+  const tree = decoder.finish();
+  expect(digestText(tree)).toBe(digestText(cluster.node('A').view()));
+  expect(meta).toMatchObject({ index: tree.appliedIndex, term: tree.appliedTerm });
+  await cluster.write('A', '/next', 'x');
+  const { entries } = await node.settle(client.admin.entries({ epochId: '', ...meta }));
+  expect(indexes(entries)).toEqual([meta.index + 1]);
+});
+
+test('a reader that takes no piece is ended, and its place is free again', async () => {
+  const { cluster, node } = await begun();
+  const body = 'x'.repeat(500_000);
+  for (let i = 0; i < 6; i++) await cluster.write('A', `/large/${i}`, body);
+  const clients = Array.from({ length: limits.feedStatesMax + 1 }, () => node.client());
+  const open = clients.slice(1).map((client) => client.admin.state());
+  for (const state of open) await node.settle(state);
+  const refused = clients[0]?.admin.state() ?? Promise.reject(new Error('no client'));
+  await expect(node.settle(refused)).rejects.toMatchObject({ code: 'ERR_OVERLOADED' });
+  await cluster.run(limits.feedQuietMs + 1000);
+  const [stalled] = await Promise.all(open);
+  const readAll = async () => {
+    for await (const piece of stalled?.pieces ?? []) expect(piece.length).toBeGreaterThan(0);
+  };
+  await expect(node.settle(readAll())).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  const again = await node.settle(clients[0]?.admin.state() ?? refused);
+  expect(again.bytes).toBeGreaterThan(6 * body.length);
+});
+
+test('a snapshot that is not wanted any more is let go', async () => {
+  const { cluster, node, client } = await begun();
+  await cluster.write('A', '/large', 'x'.repeat(900_000));
+  for (let i = 0; i < 2 * limits.feedStatesMax; i++) {
+    const { pieces } = await node.settle(client.admin.state());
+    const first = async () => {
+      for await (const piece of pieces) return piece.length;
+    };
+    expect(await node.settle(first())).toBe(limits.snapshotPieceBytesMax);
+    await cluster.run(100);
+  }
+  expect(node.server.waiting.waits).toBe(0);
+});

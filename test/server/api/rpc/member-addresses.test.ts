@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest';
+import { nodeB } from '../../../protocol/support.ts';
+import { settled } from '../../../support/fake-clock.ts';
+import { NativeConversation, request } from './support/native.ts';
+
+const requestsWith = (address: string) => [
+  request('join', {
+    nodeId: nodeB,
+    address,
+    clusterName: 'test',
+    lineage: null,
+    membershipIndexSeen: null,
+  }),
+  request('change', { change: { kind: 'add', id: nodeB, address }, ifMembershipAt: null }),
+  request('change', { change: { kind: 'setAddress', id: nodeB, address }, ifMembershipAt: null }),
+];
+
+test.each([
+  ['is too long for a log entry', 'a'.repeat(70_000)],
+  ['followers would decode without its byte order mark', '\ufeffnode:8046'],
+  ['has a control character', 'node\u001b:8046'],
+])('rejects the address of a member that %s', async (_, address) => {
+  for (const asked of requestsWith(address)) {
+    const talk = new NativeConversation();
+    talk.ask(asked);
+    await settled();
+    expect(talk.answers).toEqual([expect.stringContaining('ERR_BAD_ARGUMENT')]);
+    expect(talk.detail).toContain('Cannot use the address');
+  }
+});

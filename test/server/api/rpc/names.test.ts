@@ -1,0 +1,334 @@
+import { expect, test } from 'vitest';
+import { limits, noBytes, textOf } from '../../../../src/base/index.ts';
+import { path } from '../../../../src/core/paths/index.ts';
+import type { Host } from '../../../../src/io/interfaces/index.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { noting } from '../../../support/noting.ts';
+import { Conversation } from './support/doozer.ts';
+import { accessFile, type Patterns } from './support/names.ts';
+import { del, get, NativeConversation, request, set } from './support/native.ts';
+
+const nodeSecrets = { rw: 'w', ro: 'r' };
+
+/** A node that knows `app`, and a connection on which its secret was shown. */
+function talkOfApp(rights: Patterns, files: Readonly<Record<string, string>> = {}) {
+  const node = new NativeConversation(nodeSecrets).node;
+  node.found(3);
+  for (const [path, body] of Object.entries(files)) node.set(path, body);
+  node.set('/ctl/access/app', accessFile(rights, 'app.one'));
+  return new NativeConversation({ ...nodeSecrets, node, secret: 'app.one' });
+}
+
+const walk = (glob: string) => request('walk', { glob });
+const list = (path: string) => request('list', { path });
+
+const files = {
+  '/config/a': '1',
+  '/config/b/c': '2',
+  '/private/x': '3',
+  '/svc/web/1/addr': 'here',
+  '/svc/web/1/key': 'secret',
+};
+
+test('a name sees what its patterns match, and nothing else is there', () => {
+  const talk = talkOfApp({ read: ['/config/**', '/svc/*/*/addr'] }, files);
+  expect(talk.ask(get('/config/a'))).toMatch(/^9 value .* "1"/);
+  expect(talk.ask(get('/private/x'))).toBe('9 ERR_ACCESS_DENIED');
+  expect(talk.detail).toBe('permission denied: this needs a right to read "/private/x"');
+  expect(talk.ask(get('/private/none'))).toBe('9 ERR_ACCESS_DENIED');
+  expect(talk.ask(list('/'))).toMatch(/ config,svc$/);
+  expect(talk.ask(list('/svc/web/1'))).toMatch(/ addr$/);
+  expect(talk.ask(request('stat', { path: '/svc/web/1' }))).toMatch(/ directory .* count=1$/);
+  expect(talk.ask(list('/private'))).toBe('1 ERR_ACCESS_DENIED');
+  expect(talk.ask(walk('/**'))).toMatch(
+    / \/config\/a@\d+,\/config\/b\/c@\d+,\/svc\/web\/1\/addr@\d+$/,
+  );
+  expect(talk.ask(walk('/private/**'))).toBe('1 ERR_ACCESS_DENIED');
+  expect(talk.ask(walk('/ctl/access/*'))).toBe('1 ERR_ACCESS_DENIED');
+  expect(talk.detail).toContain('the read-write secret of the nodes');
+});
+
+test('a name writes where it may, and /ctl never', () => {
+  const talk = talkOfApp({ read: ['/**'], write: ['/config/**', '/queue/*', '/one', '/ctl/**'] });
+  expect(talk.ask(set(1, '/config/x', ''))).toMatch(/^1 revision/);
+  expect(talk.ask(del(1, '/config/x'))).toMatch(/^1 revision/);
+  for (const path of ['/config', '/other', '/ctl/cal/1', '/ctl/access/app', '/ctl']) {
+    expect(talk.ask(set(1, path, '')), path).toBe('1 ERR_ACCESS_DENIED');
+  }
+  const create = (prefix: string) =>
+    talk.ask(request('create', { prefix, body: new Uint8Array() }));
+  expect(create('/queue/')).toMatch(/^1 created/);
+  expect(create('/config/a/b')).toMatch(/^1 created/);
+  expect(create('/one'), 'it would be another file').toBe('1 ERR_ACCESS_DENIED');
+  const transact = (fields: object) => talk.ask(request('transact', fields));
+  const path = '/ctl/access/app';
+  expect(transact({ compares: [{ kind: 'exists', path, exists: true }] })).toBe(
+    '1 ERR_ACCESS_DENIED',
+  );
+  expect(transact({ ifFalse: [{ kind: 'get', path }] })).toBe('1 ERR_ACCESS_DENIED');
+  expect(talk.ask(request('change', { change: {}, ifMembershipAt: null }))).toBe(
+    '1 ERR_ACCESS_DENIED',
+  );
+  expect(talk.ask(request('state', { credits: 1 }))).toBe('1 ERR_ACCESS_DENIED');
+});
+
+test('a write that fails does not tell what stands in its way, unless that may be read', () => {
+  const talk = talkOfApp(
+    { write: ['/a', '/b/c/*', '/d/**'] },
+    { '/a/hidden': '', '/b/c': '', '/d/e': '' },
+  );
+  expect(talk.ask(set(1, '/a', ''))).toMatch(/^1 ERR_ACCESS_DENIED/);
+  expect(talk.detail).toBe('permission denied: this needs a right to read what is in the way');
+  expect(talk.ask(set(1, '/b/c/d', ''))).toMatch(/^1 ERR_ACCESS_DENIED/);
+  expect(talk.ask(set(1, '/a', '', -5))).toMatch(/^1 ERR_ACCESS_DENIED/);
+  expect(talk.ask(set(1, '/d/e/f', ''))).toMatch(/^1 ERR_NOT_DIRECTORY/);
+});
+
+test('a watch hears of what may be read, of a change of rights too', () => {
+  const talk = talkOfApp({ read: ['/config/**'] });
+  const { node } = talk;
+  const from = node.state.revision + 1;
+  talk.ask(request('watch', { glob: '/**', from }));
+  node.set('/private/x', '1');
+  node.set('/config/x', '2');
+  expect(talk.news().join()).toMatch(/^1 events set \/config\/x@\d+ progress=\d+$/);
+  node.set('/ctl/access/app', accessFile({ read: ['/private/*'] }, 'app.one'));
+  node.set('/config/x', '3');
+  node.set('/private/x', '4');
+  expect(talk.news().join()).toMatch(/^1 events set \/private\/x@/);
+  expect(talk.ask(get('/config/x'))).toBe('9 ERR_ACCESS_DENIED');
+});
+
+test('a name that is removed, or has another secret, loses its waits, and every request is refused', () => {
+  const talk = talkOfApp({ read: ['/**'] });
+  talk.ask(request('watch', { tag: 1, glob: '/**', from: 1000 }));
+  talk.ask(request('wait', { tag: 2, glob: '/x', rev: 1000 }));
+  talk.clock.pass(limits.accessLookMs);
+  expect(talk.news()).toEqual([]);
+  talk.node.set('/ctl/access/app', accessFile({ read: ['/**'] }, 'app.two'));
+  talk.clock.pass(limits.accessLookMs);
+  expect(talk.news()).toEqual(['1 ERR_ACCESS_DENIED', '2 ERR_ACCESS_DENIED']);
+  expect(talk.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
+  expect(talk.ask(request('rev'))).toMatch(/^1 revision/);
+  expect(
+    () => new NativeConversation({ ...nodeSecrets, node: talk.node, secret: 'app.one' }),
+  ).toThrow('permission denied');
+});
+
+test('with the first name, who shows no secret has no right any more', () => {
+  const talk = new NativeConversation({ rw: 'w' });
+  talk.node.found(3);
+  talk.node.set('/x', '1');
+  talk.ask(request('watch', { glob: '/**', from: 1000 }));
+  expect(talk.ask(get('/x'))).toMatch(/^9 value/);
+  talk.node.set('/ctl/access/app', accessFile({}, 'app.one'));
+  expect(talk.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
+  expect(talk.detail).toBe('permission denied: this needs a secret');
+  for (const kind of ['status', 'members', 'health'] as const) {
+    expect(talk.ask(request(kind))).toBe('1 ERR_ACCESS_DENIED');
+  }
+  expect(talk.ask(request('rev'))).toMatch(/^1 revision/);
+  expect(talk.ask(request('self'))).toMatch(/^1 self/);
+  talk.news();
+  talk.clock.pass(limits.accessLookMs);
+  expect(talk.news()).toEqual(['1 ERR_ACCESS_DENIED']);
+});
+
+test('a node that heard of no leader for long takes no secret with a name', () => {
+  const talk = talkOfApp({ read: ['/**'] });
+  talk.ask(request('watch', { glob: '/**', from: 1000 }));
+  talk.node.age = null;
+  talk.clock.pass(limits.accessQuietMs);
+  expect(talk.news()).toEqual([]);
+  talk.clock.pass(limits.accessLookMs);
+  expect(talk.news()).toEqual(['1 ERR_NO_LEADER']);
+  expect(talk.ask(get('/x'))).toBe('9 ERR_NO_LEADER');
+  const open = () =>
+    new NativeConversation({
+      ...nodeSecrets,
+      node: talk.node,
+      clock: talk.clock,
+      secret: 'app.one',
+    });
+  expect(open).toThrow('heard of no leader');
+  talk.node.age = 0;
+  expect(talk.ask(get('/x'))).toMatch(/^9 value/);
+});
+
+test('a client of 2011 has the rights of its secret', () => {
+  const talk = new Conversation(nodeSecrets);
+  talk.node.found(3);
+  talk.node.set('/config/a', '1');
+  talk.node.set('/private/x', '2');
+  talk.node.set('/ctl/access/app', accessFile({ write: ['/config/*'] }, 'app.one'));
+  const denied = 'OTHER "permission denied: this needs a secret"';
+  expect(talk.ask('GET', { path: '/config/a' })).toBe(denied);
+  expect(talk.ask('ACCESS', { value: 'app.one' })).toBe('empty');
+  expect(talk.ask('GET', { path: '/config/a' })).toBe('rev=1 value="1"');
+  expect(talk.ask('GET', { path: '/private/x' })).toMatch(
+    /^OTHER "permission denied: this needs a right/,
+  );
+  expect(talk.ask('GETDIR', { path: '/', offset: 1 })).toBe('RANGE');
+  expect(talk.ask('WALK', { path: '/**', offset: 1 })).toBe('RANGE');
+  expect(talk.ask('SET', { path: '/config/a', rev: -1 })).toMatch(/^rev=/);
+  talk.node.apply({ kind: 'delete', path: '/ctl/access/app' as never, guard: -1 });
+  talk.clock.pass(limits.accessLookMs);
+  expect(talk.answers.at(-1)).toMatch(/^dropped: permission denied/);
+});
+
+test('the read-only secret reads all but who has access', () => {
+  const { node } = talkOfApp({}, files);
+  node.set('/ctl/seen/app', '{}');
+  node.set('/ctl/x', '');
+  const talk = new NativeConversation({ ...nodeSecrets, node, secret: 'r' });
+  const stat = (path: string) => talk.ask(request('stat', { path }));
+  expect(talk.ask(get('/private/x'))).toMatch(/^9 value/);
+  expect(stat('/')).toMatch(/ count=4$/);
+  expect(stat('/ctl')).toMatch(/ count=1$/);
+  expect(talk.ask(walk('/ctl/**'))).toMatch(/ \/ctl\/x@\d+$/);
+  expect(talk.ask(get('/ctl/access/app'))).toBe('9 ERR_ACCESS_DENIED');
+  node.apply({ kind: 'delete', path: '/ctl/x' as never, guard: -1 });
+  expect(stat('/')).toMatch(/ count=3$/);
+  expect(talk.ask(list('/'))).toMatch(/ config,private,svc$/);
+});
+
+test('it is noted when and from where a name was seen last, every ten minutes at most', () => {
+  const startMs = Date.UTC(2026, 11, 23, 14, 5, 7);
+  const clock = new FakeClock();
+  const host = { clockMs: () => startMs + clock.now() } as Host;
+  const { node } = talkOfApp({ read: ['/**'] });
+  const seen = () => {
+    const file = node.state.files.get(path('/ctl/seen/app'));
+    return file && textOf(file.body);
+  };
+  const open = () =>
+    new NativeConversation({ ...nodeSecrets, node, clock, host, secret: 'app.one', address: 'h' });
+  open();
+  expect(seen()).toBe('{"at":"2026-12-23T14:05:07Z","address":"h"}');
+  const { revision } = node.state;
+  open();
+  clock.pass(limits.accessSeenMs - 1);
+  expect(node.state.revision, 'another node would not write it either').toBe(revision);
+  clock.pass(limits.accessSeenMs / 10);
+  expect(seen()).toMatch(/^{"at":"2026-12-23T14:15/);
+  node.apply({ kind: 'delete', path: path('/ctl/access/app'), guard: -1 });
+  node.apply({ kind: 'delete', path: path('/ctl/seen/app'), guard: -1 });
+  clock.pass(2 * limits.accessSeenMs);
+  expect(seen()).toBeUndefined();
+});
+
+test('once a secret is renewed, it is noted who shows the old one: at once, and every minute at most', () => {
+  const startMs = Date.UTC(2026, 11, 23, 14, 5, 7);
+  const clock = new FakeClock();
+  const host = { clockMs: () => startMs + clock.now() } as Host;
+  const { node } = talkOfApp({ read: ['/**'] });
+  const seen = () =>
+    JSON.parse(textOf(node.state.files.get(path('/ctl/seen/app'))?.body ?? noBytes));
+  const open = (secret: string, address: string) =>
+    new NativeConversation({ ...nodeSecrets, node, clock, host, secret, address });
+  const stays = open('app.one', 'a');
+  expect(seen()).toEqual({ at: '2026-12-23T14:05:07Z', address: 'a' });
+  node.set('/ctl/access/app', accessFile({ read: ['/**'] }, 'app.one', 'app.two'));
+  clock.pass(2 * limits.accessLookMs);
+  const old = { at: '2026-12-23T14:05:08Z', address: 'a' };
+  expect(seen()).toEqual({ ...old, old });
+  open('app.two', 'b').session.close();
+  expect(seen()).toEqual({ at: '2026-12-23T14:05:08Z', address: 'b', old });
+  const { revision } = node.state;
+  clock.pass(limits.accessOldSeenMs / 2);
+  expect(node.state.revision).toBe(revision);
+  clock.pass(limits.accessOldSeenMs);
+  expect(seen().old.at).toMatch(/^2026-12-23T14:06/);
+  stays.session.close();
+});
+
+test('the log tells who changes /ctl and members, from where, and what came of it', () => {
+  const lines: string[] = [];
+  const options = { ...nodeSecrets, secret: 'w', address: '10.0.0.7', logger: noting(lines) };
+  const talk = new NativeConversation(options);
+  talk.node.found(3);
+  const put = (path: string) => ({ kind: 'set', path, body: new Uint8Array(), rev: -1, lease: 0 });
+  const exists = { kind: 'exists', path: '/x', exists: true };
+  talk.ask(set(1, '/config', ''));
+  talk.ask(set(1, '/ctl/cal/1', ''));
+  talk.ask(set(1, '/ctl/cal/1', '', 1));
+  talk.ask(
+    request('transact', { compares: [exists], ifTrue: [put('/ctl/a')], ifFalse: [put('/x')] }),
+  );
+  talk.ask(
+    request('transact', { compares: [exists], ifTrue: [put('/ctl/a')], ifFalse: [put('/x')] }),
+  );
+  talk.ask(request('logLevel', { level: 'debug' }));
+  const line = (what: string, outcome: string) =>
+    `info audit ${JSON.stringify({ client: 'operator', from: '10.0.0.7', what, outcome })}`;
+  expect(lines).toEqual([
+    line('set /ctl/cal/1', 'revision 2'),
+    line('set /ctl/cal/1', 'ERR_REV_MISMATCH'),
+    line('set /ctl/a', 'revision 5'),
+    line('log level debug', 'done'),
+  ]);
+});
+
+test('with -audit it tells who changes the files that match, and never what is in them', () => {
+  const lines: string[] = [];
+  const options = { logger: noting(lines), address: '10.0.0.7', audit: ['/config/**', '/a'] };
+  const talk = new NativeConversation(options);
+  talk.node.found(3);
+  const line = (what: string, outcome: string) =>
+    `info audit ${JSON.stringify({ client: '', from: '10.0.0.7', what, outcome })}`;
+  for (const path of ['/config/a/b', '/config', '/a', '/b']) talk.ask(set(1, path, 'hidden'));
+  talk.ask(request('delete', { path: '/a', rev: 1 }));
+  talk.ask(request('delete', { path: '/a', rev: -1 }));
+  talk.ask(request('create', { prefix: '/config/n-', body: new Uint8Array(), lease: 0 }));
+  expect(lines).toEqual([
+    line('set /config/a/b', 'revision 1'),
+    line('set /a', 'revision 3'),
+    line('delete /a', 'ERR_REV_MISMATCH'),
+    line('delete /a', 'revision 6'),
+    line('create /config/n-', 'revision 7'),
+  ]);
+});
+
+test('where the nodes have no secret nobody can have one', () => {
+  const lines: string[] = [];
+  const talk = new NativeConversation({ logger: noting(lines) });
+  talk.node.found(3);
+  expect(talk.ask(set(1, '/ctl/access/app', accessFile({}, 'app.one')))).toBe(
+    '1 ERR_ACCESS_DENIED',
+  );
+  expect(talk.detail).toBe('permission denied: this needs DOOZER_RWSECRET, set on all nodes');
+  expect(lines).toEqual([]);
+  // It was set once.
+  talk.node.set('/ctl/access/app', accessFile({}, 'app.one'));
+  expect(talk.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
+  expect(talk.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
+  expect(lines).toHaveLength(1);
+  expect(lines[0]).toContain('nobody can operate it');
+});
+
+test('by the rules of earlier releases nobody has a secret of his own', () => {
+  const talk = new NativeConversation({ rw: 'w', secret: 'w' });
+  talk.node.found(2);
+  expect(talk.ask(set(1, '/ctl/access/app', accessFile({}, 'app.one')))).toBe(
+    '1 ERR_ACCESS_DENIED',
+  );
+  expect(talk.detail).toContain('`doozer finish-upgrade` first');
+  // Written before, for whatever reason.
+  talk.node.set('/ctl/access/app', accessFile({}, 'app.one'));
+  const { node } = talk;
+  expect(new NativeConversation({ rw: 'w', node }).ask(get('/x'))).toMatch(/^9 value/);
+  expect(() => new NativeConversation({ rw: 'w', node, secret: 'app.one' })).toThrow(
+    'permission denied',
+  );
+});
+
+test('a file that cannot be relied on gives no right', () => {
+  const talk = talkOfApp({ read: ['/**'] });
+  const many = Array.from({ length: limits.accessPatternsMax + 1 }, (_, i) => `/${i}`);
+  for (const text of ['', '{"read":["x"]}', accessFile({ read: many }, 'app.one')]) {
+    talk.node.set('/ctl/access/app', text);
+    expect(talk.ask(get('/x')), text).toBe('9 ERR_ACCESS_DENIED');
+  }
+  talk.node.set('/ctl/access/app', accessFile({ read: many.slice(1) }, 'app.one'));
+  expect(talk.ask(get('/1'))).toMatch(/^9 value/);
+});

@@ -1,0 +1,239 @@
+import { Writable } from 'node:stream';
+import { expect, test } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
+import { RequestQueue, ResponseQueue, Unsent } from '../../../../src/server/api/rpc/index.ts';
+
+const frameBytes = 10;
+
+/** A socket that takes what is written only when the test says so, and a queue into it. */
+function slowQueue(unsentBytesMax: number, all = new Unsent()) {
+  const takes: (() => void)[] = [];
+  const writes: string[] = [];
+  const seen = { most: 0, drained: 0, overrun: 0, encoded: 0 };
+  const socket = new Writable({
+    highWaterMark: 1,
+    decodeStrings: false,
+    write: (chunk: string, _encoding, done) => {
+      writes.push(chunk);
+      takes.push(done);
+    },
+  });
+  const queue = new ResponseQueue<string>({
+    wire: {
+      get unsentBytes() {
+        return socket.writableLength;
+      },
+      get isFull() {
+        return socket.writableNeedDrain;
+      },
+      isClosed: false,
+    },
+    unsentBytesMax,
+    all,
+    write: (answers, first, room) => {
+      const count = Math.min(answers.length - first, Math.ceil(room / frameBytes));
+      seen.encoded += count;
+      socket.write(
+        answers
+          .slice(first, first + count)
+          .join('')
+          .padEnd(count * frameBytes, '.'),
+      );
+      seen.most = Math.max(seen.most, socket.writableLength);
+      return count;
+    },
+    drained: () => {
+      seen.drained += 1;
+    },
+    overrun: () => {
+      seen.overrun += 1;
+    },
+  });
+  socket.on('drain', () => queue.drained());
+  const turn = () => new Promise((resolve) => setImmediate(resolve));
+  const take = async () => {
+    takes.shift()?.();
+    await turn();
+  };
+  return { queue, socket, writes, seen, turn, take };
+}
+
+test('what one turn puts leaves in one write; the next turn in the next', async () => {
+  const { queue, writes, turn, take } = slowQueue(1000);
+  queue.put('a', 0);
+  queue.put('b', 0);
+  expect(writes).toEqual([]);
+  await turn();
+  expect(writes).toEqual(['ab'.padEnd(20, '.')]);
+  queue.put('c', 0);
+  await turn();
+  await take();
+  expect(writes.at(-1)).toBe('c'.padEnd(10, '.'));
+});
+
+test('answers become bytes only as far as there is room, and all of them leave in order', async () => {
+  const { queue, writes, seen, turn, take } = slowQueue(40);
+  for (const letter of 'abcdefghijkl') queue.put(letter, 0);
+  // Before the turn ends a client has had no chance to read: that is no reason to stop.
+  expect(queue.room).toBe(true);
+  await turn();
+  expect(seen.encoded).toBe(4);
+  expect(queue.room).toBe(false);
+  expect(queue.empty).toBe(false);
+  while (!queue.empty) await take();
+  expect(writes.join('').replaceAll('.', '')).toBe('abcdefghijkl');
+  expect(seen.most).toBeLessThanOrEqual(40);
+  expect(seen.drained).toBe(1);
+  expect(seen.overrun).toBe(0);
+});
+
+test('answers that only repeat what the tree holds never overrun; events that pin memory do', async () => {
+  const reads = slowQueue(40);
+  for (let i = 0; i < 10_000; i++) reads.queue.put('r', 0);
+  await reads.turn();
+  expect(reads.seen.overrun).toBe(0);
+
+  const events = slowQueue(40);
+  for (let i = 0; i < 7; i++) events.queue.put('e', 10);
+  await events.turn();
+  // 40 bytes encoded and 30 pinned: within twice the bound.
+  expect(events.seen.overrun).toBe(0);
+  events.queue.put('e', 10);
+  expect(events.seen.overrun).toBe(0);
+  events.queue.put('e', 10);
+  expect(events.seen.overrun).toBe(1);
+  events.queue.put('e', 10);
+  expect(events.seen.overrun).toBe(1);
+});
+
+test('one turn of many events is written as far as it goes, and then judged', async () => {
+  const { queue, seen, turn } = slowQueue(40);
+  for (let i = 0; i < 9; i++) queue.put('e', 10);
+  await turn();
+  expect(seen.encoded).toBe(4);
+  expect(seen.overrun).toBe(1);
+});
+
+test('together they hold what their bound says, and each still gets on, an answer at a time', async () => {
+  const all = new Unsent(60);
+  const [greedy, modest] = [slowQueue(1000, all), slowQueue(1000, all)];
+  for (let i = 0; i < 20; i++) greedy.queue.put('g', 0);
+  await greedy.turn();
+  expect(all.bytes).toBe(60);
+  for (const letter of 'abc') modest.queue.put(letter, 0);
+  await modest.turn();
+  expect([modest.seen.encoded, all.bytes]).toEqual([1, 70]);
+  while (!modest.queue.empty) await modest.take();
+  expect(modest.writes.join('').replaceAll('.', '')).toBe('abc');
+  while (!greedy.queue.empty) await greedy.take();
+  expect([greedy.seen.encoded, greedy.seen.overrun, all.bytes]).toEqual([20, 0, 0]);
+});
+
+test('who does not read while all hold twice their bound is closed once he is owed more', async () => {
+  const all = new Unsent(50);
+  const crowd = Array.from({ length: 9 }, () => slowQueue(1000, all));
+  for (const { queue } of crowd) for (let i = 0; i < 3; i++) queue.put('x', 10);
+  await crowd[0]?.turn();
+  const over = crowd.filter(({ seen }) => seen.overrun === 1);
+  expect(over.length).toBeGreaterThan(0);
+  expect(over.length).toBeLessThan(9);
+  expect(all.bytes).toBeLessThanOrEqual(100);
+  for (const { queue } of crowd) queue.close();
+  expect(all.bytes).toBe(0);
+});
+
+function requests(capacity: number) {
+  const handled: number[] = [];
+  const state = { free: capacity, reading: true };
+  const way = new RequestQueue<number>({
+    clock: { now: () => 0 },
+    handle: (request) => {
+      handled.push(request);
+      state.free -= 1;
+    },
+    mayTake: () => state.free > 0,
+    pause: () => {
+      state.reading = false;
+    },
+    resume: () => {
+      state.reading = true;
+    },
+  });
+  return { way, handled, state };
+}
+
+test('requests are taken while there is room, the rest waits, and reading stops', async () => {
+  const { way, handled, state } = requests(2);
+  way.offer([1, 2, 3, 4, 5]);
+  expect(handled).toEqual([1, 2]);
+  expect(state.reading).toBe(false);
+  state.free = 2;
+  way.goOn();
+  way.goOn();
+  // Whoever made room is in the middle of something: it goes on in a turn of its own.
+  expect(handled).toEqual([1, 2]);
+  await Promise.resolve();
+  expect(handled).toEqual([1, 2, 3, 4]);
+  expect(state.reading).toBe(false);
+  // A WebSocket may still give what it had read.
+  way.offer([6]);
+  state.free = 9;
+  way.goOn();
+  await Promise.resolve();
+  expect(handled).toEqual([1, 2, 3, 4, 5, 6]);
+  expect(state.reading).toBe(true);
+});
+
+test('a closed intake handles nothing more, also in the middle of a chunk', () => {
+  const { way, handled, state } = requests(9);
+  const stopping = new RequestQueue<number>({
+    clock: { now: () => 0 },
+    handle: (request) => {
+      handled.push(request);
+      if (request === 2) stopping.close();
+    },
+    mayTake: () => state.free > 0,
+    pause: () => {},
+    resume: () => {},
+  });
+  stopping.offer([1, 2, 3]);
+  expect(handled).toEqual([1, 2]);
+  stopping.offer([4]);
+  expect(handled).toEqual([1, 2]);
+  way.close();
+  way.offer([5]);
+  expect(handled).toEqual([1, 2]);
+});
+
+test('a batch of slow requests is handled in slices, in order, while the connection is paused', () => {
+  const seen = { nowMs: 0, handled: [], isPaused: false };
+  const tasks = [];
+  const queue = new RequestQueue<number>({
+    clock: { now: () => seen.nowMs, soon: (task) => tasks.push(task) },
+    handle: (request) => {
+      seen.handled.push(request);
+      seen.nowMs += limits.requestSliceMs / 2;
+    },
+    mayTake: () => true,
+    pause: () => Object.assign(seen, { isPaused: true }),
+    resume: () => Object.assign(seen, { isPaused: false }),
+  });
+  // Several messages of one read share the slice.
+  for (const message of [[1], [2, 3], [4, 5]]) queue.offer(message);
+  expect(seen).toMatchObject({ handled: [1, 2], isPaused: true });
+  tasks.shift()();
+  expect(seen).toMatchObject({ handled: [1, 2, 3, 4], isPaused: true });
+  tasks.shift()();
+  expect(seen).toMatchObject({ handled: [1, 2, 3, 4, 5], isPaused: false });
+  expect(tasks).toEqual([]);
+});
+
+test('events of one iteration use up the room before they can overrun the client', async () => {
+  const { queue, seen } = slowQueue(100);
+  let count = 0;
+  for (; queue.room && count < 100; count++) queue.put('e', 50);
+  expect(count).toBe(2);
+  await Promise.resolve();
+  expect(seen).toMatchObject({ overrun: 0, drained: 1 });
+  expect(queue.room).toBe(true);
+});

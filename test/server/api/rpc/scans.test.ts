@@ -1,0 +1,251 @@
+// Reads that examine many files run in slices. Work is counted in iterations of the event loop, never timed.
+import { describe, expect, test } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
+import { Pins } from '../../../../src/core/watch/pins.ts';
+import { nativeProtocol } from '../../../../src/protocol/native/index.ts';
+import { Conversation } from './support/doozer.ts';
+import { accessFile } from './support/names.ts';
+import { NativeConversation, request, describe as text } from './support/native.ts';
+
+const tiny = { scanSliceSteps: 20 };
+const files = 400;
+/** The iterations that one scan over all files takes at least. */
+const turnsMin = files / (tiny.scanSliceSteps * limits.scanSlices);
+
+function fill(node) {
+  for (let i = 0; i < files; i++) node.set(`/app/${1000 + i}/x`, '');
+  node.set('/z/public/a', '');
+}
+
+function serve(more = {}) {
+  const talk = new NativeConversation({ rw: 'w', secret: 'w', limits: { ...tiny, ...more } });
+  talk.node.found(3);
+  talk.node.set('/ctl/access/app', accessFile({ read: ['/**/public/**'] }, 'app.one'));
+  fill(talk.node);
+  const connect = (secret = 'w', version = nativeProtocol.newest) => {
+    const replies = [];
+    const sink = { answer: (reply) => replies.push(reply), room: () => true };
+    const hello = { version, clusterName: null, secret, client: 'test' };
+    const { session } = talk.server.openNative(hello, sink, () => {});
+    const send = (kind, fields) => session.handle(request(kind, fields));
+    const ask = (kind, fields) => {
+      send(kind, fields);
+      talk.clock.runAll();
+      return replies.at(-1);
+    };
+    return { session, replies, send, ask };
+  };
+  return { node: talk.node, clock: talk.clock, server: talk.server, connect };
+}
+
+describe('a long scan', () => {
+  test.each([
+    ['w', 'walk', { glob: '/**/public/*' }, /files @\d+ \/z\/public\/a@\d+$/],
+    ['app.one', 'walk', { glob: '/**' }, /files @\d+ \/z\/public\/a@\d+$/],
+    ['app.one', 'list', { path: '/' }, /names @\d+ z$/],
+    ['app.one', 'list', { path: '/app' }, /ERR_NO_ENTRY/],
+    ['app.one', 'stat', { path: '/' }, /directory rev=0 count=1$/],
+    ['app.one', 'get', { path: '/app' }, /ERR_ACCESS_DENIED/],
+  ])('yields and completes: %s, %s %j', (secret, kind, fields, expected) => {
+    const { clock, connect } = serve();
+    const { replies, send } = connect(secret);
+    send(kind, fields);
+    expect(replies).toEqual([]);
+    expect(clock.runAll()).toBeGreaterThanOrEqual(turnsMin);
+    expect(replies.map(text)).toEqual([expect.stringMatching(expected)]);
+  });
+
+  test('skips the files created after its revision in slices', () => {
+    const { clock, connect } = serve();
+    const { replies, send } = connect();
+    send('walk', { glob: '/app/**', rev: 2 });
+    expect(clock.runAll()).toBeGreaterThanOrEqual(turnsMin);
+    expect(replies[0].more).toBe(false);
+  });
+
+  test('does not see writes that happen while it pauses', () => {
+    const { clock, connect, node } = serve();
+    const { replies, send } = connect();
+    send('walk', { glob: '/**/public/*' });
+    node.set('/z/public/b', '');
+    clock.runAll();
+    expect(replies[0].files.map(({ path }) => path)).toEqual(['/z/public/a']);
+  });
+
+  test('restarts at the latest state if it named no revision and loses its own', () => {
+    const { clock, connect, node } = serve();
+    const [latest, fixed] = [connect(), connect()];
+    latest.send('walk', { glob: '/**/public/*' });
+    fixed.send('walk', { glob: '/**/public/*', rev: node.state.revision });
+    node.set('/z/public/b', '');
+    node.forget(node.state.revision);
+    clock.runAll();
+    expect(latest.replies[0].files.map(({ path }) => path)).toEqual(['/z/public/a', '/z/public/b']);
+    expect(fixed.replies[0].code).toBe('ERR_COMPACTED');
+  });
+
+  test('delays neither pings nor short reads, on its own connection or another', () => {
+    const { clock, connect } = serve();
+    const [busy, other] = [connect(), connect()];
+    busy.send('walk', { tag: 1, glob: '/**/none' });
+    busy.send('ping', { tag: 2 });
+    busy.send('list', { tag: 3, path: '/z' });
+    other.send('list', { path: '/z' });
+    expect(other.replies).toHaveLength(1);
+    clock.turn();
+    expect(busy.replies.map(({ tag }) => tag)).toEqual([2, 3]);
+  });
+
+  test('of one connection gets as much time as a hundred of another', () => {
+    const { clock, connect } = serve();
+    const [greedy, modest] = [connect(), connect()];
+    for (let tag = 1; tag <= 100; tag++) greedy.send('walk', { tag, glob: `/**/none${tag}` });
+    modest.send('walk', { glob: '/**/none' });
+    while (modest.replies.length === 0) clock.turn();
+    expect(greedy.replies.length).toBeLessThanOrEqual(1);
+    clock.runAll();
+    expect(greedy.replies).toHaveLength(100);
+  });
+
+  test('stops when it is cancelled or its connection closes', () => {
+    const { clock, connect } = serve();
+    const { replies, send, session } = connect();
+    for (let tag = 1; tag <= 20; tag++) send('walk', { tag, glob: '/**/none' });
+    send('cancel', { tag: 1 });
+    session.close();
+    expect(clock.runAll()).toBe(1);
+    expect(replies.map(text)).toEqual(['1 ERR_CANCELLED']);
+    expect(session.client.requests).toBe(0);
+  });
+
+  test('returns nothing that the client lost the permission for meanwhile', () => {
+    const { clock, connect, node } = serve();
+    node.set('/a/public/first', '');
+    const { replies, send } = connect('app.one');
+    send('walk', { glob: '/**' });
+    node.set('/ctl/access/app', accessFile({ read: ['/z/**'] }, 'app.one'));
+    clock.runAll();
+    expect(replies[0].files.map(({ path }) => path)).toEqual(['/z/public/a']);
+  });
+
+  test('that throws after a pause fails only its own request', () => {
+    const talk = new NativeConversation({ limits: tiny, rethrows: false });
+    fill(talk.node);
+    talk.session.handle(request('walk', { glob: '/**/none' }));
+    talk.node.viewAt = () => {
+      throw new TypeError('injected');
+    };
+    talk.clock.runAll();
+    expect(talk.replies.map(text)).toEqual(['1 ERR_INTERNAL']);
+    expect(talk.session.client.requests).toBe(0);
+  });
+});
+
+describe('a page that takes too long', () => {
+  test('ends empty, and the next request continues the scan', () => {
+    const { ask } = serve({ pageMs: 0 }).connect();
+    const paths = [];
+    let page = ask('walk', { glob: '/**/1?00/x' });
+    for (let pages = 1; ; pages++) {
+      expect(pages).toBeLessThan(files / 5);
+      paths.push(...page.files.map(({ path }) => path));
+      if (!page.more) break;
+      page = ask('walk', { glob: '/**/1?00/x', rev: page.at, after: paths.at(-1) ?? null });
+    }
+    expect(paths).toEqual(['/app/1000/x', '/app/1100/x', '/app/1200/x', '/app/1300/x']);
+  });
+
+  test('is short but never empty for a released client, which would take that for the end', () => {
+    const { ask } = serve({ pageMs: 0 }).connect('w', 10);
+    const pages = [0, 1, 2, 3, 4].map((offset) => ask('walk', { glob: '/**/1?00/x', offset }));
+    expect(pages.map(({ files }) => files.length)).toEqual([1, 1, 1, 1, 0]);
+    expect(pages.map(({ more }) => more)).toEqual([true, true, true, true, false]);
+  });
+});
+
+test('a listing starts after a name or path, and rejects an invalid one', () => {
+  const { ask } = serve().connect();
+  expect(ask('list', { path: '/app', after: '1397' }).names).toEqual(['1398', '1399']);
+  expect(ask('walk', { glob: '/z/**', after: '/app' }).files).toHaveLength(1);
+  expect(ask('walk', { glob: '/z/public/a', after: '/z/public/a' }).files).toEqual([]);
+  for (const after of ['a/b', '', 'é']) {
+    expect(ask('list', { path: '/app', after }).code).toBe('ERR_BAD_ARGUMENT');
+  }
+  expect(ask('walk', { glob: '/**', after: 'x' }).code).toBe('ERR_BAD_ARGUMENT');
+});
+
+test('a listing after a name does not reveal that a hidden directory exists', () => {
+  const { ask } = serve().connect('app.one');
+  for (const after of ['1000', 'a/b']) {
+    const [hidden, missing] = ['/app', '/none'].map((path) => ask('list', { path, after }));
+    expect(hidden.code).toBe(missing.code);
+  }
+  expect(ask('list', { path: '/z', after: 'public' })).toMatchObject({ names: [], more: false });
+});
+
+test('a listing that moves to this node keeps its revision between slow pages', () => {
+  const { connect, node } = serve({ pageEntriesMax: 150 });
+  const at = node.state.revision;
+  const pins = new Pins(1e9);
+  node.pin = (revision, step) =>
+    step === 'end'
+      ? pins.release(revision, false)
+      : pins.hold(revision, node.viewAt(revision), step === 'begin', { oldest: 1, bytes: 0 });
+  const { ask } = connect();
+  const pinned = ['1049', '1199', '1349'].map((after) => {
+    ask('list', { path: '/app', limit: 1000, after, rev: at });
+    return pins.viewAt(at) !== null;
+  });
+  expect(pinned).toEqual([true, true, false]);
+});
+
+test('a listing pins its revision from its first page to its last', () => {
+  const { connect, node } = serve({ scanSliceSteps: 10_000, pageEntriesMax: 150 });
+  const steps = [];
+  node.pin = (revision, step) => steps.push(`${step} ${revision}`);
+  const { ask } = connect();
+  // Neither a complete listing nor a look at the first few entries needs a pin.
+  ask('list', { path: '/z', limit: 1000 });
+  ask('list', { path: '/app', limit: 10 });
+  const { at } = ask('list', { path: '/app', limit: 1000 });
+  for (const offset of [150, 300]) ask('list', { path: '/app', limit: 1000, offset, rev: at });
+  expect(steps).toEqual([`begin ${at}`, `continue ${at}`, `end ${at}`]);
+});
+
+describe('in the protocol of 2011', () => {
+  test('reads at a distant offset yield, and are answered in the order of their requests', () => {
+    const talk = new Conversation({ limits: tiny });
+    fill(talk.node);
+    talk.ask('WALK', { tag: 1, path: '/app/**', offset: files - 1 });
+    talk.ask('GET', { tag: 2, path: '/z/public/a' });
+    talk.ask('GETDIR', { tag: 3, path: '/app', offset: files - 1 });
+    talk.ask('STAT', { tag: 4, path: '/z' });
+    expect(talk.answers).toEqual([]);
+    expect(talk.clock.runAll()).toBeGreaterThanOrEqual(2 * turnsMin);
+    expect(talk.answers).toEqual([
+      'tag=1 flags=4 rev=400 path=/app/1399/x value=""',
+      'tag=2 rev=401 value=""',
+      'tag=3 path=1399',
+      'tag=4 rev=-2 len=1',
+    ]);
+  });
+
+  test('a listing at a fixed revision pins it until RANGE', () => {
+    const talk = new Conversation();
+    for (const name of 'ab') talk.node.set(`/${name}`, '');
+    const steps = [];
+    talk.node.pin = (revision, step) => steps.push(`${step} ${revision}`);
+    for (const offset of [0, 1, 2]) talk.ask('GETDIR', { path: '/', offset, rev: 2 });
+    expect(steps).toEqual(['begin 2', 'continue 2', 'end 2']);
+  });
+
+  test('WAIT searches a long history in slices', () => {
+    const talk = new Conversation();
+    for (let i = 0; i < 2 * limits.catchUpRevisions; i++) talk.node.set('/busy', '');
+    talk.node.set('/quiet', '');
+    expect(talk.ask('WAIT', { path: '/q*', rev: 1 })).toBe('nothing');
+    talk.clock.runAll();
+    expect(talk.answers).toEqual([expect.stringContaining('path=/quiet')]);
+    expect(talk.session.client.requests).toBe(0);
+  });
+});

@@ -1,0 +1,117 @@
+import { prng } from '../../../../../src/base/index.ts';
+import { Client } from '../../../../../src/client/index.ts';
+import type { Socket } from '../../../../../src/io/interfaces/index.ts';
+import { systemRandom } from '../../../../../src/io/system/index.ts';
+import {
+  NativeConnection,
+  Server,
+  Unsent,
+  type Wire,
+} from '../../../../../src/server/api/rpc/index.ts';
+import type { Cluster } from '../../../../support/cluster.ts';
+import { silentLogger } from './silent.ts';
+
+/** What lies between a client and its node. It is full when a test says so; what was sent then leaves later. */
+export class Line {
+  isFull = false;
+  readonly #held: Uint8Array[] = [];
+  #message: (bytes: Uint8Array) => void = () => {};
+  #closed: (reason: string) => void = () => {};
+  #isOver = false;
+  readonly #connection: NativeConnection;
+  readonly socket: Socket;
+
+  constructor(cluster: Cluster, server: Server, unsentBytesMax?: number) {
+    const { clock } = cluster;
+    const line = this;
+    const over = (reason: string) => {
+      if (line.#isOver) return;
+      line.#isOver = true;
+      clock.soon(() => {
+        line.#connection.closed();
+        line.#closed(reason);
+      });
+    };
+    const wire: Wire = {
+      address: '127.0.0.1',
+      get unsentBytes() {
+        return line.#held.reduce((sum, { length }) => sum + length, 0);
+      },
+      get isFull() {
+        return line.isFull;
+      },
+      get isClosed() {
+        return line.#isOver;
+      },
+      isPaused: () => false,
+      send: (bytes) => {
+        if (line.isFull) line.#held.push(bytes);
+        else clock.soon(() => line.#isOver || line.#message(Uint8Array.from(bytes)));
+      },
+      pause: () => {},
+      resume: () => {},
+      close: (_, reason) => over(reason),
+      cut: () => over('cut'),
+    };
+    const parts = { server, clock, logger: silentLogger, unsent: new Unsent(), unsentBytesMax };
+    this.#connection = new NativeConnection(parts, wire);
+    this.socket = {
+      send: (bytes) =>
+        clock.soon(() => line.#isOver || line.#connection.received(Uint8Array.from(bytes))),
+      onMessage: (handler) => {
+        line.#message = handler;
+      },
+      onClose: (handler) => {
+        line.#closed = handler;
+      },
+      close: () => over('the client closes'),
+    };
+  }
+
+  /** What was held back leaves. */
+  drain(): void {
+    this.isFull = false;
+    for (const bytes of this.#held.splice(0)) this.#message(Uint8Array.from(bytes));
+    this.#connection.drained();
+  }
+}
+
+/** A node of `cluster` with a server, and clients of the library, each on a line of its own. */
+export class Readable {
+  readonly #cluster: Cluster;
+  readonly server: Server;
+  readonly lines: Line[] = [];
+
+  constructor(cluster: Cluster, letter = 'A', secrets = { rw: '', ro: '' }) {
+    this.#cluster = cluster;
+    this.server = new Server({
+      node: cluster.node(letter),
+      clock: cluster.clock,
+      random: systemRandom(),
+      logger: silentLogger,
+      secrets,
+      about: { address: () => 'a:1', version: 'test' },
+    });
+  }
+
+  client(secret = '', unsentBytesMax?: number): Client {
+    const connect = async () => {
+      const line = new Line(this.#cluster, this.server, unsentBytesMax);
+      this.lines.push(line);
+      return line.socket;
+    };
+    const parts = { clock: this.#cluster.clock, dial: { connect }, prng: prng(1) };
+    return new Client(parts, { addresses: ['a:1'], onlyThese: true, secret });
+  }
+
+  /** What comes of `asked`, while time goes on. */
+  async settle<T>(asked: Promise<T>): Promise<T> {
+    let isOver = false;
+    const over = () => {
+      isOver = true;
+    };
+    asked.then(over, over);
+    await this.#cluster.until(() => isOver, 'an answer', 60_000);
+    return asked;
+  }
+}

@@ -1,0 +1,219 @@
+// What a page shows of a list is what the tree holds, however it came there.
+import { expect, test } from 'vitest';
+import { limits, prng } from '../../../../src/base/index.ts';
+import { compileGlob, path } from '../../../../src/core/paths/index.ts';
+import { children, stat, walk } from '../../../../src/core/tree/index.ts';
+import { Gallery, type Page } from './support/page.ts';
+import { namesShown, newModel, type PageModel } from './support/shown.ts';
+
+const rows = limits.webRows;
+
+/** Gives the page's model what the page was told since the last time. */
+function read(page: Page, model: PageModel): void {
+  for (const message of page.told.splice(0)) model.take(message, 0);
+}
+
+test('an open directory is told whole, then only what changes, once a tick', async () => {
+  const served = new Gallery();
+  served.node.set('/svc/a', '1');
+  served.node.set('/svc/b/c', '22');
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/svc', pages: 1 });
+  await served.pass();
+  expect(page.last('listing')).toEqual({
+    kind: 'listing',
+    list: 'd/svc',
+    revision: 2,
+    rows: [
+      { name: 'a', revision: 1, bytes: 1, lease: 0 },
+      { name: 'b', entries: 1, touched: 0 },
+    ],
+    more: 0,
+  });
+  page.forget();
+  for (let i = 0; i < 100; i++) served.node.set('/svc/a', `${i}`);
+  served.node.set('/svc/b/d', '');
+  served.node.set('/elsewhere', '');
+  await served.pass();
+  expect(page.all('changes')).toEqual([
+    {
+      kind: 'changes',
+      list: 'd/svc',
+      revision: 104,
+      set: [
+        { name: 'a', revision: 102, bytes: 2, lease: 0 },
+        { name: 'b', entries: 2, touched: 103 },
+      ],
+      gone: [],
+      left: [],
+      more: 0,
+    },
+  ]);
+  page.forget();
+  await served.pass(1000);
+  expect(page.all('changes')).toEqual([]);
+});
+
+test('what is deleted is told as gone, also a directory that is empty now', async () => {
+  const served = new Gallery();
+  served.node.set('/a/x', '');
+  served.node.set('/b', '');
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  await served.pass();
+  page.forget();
+  served.node.apply({ kind: 'delete', path: path('/a/x'), guard: -1 });
+  served.node.apply({ kind: 'delete', path: path('/b'), guard: -1 });
+  await served.pass();
+  expect(page.last('changes')).toMatchObject({ gone: ['a', 'b'], set: [], more: 0 });
+});
+
+test('a large directory sends its first names and how many more there are, and more when asked', async () => {
+  const served = new Gallery();
+  const name = (i: number) => String(i).padStart(5, '0');
+  for (let i = 0; i < 3 * rows; i++) served.node.set(`/n/${name(i)}`, '');
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/n', pages: 1 });
+  await served.pass();
+  expect(page.last('listing').rows).toHaveLength(rows);
+  expect(page.last('listing').more).toBe(2 * rows);
+  page.forget();
+  // Beyond what is sent: nothing but the count.
+  served.node.set(`/n/${name(2 * rows)}`, 'changed');
+  served.node.set('/n/z', '');
+  await served.pass();
+  expect(page.last('changes')).toMatchObject({ set: [], more: 2 * rows + 1 });
+  // One goes, the next one comes up.
+  served.node.apply({ kind: 'delete', path: path(`/n/${name(5)}`), guard: -1 });
+  await served.pass();
+  expect(page.last('changes')).toMatchObject({ gone: [name(5)], set: [{ name: name(rows) }] });
+  page.ask({ kind: 'open', list: 'd/n', pages: 2 });
+  await served.pass();
+  expect(page.last('listing').rows).toHaveLength(2 * rows);
+});
+
+test('a filter lists the files that match, wherever they are, and follows them', async () => {
+  const served = new Gallery();
+  for (let i = 0; i < 3 * limits.webScanFiles; i++) served.node.set(`/many/${i}`, '');
+  served.node.set('/z/found/1', 'x');
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'g/**found**', pages: 1 });
+  await served.pass();
+  // The files are looked through in slices.
+  expect(page.last('listing')).toMatchObject({ rows: [], more: 'looking' });
+  served.node.set('/a/found', 'y');
+  await served.pass(300);
+  const model = await newModel();
+  model.openList('g/**found**');
+  read(page, model);
+  expect(namesShown(model, 'g/**found**')).toEqual(['/a/found', '/z/found/1']);
+  expect(model.open.get('g/**found**')?.more).toBe(0);
+  served.node.apply({ kind: 'delete', path: path('/z/found/1'), guard: -1 });
+  served.node.set('/a/found', 'again');
+  await served.pass();
+  expect(page.last('changes')).toMatchObject({ gone: ['/z/found/1'], set: [{ name: '/a/found' }] });
+});
+
+test('whatever happens, and however slowly a page reads, it shows what there is', async () => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const random = prng(seed);
+    const served = new Gallery();
+    const page = served.page();
+    const model = await newModel();
+    const lists = ['d/', 'd/m', 'g/m/**', 'g/**1**'];
+    for (const list of lists) {
+      model.openList(list);
+      page.ask({ kind: 'open', list, pages: 1 });
+    }
+    for (let step = 0; step < 40; step++) {
+      // The page stops reading now and then.
+      page.unsentBytes = random.below(4) === 0 ? limits.webUnsentBytesMax + 1 : 0;
+      for (let i = 0, count = random.below(80); i < count; i++) {
+        const name = `${random.below(3) === 0 ? '/m/d' : '/m'}/${random.below(2 * rows)}`;
+        if (random.below(5) < 3) served.node.set(name, 'x');
+        else served.node.apply({ kind: 'delete', path: path(name), guard: -1 });
+      }
+      await served.pass(50 * (1 + random.below(3)));
+      read(page, model);
+    }
+    page.unsentBytes = 0;
+    await served.pass(500);
+    read(page, model);
+    const view = served.node.view();
+    const names = (at: '/' | '/m') => [...children(view, path(at))].sort().slice(0, rows);
+    expect(namesShown(model, 'd/')).toEqual(names('/'));
+    expect(namesShown(model, 'd/m')).toEqual(names('/m'));
+    for (const [name, line] of model.open.get('d/m')?.lines ?? []) {
+      if (line.goneAtMs !== null) continue;
+      const found = stat(view, path(`/m/${name}`));
+      if (found.kind === 'file') expect(line.row).toMatchObject({ revision: found.revision });
+      else expect(line.row).toMatchObject({ entries: found.kind === 'directory' && found.count });
+    }
+    for (const glob of ['/m/**', '/**1**']) {
+      const compiled = compileGlob(glob);
+      const found = compiled === null ? [] : [...walk(view, compiled)].slice(0, rows);
+      expect(namesShown(model, `g${glob}`)).toEqual(
+        found.map((each) => each.path as string).sort(),
+      );
+    }
+  }
+});
+
+test('a page that does not read gets nothing, and all of it once it reads again', async () => {
+  const served = new Gallery();
+  served.node.set('/a', '');
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  await served.pass();
+  page.forget();
+  page.unsentBytes = limits.webUnsentBytesMax + 1;
+  for (let i = 0; i < 50; i++) {
+    served.node.set(`/b${i}`, '');
+    await served.pass();
+  }
+  expect(page.told).toEqual([]);
+  page.unsentBytes = 0;
+  await served.pass();
+  expect(page.all('listing')).toHaveLength(1);
+  expect(page.last('listing').rows).toHaveLength(51);
+  page.unsentBytes = limits.webUnsentBytesMax + 1;
+  await served.pass(limits.webUnreadMs);
+  expect(page.closedFor).toBeNull();
+  await served.pass(1000);
+  expect(page.closedFor).toBe('it does not read');
+});
+
+test('a page that reads slowly, but reads, stays however much there is for it', async () => {
+  const served = new Gallery();
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  page.frameBytes = limits.webUnsentBytesMax + 1;
+  for (let ms = 0; ms < limits.webUnreadMs + 1000; ms += limits.webTickMs) {
+    page.unsentBytes = 0;
+    served.node.set('/a', `${ms}`);
+    await served.pass(limits.webTickMs);
+  }
+  expect(page.closedFor).toBeNull();
+});
+
+test('two pages that show the same are told the same, and one that leaves takes nothing from the other', async () => {
+  const served = new Gallery();
+  served.node.set('/a', '');
+  const [one, other] = [served.page(), served.page()];
+  one.ask({ kind: 'open', list: 'd/', pages: 1 });
+  await served.pass();
+  served.node.set('/b', '');
+  // It comes while a change waits to be told.
+  other.ask({ kind: 'open', list: 'd/', pages: 1 });
+  await served.pass();
+  expect(one.last('changes')).toMatchObject({ set: [{ name: 'b' }] });
+  expect(other.last('listing').rows).toHaveLength(2);
+  expect(other.all('changes')).toEqual([]);
+  one.stream.closed();
+  served.node.set('/c', '');
+  await served.pass();
+  expect(other.last('changes')).toMatchObject({ set: [{ name: 'c' }] });
+  expect(served.node.watches.size).toBe(1);
+  other.stream.closed();
+  expect(served.node.watches.size).toBe(0);
+});

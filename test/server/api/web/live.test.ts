@@ -1,0 +1,235 @@
+import { expect, test } from 'vitest';
+import { limits, utf8 } from '../../../../src/base/index.ts';
+import { path } from '../../../../src/core/paths/index.ts';
+import { Gallery } from './support/page.ts';
+
+test('a page is welcomed and told how things stand, four times a second and at once on news', async () => {
+  const served = new Gallery();
+  served.node.set('/a', '');
+  const page = served.page();
+  expect(page.last('welcome')).toMatchObject({ clusterName: 'test', revision: 1, version: 'test' });
+  expect(page.last('now')).toMatchObject({ leader: served.node.id, role: 'leader', heard: 1 });
+  page.forget();
+  await served.pass(2000);
+  expect(page.all('now').length).toBeGreaterThanOrEqual(7);
+  expect(page.all('now').length).toBeLessThanOrEqual(9);
+  page.forget();
+  served.node.leader = null;
+  served.node.isLeading = false;
+  await served.pass(limits.webTickMs);
+  expect(page.last('now')).toMatchObject({ leader: null, role: 'follower' });
+});
+
+test('however fast the tree changes, a page is told something at most twenty times a second', async () => {
+  const served = new Gallery();
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  await served.pass();
+  page.forget();
+  for (let ms = 0; ms < 2000; ms += 5) {
+    for (let i = 0; i < 25; i++) served.node.set(`/${i}`, `${ms}`);
+    await served.pass(5);
+  }
+  expect(page.frames).toBeLessThanOrEqual(41);
+  expect(page.all('changes').length).toBeGreaterThan(30);
+});
+
+test('what changes after a quiet while is told at once', async () => {
+  const served = new Gallery();
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  await served.pass(1190);
+  page.forget();
+  served.node.set('/a', '');
+  await served.pass(1);
+  expect(page.last('changes')).toMatchObject({ set: [{ name: 'a' }] });
+  // The next one waits its turn.
+  served.node.set('/b', '');
+  await served.pass(10);
+  expect(page.all('changes')).toHaveLength(1);
+  await served.pass(limits.webTickMs);
+  expect(page.last('changes')).toMatchObject({ set: [{ name: 'b' }] });
+});
+
+test('a page that comes back goes on where it was, and is shown nothing older than it saw', async () => {
+  const served = new Gallery();
+  served.node.found(2);
+  for (let i = 0; i < 5; i++) served.node.set('/a', `${i}`);
+  const first = served.page();
+  const { cluster, revision } = first.last('welcome');
+  const ahead = served.page(revision + 3, cluster);
+  ahead.ask({ kind: 'open', list: 'd/', pages: 1 });
+  ahead.ask({ kind: 'look', path: '/a' });
+  await served.pass(500);
+  expect(ahead.all('listing')).toEqual([]);
+  expect(ahead.all('file')).toEqual([]);
+  expect(ahead.last('now').revision).toBe(revision);
+  for (let i = 0; i < 3; i++) served.node.set('/b', `${i}`);
+  await served.pass();
+  expect(ahead.last('listing').revision).toBe(revision + 3);
+  expect(ahead.last('file').path).toBe('/a');
+  // Another cluster's revisions mean nothing here.
+  const stranger = served.page(1_000_000, 'another');
+  stranger.ask({ kind: 'open', list: 'd/', pages: 1 });
+  await served.pass();
+  expect(stranger.all('listing')).toHaveLength(1);
+});
+
+test('a file is shown with its body, revisions and lease, and again when it changes', async () => {
+  const served = new Gallery();
+  served.node.found(3);
+  const author = { name: 'deploy', address: '10.0.0.7' };
+  const granted = served.node.apply(
+    { kind: 'grant', lengthMs: 5000, window: 0 },
+    undefined,
+    author,
+  );
+  const lease = granted.kind === 'granted' ? granted.lease : null;
+  if (lease === null) throw new Error('no lease');
+  const body = new Uint8Array([0, 65, 200, 255]);
+  served.node.set('/f', 'old');
+  const at = path('/f');
+  served.node.apply({ kind: 'set', path: at, body, guard: -1, lease }, undefined, author);
+  const page = served.page();
+  page.ask({ kind: 'look', path: '/f' });
+  await served.pass();
+  const { file } = page.last('file');
+  expect([...(file?.body ?? '')].map((c) => c.charCodeAt(0))).toEqual([...body]);
+  expect(file).toMatchObject({ bytes: 4, created: 1, changed: 2 });
+  expect(file?.by).toBe('deploy at 10.0.0.7, 2026-12-23T14:05:07Z');
+  expect(file?.lease).toEqual({ id: lease, lengthMs: 5000, files: 1, isSession: false });
+  expect(page.last('past').events).toEqual([
+    { kind: 'set', revision: 2, bytes: 4 },
+    { kind: 'set', revision: 1, bytes: 3 },
+  ]);
+  page.forget();
+  served.node.set('/other', '');
+  await served.pass();
+  expect(page.all('file')).toEqual([]);
+  served.node.apply({ kind: 'delete', path: at, guard: -1 });
+  await served.pass();
+  expect(page.last('file').file).toBeNull();
+  expect(page.all('past')).toEqual([]);
+});
+
+test('of a long body only the beginning is sent', async () => {
+  const served = new Gallery();
+  const body = utf8('x'.repeat(limits.webBodyBytesMax + 10));
+  served.node.apply({ kind: 'set', path: path('/f'), body, guard: -1 });
+  const page = served.page();
+  page.ask({ kind: 'look', path: '/f' });
+  await served.pass();
+  expect(page.last('file').file).toMatchObject({ bytes: body.length });
+  expect(page.last('file').file?.body).toHaveLength(limits.webBodyBytesMax);
+});
+
+test('who looks at the cluster is told its members, what happened, and the charts of the last two minutes', async () => {
+  const served = new Gallery();
+  await served.pass(5000);
+  for (let i = 0; i < 10; i++) served.node.set('/a', `${i}`);
+  await served.pass(1000);
+  const page = served.page();
+  await served.pass(100);
+  expect(page.all('cluster')).toEqual([]);
+  page.ask({ kind: 'cluster', on: true });
+  expect(page.last('cluster').judgement).toEqual({ writes: true, failureTolerance: 0 });
+  expect(page.last('cluster').members).toMatchObject([
+    { id: 'AAAABBBBCCCCDDDD', part: 'leader', address: '127.0.0.1:8046' },
+    { id: 'BBBBCCCCDDDDEEEE', part: 'spare', address: '127.0.0.1:8047' },
+  ]);
+  const samples = page.last('samples');
+  expect(samples.all).toBe(true);
+  expect(samples.samples.map(({ writes }) => writes)).toContain(10);
+  expect(page.last('timeline').entries.at(-1)?.text).toBe('127.0.0.1:8046 (AAAA) leads, term 1');
+  page.forget();
+  served.node.leader = null;
+  await served.pass(100);
+  expect(page.last('timeline').entries.at(-1)?.text).toBe('127.0.0.1:8046 (AAAA) leads no more');
+  page.forget();
+  page.ask({ kind: 'cluster', on: false });
+  await served.pass(3000);
+  expect(page.all('cluster').length + page.all('samples').length).toBe(0);
+});
+
+test('a diverged state is shown to nobody', async () => {
+  const served = new Gallery();
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  page.ask({ kind: 'cluster', on: true });
+  await served.pass();
+  served.node.diverge();
+  page.forget();
+  served.node.set('/a', '');
+  page.ask({ kind: 'look', path: '/a' });
+  page.ask({ kind: 'cluster', on: true });
+  await served.pass(1000);
+  expect(new Set(page.told.map(({ kind }) => kind))).toEqual(new Set(['now']));
+  expect(page.last('now')).toMatchObject({ serves: false, files: 0 });
+});
+
+test('what is no request, comes too early or is too much is refused in words', async () => {
+  const served = new Gallery();
+  const page = served.page();
+  for (const wrong of [
+    '',
+    '[]',
+    'null',
+    '{"kind":"set","path":"/a"}',
+    '{"kind":"open","list":"d/a b"}',
+    '{"kind":"look","path":"x"}',
+  ]) {
+    page.forget();
+    page.stream.receive(wrong);
+    expect(page.last('refused').why).toMatch(/^No request/);
+  }
+  for (let i = 0; i <= limits.webListsMax; i++) {
+    page.ask({ kind: 'open', list: `d/${i}`, pages: 1 });
+  }
+  expect(page.last('refused').why).toBe('No more than 64 directories can be open at once');
+  const other = served.page();
+  for (let i = 0; i <= limits.webFiltersMax; i++) {
+    other.ask({ kind: 'open', list: `g/${i}/*`, pages: 1 });
+  }
+  expect(other.last('refused').why).toBe('No more than 4 filters can be open at once');
+  expect(page.closedFor).toBeNull();
+  await served.pass(1001);
+  for (let i = 0; i <= limits.webRequestsMax; i++) page.ask({ kind: 'close', list: 'd/1' });
+  expect(page.closedFor).toBe('too many requests');
+});
+
+test('all pages together have a bound too', async () => {
+  const served = new Gallery();
+  const count = limits.webListsAllMax / limits.webListsMax;
+  const pages = Array.from({ length: count }, () => served.page());
+  for (const [p, page] of pages.entries()) {
+    for (let i = 0; i < limits.webListsMax; i++) {
+      page.ask({ kind: 'open', list: `d/${p}/${i}`, pages: 1 });
+    }
+    expect(page.all('refused')).toEqual([]);
+  }
+  const last = served.page();
+  last.ask({ kind: 'open', list: 'd/x', pages: 1 });
+  expect(last.last('refused').why).toContain('in all pages of this node');
+  // What another page has open costs nothing more.
+  last.ask({ kind: 'open', list: 'd/0/0', pages: 1 });
+  await served.pass();
+  expect(last.last('listing').list).toBe('d/0/0');
+});
+
+test('changes that were missed are made up for by reading anew', async () => {
+  const served = new Gallery();
+  served.node.set('/a', '');
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  await served.pass();
+  page.forget();
+  // As when another node's snapshot is installed: the watch ends, and what happened is not known.
+  for (const { watcher } of served.node.watches) watcher.compacted(served.node.oldestRevision());
+  served.node.watches.clear();
+  served.node.set('/b', '');
+  await served.pass(100);
+  expect(page.last('listing').rows.map(({ name }) => name)).toEqual(['a', 'b']);
+  served.node.set('/c', '');
+  await served.pass();
+  expect(page.last('changes')).toMatchObject({ set: [{ name: 'c' }] });
+});

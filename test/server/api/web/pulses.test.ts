@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { revision } from '../../../../src/base/index.ts';
+import { Pulses } from '../../../../src/server/api/web/pulses.ts';
+import { idOf } from '../../../support/cluster.ts';
+import { FakeNode } from '../rpc/support/fake-node.ts';
+
+const id = idOf('B');
+
+test('a member that has nothing new to say is not late, however long it is silent', () => {
+  const node = new FakeNode();
+  const pulses = new Pulses();
+  const look = (nowMs: number, work: number) => {
+    pulses.look(node.view(), revision(work), [id], nowMs);
+    return pulses.of(id, nowMs);
+  };
+  const say = () => node.set(`/ctl/node/${id}/applied`, String(node.state.revision));
+  node.set('/a', 'x');
+  say();
+  expect(look(0, 1)).toEqual({ sinceMs: 0, lateMs: 0 });
+  node.set('/a', 'y');
+  look(500, 3);
+  say();
+  look(1500, 3);
+  expect(look(3_600_000, 3)).toEqual({ sinceMs: 3_598_500, lateMs: 0 });
+  node.set('/a', 'z');
+  expect(look(3_600_100, 5)?.lateMs).toBe(0);
+  // It took a second the time before.
+  expect(look(3_606_100, 5)?.lateMs).toBe(5000);
+});

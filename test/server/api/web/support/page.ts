@@ -1,0 +1,92 @@
+import { textOf } from '../../../../../src/base/index.ts';
+import { healthOf } from '../../../../../src/server/api/rpc/common/health.ts';
+import type { WebMessage } from '../../../../../src/server/api/web/index.ts';
+import { LiveView, type WebSink, type WebStream } from '../../../../../src/server/api/web/index.ts';
+import { Scheduler } from '../../../../../src/server/node/index.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { strictErrors } from '../../../../support/internal-errors.ts';
+import { FakeNode } from '../../rpc/support/fake-node.ts';
+
+type Kind = WebMessage['kind'];
+type Of<K extends Kind> = Extract<WebMessage, { kind: K }>;
+
+/** A page without a browser: what it asked for and what it was told. */
+export class Page {
+  readonly told: WebMessage[] = [];
+  frames = 0;
+  readonly stream: WebStream;
+  unsentBytes = 0;
+  /** What each frame adds to them. */
+  frameBytes = 0;
+  closedFor: string | null = null;
+
+  constructor(live: LiveView) {
+    const sink: WebSink = {
+      send: (frame) => {
+        this.frames += 1;
+        this.unsentBytes += this.frameBytes;
+        this.told.push(...(JSON.parse(textOf(frame)) as WebMessage[]));
+      },
+      unsentBytes: () => this.unsentBytes,
+      close: (why) => {
+        this.closedFor = why;
+      },
+    };
+    this.stream = live.open(sink);
+  }
+
+  ask(request: object): void {
+    this.stream.receive(JSON.stringify(request));
+  }
+
+  hello(from: number | null = null, cluster: string | null = null): void {
+    this.ask({ kind: 'hello', from, cluster });
+  }
+
+  all<K extends Kind>(kind: K): Of<K>[] {
+    return this.told.filter((message): message is Of<K> => message.kind === kind);
+  }
+
+  last<K extends Kind>(kind: K): Of<K> {
+    const found = this.all(kind).at(-1);
+    if (found === undefined) throw new Error(`the page was told no "${kind}"`);
+    return found;
+  }
+
+  forget(): void {
+    this.frames = 0;
+    this.told.length = 0;
+  }
+}
+
+/** A node of one with a live view, and time that a test moves. */
+export class Gallery {
+  readonly node = new FakeNode();
+  readonly clock = new FakeClock();
+  readonly live: LiveView;
+
+  constructor() {
+    this.live = new LiveView({
+      errors: strictErrors,
+      scheduler: new Scheduler(this.clock),
+      node: this.node,
+      clock: this.clock,
+      health: () => healthOf(this.node, null),
+      address: () => '127.0.0.1:8046',
+      version: 'test',
+      saveSeconds: null,
+    });
+    this.live.start();
+  }
+
+  page(from: number | null = null, cluster: string | null = null): Page {
+    const page = new Page(this.live);
+    page.hello(from, cluster);
+    return page;
+  }
+
+  /** Lets so much time pass. */
+  pass(ms = 50): Promise<void> {
+    return this.clock.advance(ms);
+  }
+}

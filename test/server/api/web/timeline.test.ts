@@ -1,0 +1,102 @@
+import { expect, test } from 'vitest';
+import { Histogram, limits } from '../../../../src/base/index.ts';
+import { SampleRing } from '../../../../src/server/api/web/samples.ts';
+import { type Scene, Timeline } from '../../../../src/server/api/web/timeline.ts';
+
+const quiet: Scene = {
+  leader: 'AAAA1111',
+  term: 3,
+  members: new Map([
+    ['AAAA1111', { part: 'voter', address: 'a:1' }],
+    ['BBBB2222', { part: 'voter', address: 'b:1' }],
+  ]),
+  slots: new Map([
+    ['0', 'AAAA1111'],
+    ['1', 'BBBB2222'],
+  ]),
+  alarms: [],
+};
+
+test('the fire drill, told from one look to the next', () => {
+  const timeline = new Timeline(0);
+  const told = (scene: Scene, nowMs: number): string[] => {
+    const before = timeline.entries(nowMs).length;
+    timeline.look(scene, nowMs);
+    return timeline
+      .entries(nowMs)
+      .slice(before)
+      .map(({ text }) => text);
+  };
+  expect(told(quiet, 0)).toEqual(['a:1 (AAAA) leads, term 3']);
+  expect(told(quiet, 1000)).toEqual([]);
+  const alone: Scene = {
+    ...quiet,
+    members: new Map([...quiet.members].slice(0, 1)),
+    slots: new Map([...quiet.slots, ['1', '']]),
+    alarms: ['slot-empty'],
+  };
+  expect(told(alone, 2000)).toEqual([
+    'b:1 (BBBB) was removed',
+    'slot 1 was emptied',
+    'alarm slot-empty',
+  ]);
+  const came: Scene = {
+    ...alone,
+    members: new Map([...alone.members, ['CCCC3333', { part: 'spare', address: 'c:1' }]]),
+  };
+  expect(told(came, 3000)).toEqual(['c:1 (CCCC) came, a spare']);
+  const filled: Scene = {
+    ...came,
+    members: new Map([...alone.members, ['CCCC3333', { part: 'voter', address: 'c:1' }]]),
+    slots: new Map([...alone.slots, ['1', 'CCCC3333']]),
+    alarms: [],
+  };
+  expect(told(filled, 4000)).toEqual([
+    'c:1 (CCCC) was promoted: it votes',
+    'slot 1 was taken by c:1 (CCCC)',
+    'alarm slot-empty is over',
+  ]);
+  expect(told({ ...filled, leader: null, term: 4 }, 5000)).toEqual(['a:1 (AAAA) leads no more']);
+  expect(told({ ...filled, leader: 'CCCC3333', term: 4 }, 6000)).toEqual([
+    'c:1 (CCCC) leads, term 4',
+  ]);
+  expect(
+    timeline
+      .entries(10_000)
+      .map(({ agoMs }) => agoMs)
+      .at(0),
+  ).toBe(10_000);
+});
+
+test('the timeline keeps what is newest, and no more than it may', () => {
+  const timeline = new Timeline(0);
+  for (let term = 1; term <= 2 * limits.webTimelineMax; term++)
+    timeline.look({ ...quiet, term }, term);
+  const entries = timeline.entries(0);
+  expect(entries).toHaveLength(limits.webTimelineMax);
+  expect(entries.at(-1)?.text).toContain(`term ${2 * limits.webTimelineMax}`);
+});
+
+test('a sample is what one second brought: changes, the mean time and a bound of 99 in 100', () => {
+  const ring = new SampleRing();
+  const commitSeconds = new Histogram([0.001, 0.01, 0.1]);
+  commitSeconds.note(5);
+  expect(ring.take({ revision: 100, commitSeconds, saveSeconds: null }, 0)).toBeNull();
+  for (let i = 0; i < 98; i++) commitSeconds.note(0.002);
+  for (let i = 0; i < 2; i++) commitSeconds.note(0.05);
+  expect(ring.take({ revision: 160, commitSeconds, saveSeconds: null }, 2000)).toEqual({
+    writes: 30,
+    commitMs: 2.96,
+    commitP99Ms: 100,
+    saveMs: null,
+    saveP99Ms: null,
+  });
+  expect(ring.take({ revision: 160, commitSeconds, saveSeconds: null }, 3000)).toMatchObject({
+    writes: 0,
+    commitMs: null,
+  });
+  for (let i = 0; i < limits.webSamplesMax; i++) {
+    ring.take({ revision: 200, commitSeconds, saveSeconds: null }, 4000 + 1000 * i);
+  }
+  expect(ring.all).toHaveLength(limits.webSamplesMax);
+});

@@ -1,0 +1,112 @@
+import { expect, test } from 'vitest';
+import { NodeFilePublisher } from '../../../src/server/autopilot/index.ts';
+import { Cluster, idOf } from '../../support/cluster.ts';
+
+const file = (letter: string, name: string) => `/ctl/node/${idOf(letter)}/${name}`;
+
+function pulse(cluster: Cluster, letter: string, pulseMs = 1000): NodeFilePublisher {
+  const node = cluster.node(letter);
+  const named = { address: `${letter}:8046`, hostname: `host-${letter}`, version: '0.1.0' };
+  const it = new NodeFilePublisher({ node, clock: cluster.clock, pulseMs, ...named });
+  it.start();
+  return it;
+}
+
+test('a node shows itself once it is a member, and that it is writable once it votes', async () => {
+  const cluster = await Cluster.of('AB');
+  await cluster.attach('C');
+  pulse(cluster, 'C');
+  await cluster.run(300);
+  expect(cluster.body('A', file('C', 'addr'))).toBe('C:8046');
+  expect(cluster.body('A', file('C', 'hostname'))).toBe('host-C');
+  expect(cluster.body('A', file('C', 'version'))).toBe('0.1.0');
+  expect(cluster.body('A', file('C', 'writable'))).toBe(null);
+  expect(cluster.body('A', file('C', 'applied'))).toBe(null);
+  await cluster.write('A', '/ctl/cal/2', '');
+  await cluster.until(() => cluster.voters() === 'ABC', 'C votes');
+  await cluster.run(1200);
+  expect(cluster.body('A', file('C', 'writable'))).toBe('true');
+  await cluster.run(1000);
+  expect(cluster.body('A', file('C', 'applied'))).not.toBe(null);
+});
+
+test('a voter writes its revision at each pulse while others write, one revision each', async () => {
+  const cluster = await Cluster.of('A');
+  pulse(cluster, 'A');
+  await cluster.run(3000);
+  const before = cluster.status('A').revision;
+  for (let i = 0; i < 5; i++) {
+    await cluster.write('A', '/work', `${i}`);
+    await cluster.run(1000);
+  }
+  expect(cluster.status('A').revision).toBe(before + 10);
+  // As doozerd's, it says what was there when it was begun to be written.
+  expect(cluster.body('A', file('A', 'applied'))).toBe(`${before + 9}`);
+});
+
+test('three voters without work stand still, at one revision and one log index', async () => {
+  const cluster = await Cluster.of('ABC');
+  // With all that runs on its own in a node, and pulses that meet.
+  for (const letter of 'ABC') pulse(cluster, letter, letter === 'C' ? 70 : 50);
+  const still = async () => {
+    await cluster.run(2000);
+    const { revision, raft } = cluster.status('A');
+    await cluster.run(10_000);
+    for (const letter of 'ABC') {
+      const now = cluster.status(letter);
+      expect([now.revision, now.raft.last.index]).toEqual([revision, raft.last.index]);
+      // Whoever waits until all nodes have come to the last write sees it.
+      const said = Number(cluster.body('A', file(letter, 'applied')));
+      expect(said).toBeGreaterThanOrEqual(now.workRevision);
+    }
+  };
+  await still();
+  for (let i = 0; i < 20; i++) {
+    await cluster.write('B', '/work', `${i}`);
+    await cluster.run(10 * i);
+  }
+  await still();
+  await cluster.kill('C');
+  cluster.start('C');
+  pulse(cluster, 'C');
+  await still();
+});
+
+test('a voter that becomes a spare is not writable any more', async () => {
+  const cluster = await Cluster.of('ABC');
+  const leader = await cluster.newLeader();
+  const out = leader === 'C' ? 'B' : 'C';
+  pulse(cluster, out);
+  await cluster.run(300);
+  expect(cluster.body('A', file(out, 'writable'))).toBe('true');
+  await cluster.write('A', `/ctl/cal/${'ABC'.indexOf(out)}`, '');
+  await cluster.until(() => cluster.learners() === out, `${out} is a spare`);
+  await cluster.run(1200);
+  expect(cluster.body('A', file(out, 'writable'))).toBe(null);
+  expect(cluster.body('A', file(out, 'addr'))).toBe(`${out}:8046`);
+});
+
+test('what a client overwrote is written again; what a client made impossible is not tried all the time', async () => {
+  const cluster = await Cluster.of('A');
+  pulse(cluster, 'A');
+  await cluster.run(300);
+  await cluster.write('A', file('A', 'hostname'), 'elsewhere');
+  await cluster.run(1200);
+  expect(cluster.body('A', file('A', 'hostname'))).toBe('host-A');
+  await cluster.remove('A', file('A', 'hostname'));
+  await cluster.write('A', `${file('A', 'hostname')}/x`, 'a directory now');
+  const before = cluster.status('A').raft.last.index;
+  await cluster.run(5000);
+  expect(cluster.status('A').raft.last.index).toBeLessThanOrEqual(before + 8);
+});
+
+test('nothing is written after stop', async () => {
+  const cluster = await Cluster.of('A');
+  const it = pulse(cluster, 'A');
+  await cluster.run(1500);
+  it.stop();
+  await cluster.run(200);
+  const { revision } = cluster.status('A');
+  await cluster.run(3000);
+  expect(cluster.status('A').revision).toBe(revision);
+});

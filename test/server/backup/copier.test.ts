@@ -1,0 +1,243 @@
+import { expect, test } from 'vitest';
+import { prng as prngOf, utf8 } from '../../../src/base/index.ts';
+import { digestText } from '../../../src/core/tree/index.ts';
+import { initStore, keyOf, restore, storedClusters } from '../../../src/server/backup/index.ts';
+import { logsIn, stage } from './stage.ts';
+
+test('what is committed is in the store a second later, and comes back as it was at any revision', async () => {
+  const { clock, living, copier, restored } = await stage();
+  const prng = prngOf(7);
+  copier();
+  for (let i = 0; i < 400; i++) {
+    living.set(`/f/${prng.below(50)}`, String(i));
+    await clock.advance(prng.below(20));
+  }
+  await clock.advance(1000);
+  expect((await restored()).place.index).toBe(living.index);
+  for (let i = 0; i < 40; i++) {
+    const revision = 2 + prng.below(living.state.revision - 2);
+    const { state } = await restored({ kind: 'revision', revision });
+    expect(digestText(state), `revision ${revision}`).toBe(digestText(living.at(revision)));
+  }
+});
+
+test('an object that is flipped, cut, missing or another one is noticed; all before it comes back, and nothing beyond', async () => {
+  const { living, store, copier, restored, busy } = await stage();
+  copier();
+  await busy(60);
+  const names = logsIn(store);
+  const sound = new Map(store.objects);
+  const random = prngOf(3);
+  const damages = [
+    ({ bytes }) => {
+      const flipped = bytes.slice();
+      flipped[random.below(bytes.length)] ^= 1 << random.below(8);
+      return { bytes: flipped, storedMs: 0 };
+    },
+    ({ bytes }) => ({ bytes: bytes.slice(0, random.below(bytes.length)), storedMs: 0 }),
+    () => null,
+    (_, at) => sound.get(names[(at + 1 + random.below(names.length - 1)) % names.length]),
+  ];
+  for (let i = 0; i < 100; i++) {
+    const at = i < damages.length ? 0 : random.below(names.length - 1);
+    const name = names[at];
+    const other = damages[i % damages.length](sound.get(name), at);
+    if (other === null) store.objects.delete(name);
+    else store.objects.set(name, other);
+    const { message } = await restored().then(
+      () => expect.unreachable(`damage ${i}`),
+      (error) => error,
+    );
+    const [, revision] = /-at (\d+) /.exec(message) ?? [];
+    const first = Number(name.split('/log/')[1].slice(0, 16));
+    if (first === 1) expect(message).toContain('nothing is stored before it');
+    else {
+      expect(Number(revision), message).toBe(living.states[first - 1].revision);
+      const { state } = await restored({ kind: 'revision', revision: Number(revision) });
+      expect(digestText(state)).toBe(digestText(living.states[first - 1]));
+    }
+    store.objects.set(name, sound.get(name));
+  }
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('a state that a majority of the voters did not have is not made', async () => {
+  const { clock, living, copier, restored, busy } = await stage();
+  const node = living.node();
+  const wrong = async (...asked) => {
+    const answer = await node.entries(...asked);
+    const digests = answer.digests.map((point) =>
+      point.index === 128 ? { ...point, digest: '0'.repeat(32) } : point,
+    );
+    return { ...answer, digests };
+  };
+  copier({ ...node, entries: wrong });
+  await busy(100);
+  await clock.advance(2000);
+  await expect(restored()).rejects.toThrow(/index 128 .* revision \d+ is right/);
+});
+
+test('while the store is out of reach nothing piles up, and afterwards it catches up', async () => {
+  const { clock, living, store, copier, restored, busy } = await stage();
+  const { told } = copier();
+  await busy(5);
+  store.fault = (call) => (call === 'create' ? 'lost' : 'unreachable');
+  await busy(30);
+  expect(told.at(-1)).toMatchObject({
+    state: 'failing',
+    trouble: expect.stringContaining('reach'),
+  });
+  expect(told.at(-1).behindMs).toBeGreaterThan(10_000);
+  store.fault = () => null;
+  await clock.advance(31_000);
+  expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null, behindMs: 0 });
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('where the log that would follow is gone a state is taken, and what lies between is told as missing', async () => {
+  const { clock, living, store, copier, restored, busy } = await stage();
+  copier();
+  await busy(5);
+  store.fault = () => 'unreachable';
+  await busy(5);
+  living.compacted = living.index;
+  const { revision } = living.state;
+  store.fault = () => null;
+  await busy(60);
+  await clock.advance(31_000);
+  expect(digestText((await restored()).state)).toBe(digestText(living.state));
+  await expect(restored({ kind: 'revision', revision: revision - 1 })).rejects.toThrow('missing');
+});
+
+test('another copier steps in when nobody copies, and back when somebody does', async () => {
+  const { clock, living, copier, restored, busy } = await stage();
+  const beside = copier({ ...living.node({ leads: false }) });
+  const leading = copier();
+  await busy(30);
+  expect(beside.told.at(-1).state).toBe('standby');
+  await leading.one.stop();
+  await busy(30);
+  expect(beside.told.at(-1)).toMatchObject({ state: 'copying', behindMs: 0 });
+  copier();
+  await busy(40);
+  expect(beside.told.at(-1).state).toBe('standby');
+  await clock.advance(1000);
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('before its node ends, a copier stores all that is committed, whoever copies', async () => {
+  const { clock, living, copier, restored, busy } = await stage();
+  const { one } = copier(living.node({ leads: false }));
+  await busy(2);
+  const flushed = one.flush();
+  await clock.advance(0);
+  await flushed;
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('while the newest objects are damaged, what they held is copied once more', async () => {
+  const { living, store, copier, busy, restored } = await stage();
+  const first = copier();
+  await busy(5);
+  await first.one.stop();
+  for (const name of logsIn(store).slice(-2)) store.objects.get(name).bytes = new Uint8Array(9);
+  const { told } = copier();
+  await busy(2);
+  expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('a history that forked is not copied on, and the way out is told', async () => {
+  const { clock, living, copier, busy } = await stage();
+  const first = copier();
+  await busy(5);
+  await first.one.stop();
+  // All folders are put back to an older copy, and other entries take the places of those that are stored.
+  living.entries.length -= 3;
+  living.states.length -= 3;
+  for (let i = 0; i < 5; i++) living.set('/other', String(i));
+  const { told } = copier();
+  await clock.advance(1000);
+  expect(told.at(-1).trouble).toMatch(
+    /different ways.*`doozerd new-epoch DIR`.*`doozerd restore DIR -from memory -c prod -replace`/,
+  );
+});
+
+test('that is told also while the cluster has less than the store', async () => {
+  const { clock, living, copier, busy } = await stage();
+  const first = copier();
+  await busy(10);
+  await first.one.stop();
+  living.entries.length -= 20;
+  living.states.length -= 20;
+  const { told } = copier();
+  await clock.advance(2000);
+  // It may only be behind.
+  expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
+  for (let i = 0; i < 5; i++) living.set('/other', String(i));
+  await clock.advance(2000);
+  expect(told.at(-1).trouble).toContain('different ways');
+});
+
+test('a new store that takes the place of the old one gets all, and knows the cluster', async () => {
+  const { clock, living, store, vault, copier, busy, restored } = await stage();
+  const { told } = copier();
+  await busy(5);
+  store.objects.clear();
+  await initStore(vault, true);
+  await busy(5);
+  await clock.advance(2000);
+  expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
+  expect(await storedClusters(vault)).toMatchObject([{ epochs: [{ state: 'begun' }] }]);
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('a store that was put back to what it was earlier gets what it lacks', async () => {
+  const { clock, living, store, copier, busy, restored } = await stage();
+  copier();
+  await busy(5);
+  const earlier = new Map(store.objects);
+  await busy(5);
+  store.objects.clear();
+  for (const [name, object] of earlier) store.objects.set(name, object);
+  await busy(1);
+  await clock.advance(2000);
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('without the key an encrypted object tells nothing, and another key is named as such', async () => {
+  const key = keyOf(utf8('\ufeff  a key of more than thirty-two characters\r\n'), 'key');
+  expect(key).toEqual(keyOf(utf8('a key of more than thirty-two characters'), 'key'));
+  const { living, store, vault, copier, restored, busy, clock } = await stage({ key });
+  copier();
+  await busy(3);
+  expect(digestText((await restored()).state)).toBe(digestText(living.state));
+  for (const [name, { bytes }] of store.objects) {
+    if (name.includes('/')) expect(Buffer.from(bytes).includes('/f/1')).toBe(false);
+  }
+  const other = keyOf(utf8('another key of more than thirty-two characters'), 'key');
+  const read = (one) => restore({ ...vault, clock, key: one }, living.lineage, { kind: 'newest' });
+  await expect(read(null)).rejects.toThrow('encrypted');
+  await expect(read(other)).rejects.toThrow('another key');
+  expect(() => keyOf(utf8('short'), 'k')).toThrow('openssl');
+});
+
+test('what a node takes in right after its start is copied as soon as anything else', async () => {
+  const { clock, living, copier, restored } = await stage();
+  const [unaware, node] = [living.node({ lineage: null }), living.node()];
+  copier({
+    ...node,
+    entries: (...asked) => (clock.now() < 100 ? unaware : node).entries(...asked),
+  });
+  living.set('/a');
+  await clock.advance(1100);
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('of a log that is gone up to its end, the state is all there is to copy', async () => {
+  const { clock, living, copier } = await stage();
+  living.compacted = living.index;
+  const { told } = copier(living.node({ leads: false }));
+  await clock.advance(60_000);
+  expect(told.at(-1)).toMatchObject({ state: 'copying', index: living.index, behindMs: 0 });
+});

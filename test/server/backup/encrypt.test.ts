@@ -1,0 +1,27 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { openStore } from '../../../src/io/object-store/index.ts';
+import { encryptObject, keyOf, seal, unseal } from '../../../src/server/backup/index.ts';
+
+const key = keyOf(Buffer.from('k'.repeat(32)), 'key');
+const body = Buffer.from('body');
+
+it('rejects an unencrypted object when a key is given', () => {
+  expect(() => unseal('a', seal('a', body, null), key)).toThrow(/"a" .* it is not encrypted/);
+});
+
+it('encrypts only intact unencrypted objects', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'doozer-encrypt-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const store = await openStore(folder, {});
+  await store.create('plain', seal('plain', body, null));
+  await store.create('moved', seal('plain', body, null));
+  const outcomes = [];
+  for (const name of ['plain', 'plain', 'moved', 'missing']) {
+    outcomes.push(await encryptObject(store, name, key));
+  }
+  expect(outcomes).toEqual(['encrypted', 'skipped', 'damaged', 'skipped']);
+  expect(unseal('plain', await store.read('plain'), key)).toEqual(body);
+});

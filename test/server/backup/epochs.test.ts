@@ -1,0 +1,204 @@
+import { expect, test } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { claimEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { findCluster, restoreCluster, storedClusters } from '../../../src/server/backup/index.ts';
+import { Living } from './living.ts';
+import { firstFrom, fullsIn, hourMs, logsIn, stage } from './stage.ts';
+
+test('a cluster that lives ends the claim of who took it for dead; one that somebody forced takes its place', async () => {
+  const { clock, vault, copier, beginEpoch, busy } = await stage();
+  const { one, told } = copier();
+  await busy(3);
+  const cluster = await findCluster(vault, 'prod');
+  const replace = async (isForced, epochId) => {
+    const done = beginEpoch(cluster, { epochId, isForced });
+    await clock.advance(10_000);
+    return done;
+  };
+  await expect(replace(false, 'E2')).rejects.toThrow('it lives');
+  await busy(2);
+  expect(told.at(-1)).toMatchObject({ state: 'copying', successor: null });
+  const [{ epochs }] = await storedClusters(vault);
+  expect(epochs.map(({ state }) => state)).toEqual(['begun', 'given up']);
+  cluster.epochs.push(...epochs.slice(1));
+  await replace(true, 'E3');
+  await clock.advance(1000);
+  expect(told.at(-1)).toMatchObject({ successor: { epoch: 3, address: 'b:1' } });
+  // Its node may end at once: there is nothing more to copy.
+  const flushed = one.flush();
+  await clock.advance(0);
+  await flushed;
+});
+
+/** So many epochs after the first were claimed, and given up. */
+async function giveUpEpochs(vault, { clusterId }, count) {
+  const place = { index: 0, revision: 0, address: 'b:1', isForced: false };
+  for (let epoch = 2; epoch < 2 + count; epoch++) {
+    const lineage = { clusterId, epoch, epochId: 'E' };
+    await claimEpoch(vault, { clusterName: 'prod', lineage, ...place });
+    await settleEpoch(vault, lineage, false);
+  }
+}
+
+test('however many claims a cluster has ended, it ends the next one in time', async () => {
+  const { clock, living, store, vault, copier, beginEpoch, busy } = await stage();
+  const { told } = copier();
+  await busy(1);
+  await giveUpEpochs(vault, living.lineage, 300);
+  const cluster = await findCluster(vault, 'prod');
+  store.fault = async (call) => {
+    if (call === 'read') await new Promise((resolve) => clock.after(20, resolve));
+    return null;
+  };
+  await clock.advance(20_000);
+  const done = beginEpoch(cluster, { epochId: 'F' });
+  await clock.advance(20_000);
+  await expect(done).rejects.toThrow('it lives');
+  expect(told.at(-1)).toMatchObject({ successor: null });
+  expect(fullsIn(store)).toEqual([]);
+});
+
+test('a claim is ended in time by a copier that has just started among thousands, and by one that copies seldom', async () => {
+  const { clock, living, store, vault, copier, copied, beginEpoch } = await stage();
+  await copied(1);
+  await giveUpEpochs(vault, living.lineage, 1000);
+  const slow = async (call) => {
+    if (call === 'read') await new Promise((resolve) => clock.after(20, resolve));
+    return null;
+  };
+  copier(undefined, { everyMs: 600_000 });
+  for (const epochId of ['F', 'G']) {
+    const cluster = await findCluster(vault, 'prod');
+    store.fault = slow;
+    const done = beginEpoch(cluster, { epochId });
+    await clock.advance(10_000);
+    await expect(done).rejects.toThrow('it lives');
+    store.fault = async () => null;
+    await clock.advance(100_000);
+  }
+});
+
+test('who was killed while it restored a cluster takes up its own claim at once, and nobody else does', async () => {
+  const { clock, vault, copied, beginEpoch } = await stage();
+  await copied(3);
+  const begin = async (epochId, address) =>
+    beginEpoch(await findCluster(vault, 'prod'), { epochId, address });
+  const killed = begin('E2', 'b:1');
+  killed.catch(() => {});
+  await clock.advance(100);
+  await expect(begin('E3', 'c:1')).rejects.toThrow('being restored');
+  const again = begin('E3', 'b:1');
+  await clock.advance(10_000);
+  await again;
+  await expect(killed).rejects.toThrow();
+  const [{ epochs }] = await storedClusters(vault);
+  expect(epochs.map(({ state }) => state)).toEqual(['begun', 'given up', 'begun']);
+});
+
+test('an epoch begins beyond all that were, whatever state it goes on from', async () => {
+  const { clock, living, vault, copied, beginEpoch } = await stage();
+  await copied(3);
+  const claims = [];
+  const begin = async (epochId, state, revision) => {
+    const cluster = await findCluster(vault, 'prod');
+    const done = beginEpoch(cluster, { epochId, isForced: true }, { state }, ({ claim }) => {
+      claims.push(claim);
+      return { ...living.state, revision };
+    });
+    await clock.advance(10_000);
+    await done;
+  };
+  await begin('E2', living.state, 5_000_000_000);
+  await begin('E3', living.states[3], 7_000_000_000);
+  expect(claims[0].revision).toBe(living.state.revision);
+  expect(claims[1]).toMatchObject({ revision: 5_000_000_000, index: living.index });
+});
+
+test('what came after the moment to which a cluster was restored can still be restored', async () => {
+  const { clock, living, vault, copied, beginEpoch, restored } = await stage();
+  await copied(10);
+  const early = await restored({ kind: 'revision', revision: 9 });
+  await clock.advance(60_000);
+  const cluster = await findCluster(vault, 'prod');
+  const begun = beginEpoch(
+    cluster,
+    { epochId: 'E2', isForced: true },
+    early,
+    firstFrom(early.state),
+  );
+  await clock.quiet();
+  const next = await begun;
+  const revisionAt = async (wanted) => {
+    const done = restoreCluster({ ...vault, clock }, 'prod', wanted);
+    done.catch(() => {});
+    await clock.quiet();
+    return (await done).restored.state.revision;
+  };
+  const wallMs = living.wallFrom + 30_000;
+  expect(await revisionAt({ kind: 'time', wallMs })).toBe(living.state.revision);
+  expect(await revisionAt({ kind: 'revision', revision: 15 })).toBe(15);
+  expect(await revisionAt({ kind: 'revision', revision: next.revision })).toBe(next.revision);
+  expect(await revisionAt({ kind: 'newest' })).toBe(next.revision);
+});
+
+test('a clock that ran ahead for a while spoils no moment after it was set right', async () => {
+  const { clock, living, store, copier, upkeep, restored, busy } = await stage();
+  copier();
+  const moments = [];
+  const goOn = async () => {
+    // The copier hears of another clock a little late.
+    await busy(1);
+    for (let i = 0; i < 5; i++) {
+      await busy(1);
+      moments.push([living.wallFrom + clock.now() - 1, living.state.revision]);
+    }
+  };
+  await goOn();
+  living.wallFrom += hourMs;
+  await busy(20);
+  living.wallFrom -= hourMs;
+  await goOn();
+  // While nobody leads, the cluster's time stands still.
+  living.wallFrom += 60_000;
+  await goOn();
+  await clock.advance(1000);
+  const small = logsIn(store);
+  for (const areMerged of [false, true]) {
+    if (areMerged) {
+      upkeep();
+      await clock.advance(2 * hourMs);
+      for (const name of small) store.objects.delete(name);
+    }
+    for (const [wallMs, revision] of moments) {
+      const { state, ...found } = await restored({ kind: 'time', wallMs });
+      expect(state.revision).toBe(revision);
+      expect(found.wallMs).toBeLessThanOrEqual(wallMs);
+    }
+  }
+});
+
+test('a revision is found in its epoch also where epochs were begun without the store', async () => {
+  const { clock, vault, copier } = await stage();
+  const revisions = [];
+  for (const epoch of [1, 2, 3]) {
+    const living = new Living(clock, 'C', epoch);
+    for (let i = 0; i < 5; i++) living.set(`/${i}`);
+    // As a new epoch's does, the log begins with a state.
+    if (epoch > 1) {
+      living.compacted = living.index;
+      living.states.splice(-1, 1, { ...living.state, revision: epoch * limits.epochJump });
+    }
+    const { one } = copier(living.node());
+    await clock.advance(1000);
+    living.set('/last', `${epoch}`);
+    await clock.advance(1000);
+    await one.stop();
+    revisions.push(living.state.revision);
+  }
+  for (const revision of revisions) {
+    const done = restoreCluster({ ...vault, clock }, 'prod', { kind: 'revision', revision });
+    done.catch(() => {});
+    await clock.quiet();
+    expect((await done).restored.state.revision).toBe(revision);
+  }
+});

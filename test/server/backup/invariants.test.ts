@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest';
+import { nodeId, soleMembership } from '../../../src/base/index.ts';
+import { encodeEntry } from '../../../src/protocol/index.ts';
+import { noHash } from '../../../src/server/backup/entries.ts';
+import { storeIncrement } from '../../../src/server/backup/increment.ts';
+import { superfluous } from '../../../src/server/backup/retention.ts';
+
+const dayMs = 86_400_000;
+
+test('B1: retention does not select the full copy that the retained log starts from', () => {
+  // No object name parses to NaN. It makes the comparison of indexes fail, as a bug there would.
+  const full = { full: 'a', names: ['a'], index: NaN, isWhole: true, wallMs: 0, storedMs: 0 };
+  const keep = { everyMs: dayMs, dailyMs: 0 };
+  const when = { nowMs: 9 * dayMs, endMs: null };
+  expect(() => superfluous({ logs: [], fulls: [full] } as never, keep, when, null)).toThrow('B1: ');
+});
+
+test.each([5, 7])('B2: entry %i is not uploaded after entry 5', async (index) => {
+  const membership = soleMembership(nodeId('A'.repeat(16)), 'a:1');
+  const entry = encodeEntry({ index, term: 1, time: 0, kind: 'membership', membership } as never);
+  const end = { place: { index: 5, term: 1, hash: noHash } };
+  const upload = storeIncrement({} as never, end as never, { entries: [entry] } as never, []);
+  await expect(upload).rejects.toThrow('B2: ');
+});

@@ -1,0 +1,87 @@
+// Which keys an epoch gives that begins with a state from the backup.
+import { expect, test } from 'vitest';
+import { textOf } from '../../../src/base/index.ts';
+import { heldSpaces, newestVersion } from '../../../src/core/tree/index.ts';
+import { logsOf } from '../../../src/server/backup/catalogue.ts';
+import { findCluster } from '../../../src/server/backup/index.ts';
+import { merge } from '../../../src/server/backup/merge.ts';
+import { pathOf } from '../../support/cluster.ts';
+import { firstFrom, logsIn, stage } from './stage.ts';
+
+const take = (space, form, asked = {}) => ({
+  ...{ kind: 'takeKeys', space, form, count: 10, random: 5 },
+  ...{ start: null, skip: null, begin: null, ...asked },
+});
+
+/** A cluster that gave keys, and is gone; `early`: as it was when it had given few. */
+async function keyStage() {
+  const { clock, living, store, vault, copier, beginEpoch, busy } = await stage();
+  living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
+  const { one } = copier();
+  const takeAll = () => {
+    living.write(take('tickets', 'number'));
+    living.write(take('invoices', 'short', { skip: 100 }));
+  };
+  takeAll();
+  await busy(1);
+  const early = living.state;
+  takeAll();
+  living.write(take('late', 'short', { skip: 7 }));
+  await busy(2);
+  await one.stop();
+  let epoch = 1;
+  /** Restores, and has the next epoch begin with `state`. */
+  const begin = async (state) => {
+    const heir = { epochId: `E${++epoch}`, isForced: true };
+    const done = beginEpoch(await findCluster(vault, 'prod'), heir, { state }, firstFrom(state));
+    await clock.quiet();
+    return done;
+  };
+  return { begin, early, living, store, vault };
+}
+
+const spaces = ({ files }) =>
+  ['tickets', 'invoices', 'late'].map((name) => {
+    const { epoch, next } = JSON.parse(textOf(files.get(pathOf(`/ctl/keys/${name}`)).body));
+    return epoch ?? next;
+  });
+
+test('also from an older moment, each space goes on behind all that the store knows', async () => {
+  const { begin, early, living } = await keyStage();
+  const second = await begin(early);
+  expect(spaces(second)).toEqual([2, 121, 18]);
+  expect(heldSpaces(second)).toEqual([]);
+  // Of the second epoch nothing but its beginning was stored.
+  expect(spaces(await begin(living.state))).toEqual([3, 221, 25]);
+  expect(spaces(await begin(early))).toEqual([4, 321, 32]);
+});
+
+test('what was given later counts also where one increment holds it all', async () => {
+  const { begin, early, living, store, vault } = await keyStage();
+  const small = await logsOf(store, living.lineage);
+  await merge(vault, living.lineage, small);
+  await store.remove(small.map(({ name }) => name));
+  expect(spaces(await begin(early))).toEqual([2, 121, 18]);
+});
+
+test('while a part of the store is damaged nobody knows what was given, and nothing is given that counts', async () => {
+  const { begin, early, store } = await keyStage();
+  const { bytes } = store.objects.get(logsIn(store).at(-1));
+  bytes[40] ^= 1;
+  expect(heldSpaces(await begin(early))).toEqual(['invoices', 'tickets']);
+});
+
+test('a skip that was raised after the restored moment counts', async () => {
+  const { clock, living, vault, copier, beginEpoch, busy } = await stage();
+  living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
+  living.write(take('invoices', 'short', { skip: 100 }));
+  const state = living.state;
+  living.write(take('invoices', 'short', { count: 0, begin: 11, skip: 5000 }));
+  copier();
+  await busy(2);
+  const heir = { epochId: 'E', isForced: true };
+  const begun = beginEpoch(await findCluster(vault, 'prod'), heir, { state }, firstFrom(state));
+  await clock.quiet();
+  const { body } = (await begun).files.get(pathOf('/ctl/keys/invoices'));
+  expect(JSON.parse(textOf(body)).next).toBe(5011);
+});

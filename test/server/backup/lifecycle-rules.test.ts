@@ -1,0 +1,172 @@
+// A bucket's lifecycle rules delete or archive the oldest objects: the marker, the claims and earlier epochs.
+import { describe, expect, test } from 'vitest';
+import { ClusterError, limits, utf8 } from '../../../src/base/index.ts';
+import { digestText } from '../../../src/core/tree/index.ts';
+import { claimEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { storeFull } from '../../../src/server/backup/full-copy.ts';
+import {
+  checkNoData,
+  checkStore,
+  findCluster,
+  initStore,
+  keyOf,
+  restoreCluster,
+  storedClusters,
+} from '../../../src/server/backup/index.ts';
+import { BackupSearch } from '../../../src/server/lifecycle/returning.ts';
+import { silentLogger } from '../api/rpc/support/silent.ts';
+import { firstFrom, logsIn, stage } from './stage.ts';
+
+const origin = { wallMs: 1, entryHash: new Uint8Array(32), isRestored: true };
+const keyWith = (letter) => keyOf(utf8(`${letter.repeat(43)}=`), 'key');
+
+async function backedUp(options = {}) {
+  const staged = await stage(options);
+  const { clock, living, store, vault } = staged;
+  await staged.copied(3);
+  const settled = async (promise) => {
+    promise.catch(() => {});
+    await clock.advance(5000);
+    return promise;
+  };
+  const newest = async (using = vault) =>
+    (await settled(restoreCluster({ ...using, clock }, 'prod', { kind: 'newest' }))).restored;
+  const expire = (pattern) => {
+    for (const name of store.objects.keys()) if (pattern.test(name)) store.objects.delete(name);
+  };
+  const archive = (pattern) => {
+    store.fault = (call, name) => {
+      if (call !== 'read' || !pattern.test(name) || !store.objects.has(name)) return null;
+      throw new ClusterError('ERR_STORE_REFUSED', 'cold storage', { cause: { isArchived: true } });
+    };
+  };
+  /** As `doozerd restore -replace`. */
+  const replace = async (epochId, found = undefined) => {
+    const from = found ?? (await newest());
+    let keys = null;
+    const first = (succession) => {
+      ({ keys } = succession);
+      return firstFrom(from.state)(succession);
+    };
+    const cluster = await findCluster(vault, 'prod');
+    const state = await settled(staged.beginEpoch(cluster, { epochId }, from, first));
+    return { state, keys };
+  };
+  /** What an empty node decides; `null`: it creates an empty cluster. */
+  const look = (clusterName = 'prod') => {
+    const world = { clock, backup: { vault: async () => vault } };
+    const life = { address: 'a:1', logger: silentLogger, options: { clusterName }, world };
+    return settled(new BackupSearch({ life, nodeId: 'N' }, new AbortController().signal).look());
+  };
+  const addFull = (state = living.state) => storeFull(vault, state.lineage, state, origin);
+  return { ...staged, newest, expire, archive, replace, look, addFull };
+}
+
+describe('after objects expired', () => {
+  test.each([
+    ['the claim', /claim$/],
+    ['the outcome', /outcome$/],
+    ['the marker, the claim and the outcome', /^doozer-backup$|\/epochs\//],
+    ['everything but a full copy', /^doozer-backup$|\/epochs\/|\/log\//],
+  ])('a backup without %s is listed and restored', async (what, pattern) => {
+    const { living, vault, expire, newest, look, addFull, replace } = await backedUp();
+    if (what.includes('full')) await addFull();
+    expire(pattern);
+    expect(await storedClusters(vault)).toMatchObject([
+      { clusterName: 'prod', epochs: [{ state: 'begun', claim: { lineage: living.lineage } }] },
+    ]);
+    expect(digestText((await newest()).state)).toBe(digestText(living.state));
+    await initStore(vault, true);
+    expect(digestText((await look()).restored.state)).toBe(digestText(living.state));
+    expect(await look('other')).toBe(null);
+    expect((await replace('E2')).state.lineage.epoch).toBe(2);
+  });
+
+  test('an empty node waits for the marker, and says that the store has backups', async () => {
+    const { expire, look } = await backedUp();
+    expire(/^doozer-backup$/);
+    expect(await look()).toMatchObject({
+      kind: 'wait',
+      why: expect.stringMatching(/contains backups .* expiry rule .*doozer backup init/),
+    });
+  });
+
+  test('data that cannot be restored still prevents an empty cluster', async () => {
+    const { store, vault, expire, look } = await backedUp();
+    store.objects.delete(logsIn(store)[0]);
+    expect(await look()).toMatchObject({ kind: 'wait' });
+    expire(/\/epochs\//);
+    expect(await storedClusters(vault)).toMatchObject([{ clusterName: '' }]);
+    expect(await look()).toMatchObject({
+      kind: 'wait',
+      why: expect.stringContaining('may belong to "prod" but cannot be restored'),
+    });
+    expire(/\/log\//);
+    await checkNoData(vault, 'prod');
+    expect(await look()).toBe(null);
+  });
+
+  test('the latest epoch that ran is restored, and the next one starts beyond it', async () => {
+    const { expire, newest, replace, addFull } = await backedUp();
+    const second = (await replace('E2')).state;
+    await addFull(second);
+    expire(/\/epochs\//);
+    expect((await newest()).state.lineage).toEqual(second.lineage);
+    const third = (await replace('E3')).state;
+    expect(third.lineage.epoch).toBe(3);
+    expect(third.revision).toBeGreaterThanOrEqual(second.revision + limits.epochJump);
+  });
+
+  test('the full copy of an interrupted restore does not hide later writes', async () => {
+    const { living, vault, copied, expire, newest } = await backedUp();
+    const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };
+    const claim = { clusterName: 'prod', lineage, index: 0, revision: 0, address: 'b:1' };
+    await claimEpoch(vault, { ...claim, isForced: false });
+    await storeFull(vault, lineage, living.state, { ...origin, isRestored: false });
+    await settleEpoch(vault, lineage, false);
+    await copied(2);
+    expire(/\/epochs\//);
+    expect(digestText((await newest()).state)).toBe(digestText(living.state));
+  });
+
+  test('only the key of the data reads the store and marks it again', async () => {
+    const { store, vault, expire, newest } = await backedUp({ key: keyWith('A') });
+    expire(/^doozer-backup$|\/epochs\//);
+    for (const [key, message] of [
+      [null, 'no key was given'],
+      [keyWith('B'), 'does not decrypt'],
+    ]) {
+      await expect(initStore({ store, key }, true)).rejects.toThrow(message);
+      await expect(newest({ store, key })).rejects.toThrow(message);
+    }
+    await expect(checkStore(vault)).rejects.toThrow('init -backup-key FILE');
+    await newest();
+    await initStore(vault, true);
+  });
+});
+
+describe('in cold storage', () => {
+  test.each([
+    ['its data', /00000001-first/],
+    ['its data and all claims', /00000001-first|\/epochs\/0000000[12]/],
+  ])('an earlier epoch with %s does not block a replacement', async (_, pattern) => {
+    const { archive, replace, addFull } = await backedUp();
+    await addFull();
+    const second = (await replace('E2')).state;
+    await addFull(second);
+    archive(pattern);
+    const { state, keys } = await replace('E3');
+    expect(state.lineage.epoch).toBe(3);
+    expect(state.revision).toBeGreaterThanOrEqual(second.revision + limits.epochJump);
+    expect(keys).toHaveLength(1);
+  });
+
+  test('the latest epoch blocks it, since revisions could repeat', async () => {
+    const { archive, newest, replace, look } = await backedUp();
+    const first = await newest();
+    await replace('E2');
+    archive(/00000002-E2/);
+    await expect(replace('E3', first)).rejects.toThrow('cold storage');
+    expect(await look()).toMatchObject({ kind: 'wait' });
+  });
+});

@@ -1,0 +1,124 @@
+// A cluster as its log shows it, with the state after each entry: what a backup is compared with.
+import { clusterId, soleMembership, utf8 } from '../../../src/base/index.ts';
+import {
+  apply,
+  digestText,
+  emptyTree,
+  encodeSnapshot,
+  usualLimits,
+} from '../../../src/core/tree/index.ts';
+import { changeOf, decodeEntry, encodeEntry, encodeEnvelope } from '../../../src/protocol/index.ts';
+import { idOf, pathOf } from '../../support/cluster.ts';
+import { envelopeOf } from '../../support/envelope.ts';
+
+const idleMs = 50;
+
+export class Living {
+  readonly entries = [];
+  /** By index; the first is the one before all entries. */
+  readonly states = [emptyTree()];
+  readonly lineage;
+  term = 1;
+  leads = true;
+  /** Entries through here are gone from the log. */
+  compacted = 0;
+  /** What a clock on the wall shows while the cluster's shows 0. */
+  wallFrom = Date.UTC(2026, 11, 1);
+  readonly #clock;
+  #n = 0;
+
+  constructor(clock, cluster = 'C', epoch = 1) {
+    this.#clock = clock;
+    this.lineage = { clusterId: clusterId(idOf(cluster)), epoch, epochId: epoch === 1 ? '' : 'E' };
+    this.append({ kind: 'membership', membership: soleMembership(idOf('A'), 'a:1') });
+    const files = [{ path: pathOf('/made'), body: utf8('1') }];
+    const limits = { ...usualLimits, valueBytesMax: 1000 };
+    const { lineage } = this;
+    this.write({ kind: 'found', lineage, name: 'prod', behaviourVersion: 2, limits, files });
+  }
+
+  get state() {
+    return this.states.at(-1);
+  }
+
+  get index() {
+    return this.entries.length;
+  }
+
+  append(payload) {
+    const time = Math.floor(this.#clock.now());
+    const bytes = encodeEntry({ index: this.index + 1, term: this.term, time, ...payload });
+    this.entries.push(bytes);
+    this.states.push(apply(this.state, changeOf(decodeEntry(bytes))).state);
+  }
+
+  write(command) {
+    this.append({ kind: 'command', bytes: encodeEnvelope(envelopeOf(command, ++this.#n)) });
+  }
+
+  set(path, body = 'x') {
+    this.write({
+      kind: 'set',
+      path: pathOf(path),
+      body: typeof body === 'string' ? utf8(body) : body,
+      guard: -1,
+    });
+  }
+
+  /** The state after the entry that brought `revision`. */
+  at(revision) {
+    return this.states.find((state) => state.revision >= revision);
+  }
+
+  /** The feed of a node that has all of it. */
+  node(more = {}) {
+    return {
+      entries: async (after, { waitMs, signal }) => {
+        if (after.index >= this.index && waitMs > 0) await this.#wait(waitMs, signal);
+        return { ...this.#answer(after), ...more };
+      },
+      state: async () => ({ pieces: encodeSnapshot(this.state) }),
+    };
+  }
+
+  #answer({ index, term, epochId }) {
+    const { lineage, leads, compacted } = this;
+    const digests = this.states
+      .slice(-200, -5)
+      .filter(({ appliedIndex }) => appliedIndex > 0 && appliedIndex % 64 === 0)
+      .map((state) => ({
+        index: state.appliedIndex,
+        version: state.behaviourVersion,
+        digest: digestText(state),
+      }));
+    const clusterMs = Math.floor(this.#clock.now());
+    const about = {
+      lineage,
+      leads,
+      clusterName: 'prod',
+      committed: { index: this.index, term: this.term },
+      clock: { clusterMs, wallMs: this.wallFrom + clusterMs },
+      digests,
+      entries: [],
+    };
+    if (epochId !== lineage.epochId) return { ...about, outcome: 'diverged' };
+    if (index < compacted) return { ...about, outcome: 'compacted' };
+    const there = index === 0 ? 0 : decodeEntry(this.entries[index - 1] ?? this.entries.at(-1));
+    if (index > 0 && index <= this.index && there.term !== term)
+      return { ...about, outcome: 'diverged' };
+    return { ...about, outcome: 'entries', entries: this.entries.slice(index, index + 100) };
+  }
+
+  #wait(waitMs, signal) {
+    const untilMs = this.#clock.now() + waitMs;
+    const from = this.index;
+    return new Promise((resolve) => {
+      const look = () => {
+        if (signal.aborted || this.index > from || this.#clock.now() >= untilMs) resolve();
+        else this.#clock.after(idleMs, look);
+      };
+      signal.addEventListener('abort', resolve);
+      look();
+    });
+  }
+}

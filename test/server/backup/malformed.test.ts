@@ -1,0 +1,58 @@
+// Objects with a correct checksum and wrong contents.
+import { expect, test } from 'vitest';
+import { noBytes } from '../../../src/base/index.ts';
+import {
+  decodeFullCopy,
+  decodeIncrement,
+  encodeFullCopy,
+  encodeIncrement,
+} from '../../../src/protocol/index.ts';
+import { storeFull } from '../../../src/server/backup/full-copy.ts';
+import { logsOf, seal, textOfMs, unseal } from '../../../src/server/backup/index.ts';
+import { stage } from './stage.ts';
+
+function rewrite(store, name, change) {
+  const object = store.objects.get(name);
+  object.bytes = seal(name, change(unseal(name, object.bytes, null)), null);
+}
+
+test.each([
+  ['fewer entries than its name says', (entries) => entries.slice(0, -1), 'it does not hold entry'],
+  ['a gap', (entries) => entries.slice(1), 'follows entry'],
+  [
+    'a truncated entry',
+    (entries) => entries.map((it) => it.subarray(0, 20)),
+    'Cannot read an entry',
+  ],
+])('an increment with %s is reported as corrupt', async (_, change, reason) => {
+  const { copied, living, restored, store } = await stage();
+  await copied(6);
+  const logs = await logsOf(store, living.lineage);
+  const { name } = logs.findLast(({ first, last }) => last > first);
+  rewrite(store, name, (body) => {
+    const increment = decodeIncrement(body);
+    return encodeIncrement({ ...increment, entries: change(increment.entries) });
+  });
+  await expect(restored()).rejects.toMatchObject({
+    code: 'ERR_BACKUP_CORRUPT',
+    message: expect.stringMatching(new RegExp(`${name}.*${reason}`)),
+  });
+});
+
+test('a full copy whose state is at another index than it says is skipped', async () => {
+  const { copied, living, restored, store, vault } = await stage();
+  await copied(6);
+  const origin = { wallMs: living.wallFrom + 9000, entryHash: noBytes, isRestored: false };
+  const full = await storeFull(vault, living.lineage, living.state, origin);
+  rewrite(store, `${full}/end`, (body) => {
+    const copy = decodeFullCopy(body);
+    return encodeFullCopy({ ...copy, meta: { ...copy.meta, index: copy.meta.index - 1 } });
+  });
+  const { damage, state } = await restored();
+  expect(damage).toEqual([expect.stringContaining('its pieces make another state')]);
+  expect(state.revision).toBe(living.state.revision);
+});
+
+test('a stored time beyond the range of dates can be printed', () => {
+  expect(textOfMs(Number.MAX_SAFE_INTEGER)).toBe('+275760-09-13T00:00:00.000Z');
+});

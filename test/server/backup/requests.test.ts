@@ -1,0 +1,150 @@
+// The requests that the copiers of three members send to the store, and what they still guarantee with so few.
+import { expect, test } from 'vitest';
+import { findCluster, initStore } from '../../../src/server/backup/index.ts';
+import { memoryStore } from '../../io/object-store/support/memory-store.ts';
+import { logsIn, stage } from './stage.ts';
+
+/** S3 Standard in us-east-1. */
+const dollarsPerRequest = { read: 0.4e-6, create: 5e-6, claim: 5e-6, list: 5e-6 };
+const monthMs = 30 * 86_400_000;
+
+/** Three copiers that receive each other's reports. The first one runs beside the leader. */
+async function threeCopiers({ everyMs = 1000, storeOf = (_i, shared) => shared } = {}) {
+  const staged = await stage();
+  const { clock, living, store, copier } = staged;
+  let dollars = 0;
+  const members = [0, 1, 2].map((i) => {
+    const own = storeOf(i, store);
+    const member = { hangs: [], leads: i === 0, one: null };
+    const metered = { ...own };
+    for (const [call, price] of Object.entries(dollarsPerRequest)) {
+      metered[call] = (...args) => {
+        dollars += price;
+        return member.hangs.includes(call) ? new Promise(() => {}) : own[call](...args);
+      };
+    }
+    const node = living.node();
+    const entries = async (...args) => ({ ...(await node.entries(...args)), leads: member.leads });
+    const told = ({ progress }) => {
+      for (const other of members) {
+        if (other !== member && progress !== null) other.one.peerReported(progress);
+      }
+    };
+    const parts = { store: metered, everyMs, address: `n${i}:1`, told };
+    member.one = copier({ ...node, entries }, parts).one;
+    return member;
+  });
+  await clock.advance(15_000);
+  const dollarsPerMonth = async (every5s = () => {}) => {
+    const [fromDollars, forMs] = [dollars, 120_000];
+    for (let ms = 0; ms < forMs; ms += 5000) {
+      every5s();
+      await clock.advance(5000);
+    }
+    return ((dollars - fromDollars) * monthMs) / forMs;
+  };
+  const states = () => members.map(({ one }) => one.report().state);
+  return { ...staged, members, dollarsPerMonth, states };
+}
+
+const checkpoint = (living) => living.write({ kind: 'checkpoint', term: 1, leases: [] });
+
+test('three idle members cost less than $2 a month, also after a change of leader', async () => {
+  const { clock, members, dollarsPerMonth, states } = await threeCopiers();
+  expect(await dollarsPerMonth()).toBeLessThan(2);
+  members[0].leads = false;
+  members[1].leads = true;
+  await clock.advance(30_000);
+  expect(states()).toEqual(['standby', 'copying', 'standby']);
+  expect(await dollarsPerMonth()).toBeLessThan(2);
+});
+
+test('the checkpoints of a long lease add little, and do not delay a write', async () => {
+  const { clock, living, members, dollarsPerMonth, restored, states } = await threeCopiers();
+  expect(await dollarsPerMonth(() => checkpoint(living))).toBeLessThan(2);
+  expect(states()).toEqual(['copying', 'standby', 'standby']);
+  for (const { one } of members) expect(one.report()).toMatchObject({ behindMs: 0, trouble: null });
+  expect(living.index - (await restored()).place.index).toBeLessThanOrEqual(13);
+  checkpoint(living);
+  await clock.advance(100);
+  living.set('/a');
+  await clock.advance(600);
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('a long interval makes no follower copy, and an expedited upload does not wait for it', async () => {
+  const { clock, living, members, restored, states, busy } = await threeCopiers({
+    everyMs: 60_000,
+  });
+  await busy(100);
+  expect(states()).toEqual(['copying', 'standby', 'standby']);
+  expect(members[0].one.report().trouble).toBe(null);
+  living.set('/a');
+  for (const { one } of members) one.expedite();
+  await clock.advance(100);
+  expect((await restored()).place.index).toBe(living.index);
+  expect(members[0].one.report().progress.storedIndex).toBe(living.index);
+  expect(states()).toEqual(['copying', 'standby', 'standby']);
+});
+
+test.each([0, 50, 500, 950])(
+  "a follower objects to a takeover in time if the leader's store hangs (phase %i ms)",
+  async (phaseMs) => {
+    const { clock, vault, members, beginEpoch } = await threeCopiers();
+    const cluster = await findCluster(vault, 'prod');
+    await clock.advance(phaseMs);
+    members[0].hangs = ['read', 'create', 'claim'];
+    const takeover = beginEpoch(cluster, { epochId: 'E' });
+    await clock.advance(1500);
+    expect((await findCluster(vault, 'prod')).epochs.at(-1).state).toBe('given up');
+    await clock.advance(2000);
+    await expect(takeover).rejects.toThrow('it lives');
+  },
+);
+
+test('every member learns of a forced successor', async () => {
+  const { clock, vault, beginEpoch, states } = await threeCopiers();
+  beginEpoch(await findCluster(vault, 'prod'), { epochId: 'E', isForced: true });
+  await clock.advance(2500);
+  expect(states()).toEqual(['stopped', 'stopped', 'stopped']);
+});
+
+test('a follower with a store of its own does not rely on the leader', async () => {
+  const own = memoryStore(() => 0);
+  await initStore({ store: own, key: null }, true);
+  const { busy } = await threeCopiers({ storeOf: (i, shared) => (i === 2 ? own : shared) });
+  await busy(5);
+  expect(logsIn(own).length).toBeGreaterThan(0);
+});
+
+test.each([[['create']], [['read', 'create']]])(
+  'a write is reported as missing while the store hangs on %j',
+  async (calls) => {
+    const { clock, living, members } = await threeCopiers();
+    for (const member of members) member.hangs = calls;
+    await clock.advance(5000);
+    living.set('/a');
+    await clock.advance(20_000);
+    for (const { one } of members) {
+      expect(one.report().behindMs).toBeGreaterThanOrEqual(19_000);
+      expect(one.report().trouble).toContain('has not confirmed');
+    }
+  },
+);
+
+test('reports keep coming while an upload hangs', async () => {
+  const { clock, living, store, copier, busy } = await stage();
+  const { told } = copier();
+  await busy(2);
+  store.fault = () => new Promise(() => {});
+  living.set('/a');
+  await clock.advance(20_000);
+  expect(told.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
+});
+
+test('an idle cluster copies again what was deleted from the end of the store', async () => {
+  const { clock, living, store, restored } = await threeCopiers();
+  for (const name of logsIn(store)) store.objects.delete(name);
+  await clock.advance(32_000);
+  expect((await restored()).place.index).toBe(living.index);
+});

@@ -1,0 +1,103 @@
+import { expect, test } from 'vitest';
+import { prng as prngOf } from '../../../src/base/index.ts';
+import { digestText } from '../../../src/core/tree/index.ts';
+import { superfluous } from '../../../src/server/backup/retention.ts';
+import { dayMs, fullsIn, hourMs, logsIn, stage } from './stage.ts';
+
+test('whatever was removed, every moment of a week comes back, and a state of each of thirty days', async () => {
+  const { clock, living, store, copier, upkeep, restored } = await stage();
+  const prng = prngOf(11);
+  const times = [0, 0];
+  const write = () => {
+    living.set(`/f/${prng.below(40)}`, String(times.length));
+    times.push(living.wallFrom + Math.floor(clock.now()));
+  };
+  /** The state that the cluster had then. */
+  const stateAt = (wallMs) => living.states[times.findLastIndex((time) => time <= wallMs) + 1];
+  const { remove } = store;
+  let removed = 0;
+  store.remove = (names) => {
+    removed += names.length;
+    return remove(names);
+  };
+  // Two copy at once, and now and then the store fails.
+  copier();
+  copier();
+  let isRough = true;
+  const faults = ['unreachable', 'lost'];
+  store.fault = () => (isRough && prng.below(2000) === 0 ? faults[prng.below(2)] : null);
+  const keeper = upkeep();
+  let checked = 0;
+  for (let step = 0; step < 160; step++) {
+    const before = removed;
+    isRough = true;
+    // A weekend now and then, on which nobody writes.
+    if (step % 40 > 6) for (let i = prng.below(6); i > 0; i--) write();
+    await clock.advance(700);
+    if (prng.below(2) === 0) write();
+    await clock.advance(700);
+    clock.jump(hourMs * (1 + prng.below(14)));
+    await clock.advance(700);
+    if (removed === before) continue;
+    isRough = false;
+    const nowMs = living.wallFrom + clock.now();
+    const wallMs = Math.max(living.wallFrom + 1000, nowMs - dayMs - prng.below(6 * dayMs));
+    const found = await restored({ kind: 'time', wallMs });
+    expect(digestText(found.state), `step ${step}`).toBe(digestText(stateAt(wallMs)));
+    const daysMs =
+      Math.floor(Math.max(living.wallFrom + dayMs, nowMs - prng.below(29 * dayMs)) / dayMs) * dayMs;
+    const daily = await restored({ kind: 'time', wallMs: daysMs }).catch(({ message }) => {
+      const [, revision] = /only one state is kept; .* -at (\d+) /.exec(message) ?? [];
+      return restored({ kind: 'revision', revision: Number(revision) });
+    });
+    expect(digestText(daily.state)).toBe(digestText(stateAt(daily.wallMs)));
+    expect(times.some((time) => time > daily.wallMs && time <= daysMs - 3 * dayMs)).toBe(false);
+    checked++;
+  }
+  expect(checked).toBeGreaterThan(30);
+  expect(keeper.proof).toMatchObject({ trouble: null });
+  expect(clock.now()).toBeGreaterThan(45 * dayMs);
+  expect(fullsIn(store).length).toBeLessThan(45);
+  expect(logsIn(store).length).toBeLessThan(300);
+});
+
+const log = (first, last, dayOf, isFinal = false) => ({
+  name: `log ${first}-${last}`,
+  first,
+  last,
+  isFinal,
+  bytes: 1,
+  wallMs: dayOf * dayMs,
+  storedMs: dayOf * dayMs,
+});
+const full = (index, dayOf, isWhole = true) => ({
+  full: `full ${index}`,
+  names: [`full ${index}`],
+  index,
+  isWhole,
+  bytes: 1,
+  wallMs: dayOf * dayMs,
+  storedMs: dayOf * dayMs,
+});
+const keep = { everyMs: 2 * dayMs, dailyMs: 5 * dayMs };
+
+test('of an epoch that has a successor nothing stays in the end but what was proved last', () => {
+  const held = {
+    logs: [log(1, 10, 9.5), log(11, 20, 10.5), log(21, 30, 10.9)],
+    fulls: [full(10, 9.6), full(20, 10.6)],
+  };
+  const at = (day, proved = null) =>
+    superfluous(held, keep, { nowMs: day * dayMs, endMs: 11 * dayMs }, proved);
+  expect(at(11.5)).toEqual([]);
+  expect(at(13.5)).toEqual(['log 1-10']);
+  expect(at(14.1)).toEqual(['log 1-10', 'log 11-20', 'log 21-30']);
+  expect(at(16.5)).toEqual(['full 10', 'log 1-10', 'log 11-20', 'log 21-30']);
+  expect(at(17.1, 'full 20')).toHaveLength(4);
+  expect(at(17.1)).toHaveLength(5);
+});
+
+test('a full copy that was never finished goes after a day', () => {
+  const held = { logs: [log(1, 10, 1)], fulls: [full(10, 1.5, false)] };
+  const at = (day) => superfluous(held, keep, { nowMs: day * dayMs, endMs: null }, null);
+  expect([at(2), at(3), at(30)]).toEqual([[], ['full 10'], ['full 10']]);
+});

@@ -1,0 +1,104 @@
+import { soleMembership } from '../../../src/base/index.ts';
+import {
+  beginNextEpoch,
+  Copier,
+  initStore,
+  restore,
+  takeTurn,
+  Upkeep,
+} from '../../../src/server/backup/index.ts';
+import { nextEpoch } from '../../../src/server/lifecycle/index.ts';
+import { memoryStore } from '../../io/object-store/support/memory-store.ts';
+import { idOf } from '../../support/cluster.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { silentLogger } from '../api/rpc/support/silent.ts';
+import { Living } from './living.ts';
+
+export const hourMs = 3_600_000;
+export const dayMs = 24 * hourMs;
+
+/** A cluster, a store, and copiers as they are wanted. */
+export async function stage({ key = null } = {}) {
+  const clock = new FakeClock();
+  const living = new Living(clock);
+  const store = memoryStore(() => living.wallFrom + clock.now());
+  const vault = { store, key };
+  await initStore(vault, true);
+  const copier = (node = living.node(), more = {}) => {
+    const told = [];
+    const one = new Copier({
+      ...vault,
+      node,
+      clock,
+      logger: silentLogger,
+      wallMs: () => living.wallFrom + clock.now(),
+      everyMs: 1000,
+      address: 'a:1',
+      told: (report) => told.push(report),
+      ...more,
+    });
+    one.start();
+    return { one, told };
+  };
+  /** What looks after the store, without a copier beside it. `isKilled`: turns that end early. */
+  const upkeep = ({ isKilled = (_asked) => false, ...more } = {}) => {
+    const parts = {
+      ...vault,
+      node: living.node(),
+      clock,
+      logger: silentLogger,
+      wallMs: () => living.wallFrom + clock.now(),
+      keep: { everyMs: 7 * dayMs, dailyMs: 30 * dayMs },
+    };
+    const turn = async (asked) => (isKilled(asked) ? null : takeTurn(parts, asked));
+    const one = new Upkeep({ clock, address: 'b:1', isCopying: () => false, turn, ...more });
+    one.start();
+    return one;
+  };
+  /** Restores, over made-up time. */
+  const restored = async (wanted = { kind: 'newest' }) => {
+    const done = restore({ ...vault, clock }, living.lineage, wanted);
+    done.catch(() => {});
+    await clock.quiet();
+    return done;
+  };
+  /** Begins another epoch of `cluster`, with what `stateOf` makes of its claim. */
+  const beginEpoch = (cluster, heir, found = living, stateOf = () => living.state) => {
+    const before = { state: found.state, wallMs: found.wallMs ?? 0 };
+    const whole = { address: 'b:1', isForced: false, ...heir };
+    const done = beginNextEpoch({ ...vault, clock }, cluster, before, whole, stateOf);
+    done.catch(() => {});
+    return done;
+  };
+  /** Writes now and then, so that each of `count` increments has some. */
+  const busy = async (count) => {
+    for (let i = 0; i < count; i++) {
+      for (let n = 0; n < 3; n++) living.set(`/f/${(i * 3 + n) % 40}`, `${i}.${n}`);
+      await clock.advance(600);
+    }
+  };
+  /** The cluster was busy, and all of it is stored; nobody copies any more. */
+  const copied = async (count) => {
+    const { one } = copier();
+    await busy(count);
+    await one.stop();
+  };
+  return { clock, living, store, vault, copier, copied, upkeep, restored, beginEpoch, busy };
+}
+
+/** `state` as the first one of a new epoch. */
+export const firstFrom =
+  (state) =>
+  ({ claim, keys }) =>
+    nextEpoch(state, {
+      term: state.appliedTerm,
+      membership: soleMembership(idOf('B'), 'b:1'),
+      lineage: claim.lineage,
+      after: claim,
+      keys,
+    });
+
+export const logsIn = ({ objects }) =>
+  [...objects.keys()].filter((name) => name.includes('/log/')).sort();
+export const fullsIn = ({ objects }) =>
+  [...objects.keys()].filter((name) => name.endsWith('/end')).sort();

@@ -1,0 +1,260 @@
+import { expect, test } from 'vitest';
+import { noBytes, prng as prngOf } from '../../../src/base/index.ts';
+import { digestText } from '../../../src/core/tree/index.ts';
+import { claimEpoch, enterEpoch, settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { storeFull } from '../../../src/server/backup/full-copy.ts';
+import { dayMs, fullsIn, hourMs, logsIn, stage } from './stage.ts';
+
+const finalsIn = (store) => logsIn(store).filter((name) => name.endsWith('-final'));
+const flip = (store, name) => {
+  const { bytes, storedMs } = store.objects.get(name);
+  store.objects.set(name, {
+    bytes: bytes.map((byte, i) => (i === 60 ? byte ^ 1 : byte)),
+    storedMs,
+  });
+};
+
+test('an hour of increments becomes one, which tells the same of every moment', async () => {
+  const { clock, living, store, copied, upkeep, restored } = await stage();
+  await copied(40);
+  const small = logsIn(store);
+  const prng = prngOf(5);
+  const times = Array.from({ length: 20 }, () => living.wallFrom + 700 + prng.below(23_000));
+  const before = [];
+  for (const wallMs of times) before.push(await restored({ kind: 'time', wallMs }));
+  upkeep();
+  await clock.advance(2 * hourMs);
+  expect(finalsIn(store)).toHaveLength(1);
+  expect(logsIn(store)).toHaveLength(small.length + 1);
+  for (const name of small) store.objects.delete(name);
+  for (const [i, wallMs] of times.entries()) {
+    const { state, ...found } = await restored({ kind: 'time', wallMs });
+    expect(digestText(state)).toBe(digestText(before[i].state));
+    expect(found).toMatchObject({ wallMs: before[i].wallMs, damage: [] });
+  }
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('what is damaged is in no merged increment, and what stands around it is', async () => {
+  const { clock, store, copied, upkeep, restored } = await stage();
+  await copied(20);
+  flip(store, logsIn(store)[7]);
+  upkeep();
+  await clock.advance(2 * hourMs);
+  expect(finalsIn(store)).toHaveLength(2);
+  await expect(restored()).rejects.toThrow('checksum');
+});
+
+test('every day a full copy is made by restoring, if anything was written', async () => {
+  const { clock, living, store, copied, upkeep } = await stage();
+  await copied(3);
+  const keeper = upkeep();
+  await clock.advance(23 * hourMs);
+  expect(keeper.proof).toEqual({ atMs: null, tookMs: null, failedMs: null, trouble: null });
+  await clock.advance(3 * hourMs);
+  expect(fullsIn(store)).toHaveLength(1);
+  const { atMs } = keeper.proof;
+  expect(atMs).toBeGreaterThan(living.wallFrom + dayMs);
+  expect(keeper.proof).toEqual({ atMs, tookMs: 0, failedMs: null, trouble: null });
+  await clock.advance(3 * dayMs);
+  expect(fullsIn(store)).toHaveLength(1);
+});
+
+test('an idle cluster is verified every day, and a restarted node knows when', async () => {
+  const { clock, living, store, copied, upkeep } = await stage();
+  await copied(3);
+  const keeper = upkeep();
+  await clock.advance(6 * dayMs);
+  const { atMs, trouble } = keeper.proof;
+  expect(living.wallFrom + clock.now() - atMs).toBeLessThan(25 * hourMs);
+  expect(trouble).toBe(null);
+  keeper.stop();
+  const restarted = upkeep();
+  await clock.advance(2 * 60_000);
+  expect(restarted.proof).toMatchObject({ atMs, trouble: null });
+  const records = [...store.objects.keys()].filter((name) => name.includes('/verified/'));
+  expect(records.length).toBeLessThanOrEqual(2);
+});
+
+test('damage to the backup of an idle cluster is reported and repaired', async () => {
+  const { clock, living, store, copied, upkeep, restored } = await stage();
+  await copied(3);
+  const keeper = upkeep();
+  await clock.advance(26 * hourMs);
+  for (const name of store.objects.keys()) if (/\/(log|full)\//.test(name)) flip(store, name);
+  await expect(restored()).rejects.toThrow('checksum');
+  await clock.advance(25 * hourMs);
+  expect(keeper.proof.trouble).toContain('checksum');
+  expect(digestText((await restored()).state)).toBe(digestText(living.state));
+  await clock.advance(25 * hourMs);
+  expect(keeper.proof.trouble).toBe(null);
+});
+
+test('what cannot be restored is told, and the state of a node begins anew', async () => {
+  const { clock, living, store, copier, copied, upkeep, restored, busy } = await stage();
+  await copied(20);
+  flip(store, logsIn(store)[7]);
+  const keeper = upkeep();
+  await clock.advance(27 * hourMs);
+  expect(keeper.proof).toMatchObject({ atMs: null, trouble: expect.stringContaining('checksum') });
+  expect(digestText((await restored()).state)).toBe(digestText(living.state));
+  const next = copier();
+  await busy(2);
+  await next.one.stop();
+  await clock.advance(27 * hourMs);
+  expect(keeper.proof).toMatchObject({ atMs: expect.any(Number), trouble: null });
+  expect(fullsIn(store)).toHaveLength(2);
+});
+
+test('that nothing could be restored for long is told', async () => {
+  const { clock, store, copied, upkeep } = await stage();
+  await copied(3);
+  store.fault = (call, name) => (call === 'create' && name.includes('/full/') ? 'refused' : null);
+  const keeper = upkeep();
+  await clock.advance(35 * hourMs);
+  expect(keeper.proof.trouble).toBe(null);
+  await clock.advance(3 * hourMs);
+  expect(keeper.proof.trouble).toContain('since 2026-12-01');
+});
+
+test('that is told also where each try to restore is killed, as without memory', async () => {
+  const { clock, copied, upkeep } = await stage();
+  await copied(3);
+  const keeper = upkeep({ isKilled: ({ mayWork }) => mayWork });
+  await clock.advance(38 * hourMs);
+  expect(keeper.proof.trouble).toContain('since 2026-12-01');
+});
+
+test('that is told also where nobody can say what the store holds', async () => {
+  const { clock, store, copied, upkeep } = await stage();
+  await copied(3);
+  flip(
+    store,
+    [...store.objects.keys()].find((name) => name.endsWith('/claim')),
+  );
+  const keeper = upkeep();
+  await clock.advance(hourMs);
+  expect(keeper.proof.trouble).toContain('/claim');
+});
+
+test('the copier that copies leaves the work to others, and does it where there is none', async () => {
+  const { clock, store, copied, upkeep } = await stage();
+  await copied(3);
+  upkeep({ isCopying: () => true });
+  await clock.advance(1.9 * hourMs);
+  expect(finalsIn(store)).toEqual([]);
+  await clock.advance(1.1 * hourMs);
+  expect(finalsIn(store)).toHaveLength(1);
+});
+
+test('a merged increment that is damaged goes before its parts do, and they are merged again', async () => {
+  const { clock, living, store, copied, upkeep, restored } = await stage();
+  await copied(5);
+  upkeep();
+  await clock.advance(2 * hourMs);
+  const [final] = finalsIn(store);
+  flip(store, final);
+  const { storedMs } = store.objects.get(final);
+  await clock.advance(dayMs);
+  expect(store.objects.get(final).storedMs).toBeGreaterThan(storedMs);
+  expect(logsIn(store)).toEqual([final]);
+  const { state, damage } = await restored({ kind: 'revision', revision: 5 });
+  expect([digestText(state), damage]).toEqual([digestText(living.at(5)), []]);
+});
+
+test('who may not delete has a backup all the same', async () => {
+  const { clock, living, store, copied, upkeep, restored } = await stage();
+  await copied(5);
+  store.fault = (call) => (call === 'remove' ? 'refused' : null);
+  const keeper = upkeep();
+  await clock.advance(9 * dayMs);
+  expect(keeper.proof.trouble).toBe(null);
+  expect(logsIn(store).length).toBeGreaterThan(3);
+  expect((await restored()).place.index).toBe(living.index);
+});
+
+test('a turn ends when its node has last writes to copy, and none comes after it', async () => {
+  const { clock, upkeep } = await stage();
+  let turns = 0;
+  const turn = (_, signal) => {
+    turns++;
+    return new Promise((resolve) => signal.addEventListener('abort', () => resolve(null)));
+  };
+  const keeper = upkeep({ turn });
+  await clock.advance(3 * hourMs);
+  keeper.stop();
+  await clock.advance(dayMs);
+  expect([turns, clock.timers]).toEqual([1, 0]);
+});
+
+test('a cluster that has a successor leaves the store alone', async () => {
+  const { clock, living, store, vault, copied, upkeep } = await stage();
+  await copied(5);
+  const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };
+  await enterEpoch(vault, {
+    clusterName: 'prod',
+    lineage,
+    index: 1000,
+    revision: 1000,
+    isForced: true,
+    address: 'b:1',
+  });
+  const names = [...store.objects.keys()];
+  upkeep();
+  await clock.advance(4 * hourMs);
+  expect([...store.objects.keys()]).toEqual(names);
+});
+
+test('the state of an epoch that was given up goes after a day', async () => {
+  const { clock, living, store, vault, copied, upkeep } = await stage();
+  await copied(5);
+  const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };
+  const place = { index: 0, revision: 0, address: 'b:1', isForced: false };
+  await claimEpoch(vault, { clusterName: 'prod', lineage, ...place });
+  const origin = { wallMs: living.wallFrom, entryHash: noBytes, isRestored: false };
+  await storeFull(vault, lineage, living.state, origin);
+  await settleEpoch(vault, lineage, false);
+  upkeep();
+  await clock.advance(27 * hourMs);
+  const all = fullsIn(store);
+  expect(all).toHaveLength(1);
+  expect(all[0]).toContain('/00000001-first/');
+});
+
+test('a restore goes on while what it reads is merged and removed', async () => {
+  const { clock, living, store, copied, upkeep, restored } = await stage();
+  await copied(20);
+  const parts = logsIn(store);
+  upkeep();
+  await clock.advance(2 * hourMs);
+  const [final] = finalsIn(store);
+  const merged = store.objects.get(final);
+  store.objects.delete(final);
+  store.fault = (call, name) => {
+    if (call === 'read' && name === parts[9]) {
+      store.objects.set(final, merged);
+      for (const part of parts) store.objects.delete(part);
+    }
+    return null;
+  };
+  const { state, damage } = await restored();
+  expect([digestText(state), damage]).toEqual([digestText(living.state), []]);
+});
+
+test('a full copy that the store did not keep as it was counts for nothing', async () => {
+  const { clock, living, store, copied, upkeep, restored } = await stage();
+  await copied(5);
+  const { create } = store;
+  let isBroken = true;
+  store.create = async (name, bytes) => {
+    await create(name, bytes);
+    if (isBroken && name.endsWith('/000000')) flip(store, name);
+  };
+  upkeep();
+  await clock.advance(26 * hourMs);
+  expect(fullsIn(store)).toHaveLength(1);
+  isBroken = false;
+  await clock.advance(20 * dayMs);
+  const { state } = await restored();
+  expect(digestText(state)).toBe(digestText(living.state));
+});

@@ -1,0 +1,144 @@
+import { connect, createServer, Server } from 'node:net';
+import { describe, expect, it, vi } from 'vitest';
+import { addressOf, listenOn } from '../../../src/io/system/index.ts';
+import {
+  advertisedAddress,
+  claimAddresses,
+  onNextFreePort,
+  publishedAddress,
+  whyUnreachable,
+} from '../../../src/server/daemon/address.ts';
+
+describe('publishedAddress()', () => {
+  it('is the address listened on, whatever else the machine has', () => {
+    expect(publishedAddress('10.0.0.7:8046', [], ['10.0.0.1'])).toBe('10.0.0.7:8046');
+    expect(publishedAddress('[fd00::2]:8046', [], ['10.0.0.1'])).toBe('[fd00::2]:8046');
+  });
+
+  it.each([
+    ['0.0.0.0:1', ['10.0.0.1'], '10.0.0.1:1'],
+    ['0.0.0.0:1', ['10.0.0.1', 'fd00::2'], '10.0.0.1:1'],
+    ['[::]:1', ['10.0.0.1', 'fd00::2'], '10.0.0.1:1'],
+    ['[::]:1', ['fd00::2'], '[fd00::2]:1'],
+    ['0.0.0.0:1', ['fd00::2'], '127.0.0.1:1'],
+    ['0.0.0.0:1', [], '127.0.0.1:1'],
+  ])('makes of the wildcard %s, with %j, the one address %s', (listen, own, published) => {
+    expect(publishedAddress(listen, [], own)).toBe(published);
+  });
+
+  it('leaves the choice among several to people', () => {
+    expect(() => publishedAddress('0.0.0.0:1', [], ['10.0.0.1', '172.17.0.1'])).toThrow(
+      /has 2: 10\.0\.0\.1, 172\.17\.0\.1; use one of them, or tell which with -advertise$/,
+    );
+  });
+});
+
+describe('publishedAddress() of a machine with several', () => {
+  it('is the one that the list of members names', () => {
+    const members = ['10.0.0.1:1', '10.0.0.2:1'];
+    expect(publishedAddress('0.0.0.0:1', members, ['172.17.0.1', '10.0.0.1'])).toBe('10.0.0.1:1');
+  });
+});
+
+describe('whyUnreachable()', () => {
+  const own = ['10.0.0.1'];
+
+  it.each([
+    ['127.0.1.1:8046', 'db1', [], own, /^"db1" is the loopback .*; use -l 10[.]0[.]0[.]1:8046,/],
+    [
+      '127.0.1.1:8046',
+      'db1:8046',
+      [],
+      [...own, 'fd00::1'],
+      /use -l 0[.]0[.]0[.]0:8046 -advertise HOST,/,
+    ],
+    [
+      '127.0.0.1:8046',
+      '127.0.0.1:8046',
+      ['10.0.0.2:8046'],
+      own,
+      /^10[.]0[.]0[.]2:8046 is elsewhere/,
+    ],
+    ['127.0.0.1:8046', '0.0.0.0:8046', ['db2:8046'], [], /^db2:8046 is elsewhere/],
+    ['localhost:8046', 'localhost', ['[fd00::2]:8046'], own, /is elsewhere/],
+  ])('of %s, told %s, with members at %j, is told', (address, told, members, hosts, why) => {
+    expect(whyUnreachable(address, told, members, hosts)).toMatch(why);
+  });
+
+  it.each([
+    ['127.0.0.1:8046', '127.0.0.1:8046', []],
+    ['127.0.0.1:8046', 'localhost:8046', ['127.0.0.1:8047', '[::1]:8048', '10.0.0.1:8049']],
+    ['10.0.0.1:8046', 'db1:8046', ['10.0.0.2:8046']],
+    ['db1:8046', 'db1', ['10.0.0.2:8046']],
+  ])('of %s, told %s, with members at %j, is nothing', (address, told, members) => {
+    expect(whyUnreachable(address, told, members, own)).toBe(null);
+  });
+});
+
+describe('advertisedAddress()', () => {
+  it.each([
+    ['db1.example', '0.0.0.0:8047', 'db1.example:8047'],
+    ['db1.example:1', '0.0.0.0:8047', 'db1.example:1'],
+    ['10.0.0.7', '127.0.0.1:9000', '10.0.0.7:9000'],
+    ['fd00::2', '[::]:9000', '[fd00::2]:9000'],
+  ])('of %s, listening on %s, is %s', (told, listen, address) => {
+    expect(advertisedAddress(told, listen)).toBe(address);
+  });
+
+  it.each(['0.0.0.0', '[::]:8046', 'a b', ':8046', 'a:0', ''])('refuses %j', (told) => {
+    expect(() => advertisedAddress(told, '127.0.0.1:1')).toThrow(`Cannot advertise "${told}"`);
+  });
+});
+
+describe('claimAddresses()', () => {
+  it('does not wait for a client who connects in that moment, as clients of a node that restarts do', async () => {
+    const gone = new Promise((resolve) => {
+      // The client comes in just before the address is given back, and stays until it is sent away.
+      const close = Server.prototype.close;
+      const spy = vi.spyOn(Server.prototype, 'close').mockImplementation(function (
+        this: Server,
+        then,
+      ) {
+        spy.mockRestore();
+        const [host, port] = addressOf(this).split(':');
+        const client = connect(Number(port), host).on('error', () => {});
+        client.once('close', resolve);
+        this.once('connection', () => close.call(this, then));
+        return this;
+      });
+    });
+    expect(await claimAddresses(['127.0.0.1:0'])).toHaveLength(1);
+    await gone;
+  });
+
+  it('gives each a port of its own, free again when it has resolved', async () => {
+    const claimed = await claimAddresses(['127.0.0.1:0', '127.0.0.1:0']);
+    expect(new Set(claimed).size).toBe(2);
+    expect(await claimAddresses(claimed)).toEqual(claimed);
+  });
+
+  it('refuses an address given twice', async () => {
+    const [address = ''] = await claimAddresses(['127.0.0.1:0']);
+    await expect(claimAddresses([address, address])).rejects.toMatchObject({
+      code: 'ERR_ADDRESS_IN_USE',
+    });
+  });
+});
+
+describe('onNextFreePort()', () => {
+  it('moves on while a port is taken, and stops at any other trouble', async () => {
+    const server = createServer();
+    await listenOn(server, '127.0.0.1:0');
+    const tried: string[] = [];
+    const found = await onNextFreePort('127.0.0.1', async (address) => {
+      tried.push(address);
+      if (tried.length < 3) await listenOn(createServer(), addressOf(server));
+      return address;
+    });
+    expect(tried).toEqual(['127.0.0.1:8000', '127.0.0.1:8001', '127.0.0.1:8002']);
+    expect(found).toBe('127.0.0.1:8002');
+    server.close();
+    const failing = onNextFreePort('127.0.0.1', () => Promise.reject(new Error('no')));
+    await expect(failing).rejects.toThrow('no');
+  });
+});

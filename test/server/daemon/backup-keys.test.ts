@@ -1,0 +1,82 @@
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, test } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { Alarms } from '../../../src/core/health/index.ts';
+import { openStore } from '../../../src/io/object-store/index.ts';
+import { initStore } from '../../../src/server/backup/index.ts';
+import { CopierProcess } from '../../../src/server/daemon/copier-process.ts';
+import { restoreInto } from '../../../src/server/daemon/index.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { until } from '../../support/until.ts';
+import { silentLogger } from '../api/rpc/support/silent.ts';
+import { Town } from './support/town.ts';
+
+const town = new Town();
+afterEach(() => town.end());
+
+test('K2: keys taken through a follower and a replica while the store is gone are not issued again', async () => {
+  const url = town.data('store');
+  mkdirSync(url);
+  await initStore({ store: await openStore(url, {}), key: null }, true);
+  const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
+  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
+  const backup = { url, keyFile: null, everyMs: 100, keep, program };
+  const leader = await town.start('a', { backup, minVoters: 1 });
+  const follower = await town.start('b', { attach: [leader.address] });
+  const replica = await town.start('r', { attach: [leader.address], isReplica: true });
+  const client = await town.client(leader);
+  const post = ({ address }, count) =>
+    fetch(`http://${address}/v1/keys/invoices?form=short&skip=10&n=${count}`, { method: 'POST' });
+  const invoices = client.keys('invoices', { form: 'short', skip: 10 });
+  await until(async () => (await client.health()).backup.newestMs !== null, 'it is copied');
+  expect(await invoices.next()).toBe(1);
+
+  renameSync(url, `${url}.away`);
+  expect(await (await post(follower, 5)).text()).toBe('2\n3\n4\n5\n6\n');
+  await until(
+    async () => (await client.health()).alarms.some(({ name }) => name === 'keys-not-backed-up'),
+    'the alarm is raised',
+  );
+  expect(await (await post(replica, 5)).text()).toBe('7\n8\n9\n10\n11\n');
+  for (const refused of await Promise.all([post(follower, 1), post(replica, 1)])) {
+    expect([refused.status, (await refused.json()).code]).toEqual([503, 'ERR_STORE_UNREACHABLE']);
+  }
+
+  // Under its new name the store stays out of the old nodes' reach.
+  await restoreInto(town.data('restored'), {
+    ...{ url: `${url}.away`, keyFile: null, cluster: 'test', wanted: { kind: 'newest' } },
+    ...{ address: '127.0.0.1:1', replaces: true, isForced: true, secret: '', tls: null },
+    progress: () => {},
+  });
+  const restored = await town.client(await town.start('restored', { minVoters: 1 }));
+  expect(await restored.keys('invoices').next()).toBe(12);
+  // Lets the leader stop without waiting for the store.
+  renameSync(`${url}.away`, url);
+});
+
+test('a copier process that stops reporting counts as failing', async () => {
+  const program = join(town.folder, 'copier.mjs');
+  writeFileSync(
+    program,
+    `const report = { state: 'copying', behindMs: 0, trouble: null, successor: null, proof: { trouble: null } };
+    process.on('message', () => process.send({ kind: 'report', report }));
+    process.on('disconnect', () => process.exit());`,
+  );
+  const [alarms, clock, told] = [new Alarms(), new FakeClock(), []];
+  const copier = new CopierProcess({
+    orders: () => ({ backup: { program } }),
+    alarms,
+    clock,
+    logger: silentLogger,
+    told: ({ report }) => told.push(report),
+  });
+  copier.start();
+  await until(async () => told.length > 0, 'it has reported');
+  clock.pass(limits.backupBehindMs);
+  copier.stop();
+  expect(told[1]).toMatchObject({ state: 'failing', behindMs: limits.backupSilentMs });
+  expect(alarms.standing).toMatchObject([
+    { name: 'backup-behind', cause: expect.stringContaining('does not respond') },
+  ]);
+});

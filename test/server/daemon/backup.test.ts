@@ -1,0 +1,197 @@
+// A store in a folder whose objects are made older than they are: what is due then, real processes do.
+
+import { mkdirSync, readdirSync, renameSync, utimesSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, test } from 'vitest';
+import { Alarms } from '../../../src/core/health/index.ts';
+import { openStore } from '../../../src/io/object-store/index.ts';
+import { systemClock } from '../../../src/io/system/index.ts';
+import {
+  beginNextEpoch,
+  findCluster,
+  initStore,
+  restore,
+} from '../../../src/server/backup/index.ts';
+import { CopierProcess } from '../../../src/server/daemon/copier-process.ts';
+import { turnElsewhere } from '../../../src/server/daemon/turn-process.ts';
+import { startProgram } from '../../cli/program.ts';
+import { nodeTls } from '../../support/certificates.ts';
+import { until } from '../../support/until.ts';
+import { silentLogger } from '../api/rpc/support/silent.ts';
+import { Town } from './support/town.ts';
+
+const town = new Town();
+afterEach(() => town.end());
+
+const dayMs = 86_400_000;
+
+/** A marked store in a folder, and what a node is told of it. */
+async function storeOf(name) {
+  const folder = town.data(name);
+  mkdirSync(folder);
+  const vault = { store: await openStore(folder, {}), key: null };
+  await initStore(vault, true);
+  const backup = {
+    url: folder,
+    keyFile: null,
+    everyMs: 100,
+    keep: { everyMs: 7 * dayMs, dailyMs: 30 * dayMs },
+    program: join(import.meta.dirname, '../../../bin/doozerd.js'),
+  };
+  return { folder, vault, backup };
+}
+
+test('a node whose certificate is for where others reach it is copied from where it listens', async () => {
+  const { vault, backup } = await storeOf('store');
+  const tls = nodeTls('elsewhere');
+  await town.start('a', { backup, minVoters: 1, tls, advertise: 'elsewhere.example' });
+  await until(async () => (await findCluster(vault, null)) !== null, 'its cluster is in the store');
+});
+
+test('a node tells how its backup is, what is in the way, and that its cluster was replaced', async () => {
+  const { folder, vault, backup } = await storeOf('store');
+  const node = await town.start('a', { backup, minVoters: 1 });
+  const client = await town.client(node);
+  const health = async () => (await client.health()).backup;
+  await until(async () => (await health()).newestMs !== null, 'it is copied');
+  expect(await health()).toMatchObject({ store: folder, state: 'copying', trouble: null });
+
+  renameSync(folder, `${folder}.away`);
+  await until(async () => (await health()).state === 'failing', 'the folder is missed');
+  expect(await health()).toMatchObject({
+    trouble: expect.stringContaining('mount it'),
+    newestMs: expect.any(Number),
+  });
+  renameSync(`${folder}.away`, folder);
+
+  const cluster = await findCluster(vault, null);
+  const [epoch] = cluster.epochs;
+  const parts = { ...vault, clock: systemClock() };
+  const found = await restore(parts, epoch.claim.lineage, { kind: 'newest' });
+  const heir = { epochId: 'E', address: 'b:1', isForced: true };
+  await beginNextEpoch(parts, cluster, found, heir, () => found.state);
+  await until(async () => (await health()).state === 'stopped', 'it knows its successor');
+  await expect(client.set('/a', 'x', -1)).rejects.toMatchObject({ code: 'ERR_SUPERSEDED' });
+  expect((await client.health()).alarms).toMatchObject([
+    { name: 'superseded', cause: expect.stringContaining('begun at b:1') },
+  ]);
+});
+
+test('a process of its own restores what the copier stored, and makes a full copy of it', async () => {
+  const { folder, backup } = await storeOf('store');
+  const found = (part) =>
+    readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
+      name.includes(part),
+    );
+  const node = await town.start('a', { backup, minVoters: 1 });
+  const client = await town.client(node);
+  for (let i = 0; i < 3; i++) {
+    const before = found('/log/').length;
+    await client.set('/a', String(i), -1);
+    await until(async () => found('/log/').length > before, 'it is copied');
+  }
+  const then = Date.now() / 1000 - 2 * 86_400;
+  for (const name of found('/log/')) utimesSync(join(folder, name), then, then);
+
+  const orders = {
+    backup,
+    listen: node.address,
+    address: node.address,
+    clusterName: 'test',
+    secret: '',
+    logLevel: 'error',
+    tls: null,
+  };
+  const proof = { atMs: null, tookMs: null, failedMs: null, trouble: null };
+  const turn = { mayWork: true, isCopying: true, proof };
+  const { signal } = new AbortController();
+  const done = await turnElsewhere(orders, turn, { signal, logger: silentLogger });
+  expect(done).toEqual({
+    atMs: expect.any(Number),
+    tookMs: expect.any(Number),
+    failedMs: null,
+    trouble: null,
+  });
+  expect(found('-final')).toHaveLength(1);
+  expect(found('/end')).toHaveLength(1);
+});
+
+test('a cluster is replaced by a command of its own, and again where that was interrupted', async () => {
+  const { folder, backup } = await storeOf('store');
+  const found = () =>
+    readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
+      name.includes('/log/'),
+    );
+  const node = await town.start('a', { backup, minVoters: 1 });
+  await until(() => found().length > 0, 'it is copied');
+  await node.stop();
+  const then = Date.now() / 1000 - 3600;
+  for (const name of found()) utimesSync(join(folder, name), then, then);
+  const words = ['-from', folder, '-c', 'test', '-replace', '-l', node.address];
+  for (const [name, epoch] of [
+    ['interrupted', 2],
+    ['again', 3],
+  ]) {
+    const { exit, said } = startProgram(['doozerd', 'restore', town.data(name), ...words]);
+    expect(await exit, said.errors).toMatchObject({ code: 0 });
+    expect(said.output).toContain(`becomes   epoch ${epoch} of that cluster`);
+  }
+});
+
+/** A copier that tells one of `reports` after the other, each time it is told of certificates. */
+function copierThatTells(reports) {
+  const program = join(town.folder, 'copier.mjs');
+  writeFileSync(
+    program,
+    `const reports = ${JSON.stringify(reports)};
+    const usual = { state: 'copying', behindMs: 0, trouble: null, successor: null, proof: { trouble: null } };
+    process.on('message', ({ kind }) => kind === 'tls' && process.send({ kind: 'report', report: { ...usual, ...reports.shift() } }));
+    process.on('disconnect', () => process.exit());`,
+  );
+  const alarms = new Alarms();
+  const told = [];
+  const copier = new CopierProcess({
+    orders: () => ({ backup: { program } }),
+    alarms,
+    clock: systemClock(),
+    logger: silentLogger,
+    told: (news) => told.push(news),
+  });
+  copier.start();
+  const next = async () => {
+    const count = told.length;
+    copier.send({ kind: 'tls', tls: null });
+    await until(async () => told.length > count, 'it is told');
+    return told.at(-1).report;
+  };
+  return { copier, alarms, next };
+}
+
+test('that the backup could not be restored is an alarm until it can', async () => {
+  const { copier, alarms, next } = copierThatTells([
+    { proof: { trouble: 'an entry is missing' } },
+    {},
+  ]);
+  await next();
+  expect(alarms.standing).toMatchObject([
+    { name: 'backup-unproved', cause: expect.stringContaining('an entry is missing') },
+  ]);
+  await next();
+  expect(alarms.standing).toEqual([]);
+  copier.stop();
+});
+
+test('a cluster that was replaced stays so while its copier cannot ask', async () => {
+  const successor = { epoch: 2, address: 'b:1', why: 'it has a successor' };
+  const { copier, alarms, next } = copierThatTells([
+    { successor, trouble: successor.why },
+    { state: 'failing', trouble: 'the store is out of reach' },
+    {},
+  ]);
+  await next();
+  expect((await next()).successor).toEqual(successor);
+  expect(alarms.standing).toMatchObject([{ name: 'superseded' }]);
+  expect((await next()).successor).toBe(null);
+  expect(alarms.standing).toEqual([]);
+  copier.stop();
+});

@@ -1,0 +1,68 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import type { Client } from '../../../src/client/connect/index.ts';
+import type { DaemonOptions } from '../../../src/server/daemon/index.ts';
+import { until } from '../../support/until.ts';
+import { Town } from './support/town.ts';
+
+/** Writes one after the other until it is told to end, and then says how many. */
+function writing(client: Client): () => Promise<number> {
+  let isOver = false;
+  const done = (async () => {
+    let count = 0;
+    while (!isOver) {
+      await client.set('/count', String(++count), -1);
+      // The nodes live in this process, too.
+      await pause(5);
+    }
+    return count;
+  })();
+  // It is looked at when it ends.
+  done.catch(() => {});
+  return () => {
+    isOver = true;
+    return done;
+  };
+}
+
+test('the secret of a running cluster is changed node by node, and no write fails', async () => {
+  const town = new Town();
+  try {
+    const nodes = await town.voters(3, { secrets: { rw: 'old', ro: '' } });
+    const addresses = nodes.map(({ address }) => address);
+    const client = 'writer';
+    /** Starts one again, and resolves with a client of it and no other. */
+    const startAgain = async (i: number, secrets: DaemonOptions['secrets']) => {
+      await nodes[i]?.stop();
+      const node = await town.start(String(i), { listen: addresses[i] ?? '', secrets });
+      nodes[i] = node;
+      const only = { addresses: [node.address], onlyThese: true, secret: secrets.rw };
+      const own = await town.clientWith(only);
+      // Behind a barrier: it has found the others again, and what they have.
+      expect(await own.get('/count')).not.toBeNull();
+      return own;
+    };
+
+    const first = await town.clientWith({ addresses, secret: 'old', client });
+    const stopFirst = writing(first);
+    for (const i of nodes.keys()) await startAgain(i, { rw: 'new', ro: '', oldRw: 'old' });
+    // Clients still show the old one, and of the nodes none is left that knows only that.
+    await until(async () => {
+      const told = (await first.health()).oldSecrets ?? [];
+      const users = told.flatMap((one) => one.users).filter(({ connections }) => connections > 0);
+      const programs = users.map(({ program }) => program);
+      return programs.includes(client) && !programs.some((one) => one.startsWith('doozerd'));
+    }, 'only clients show the old secret');
+    expect(await stopFirst()).toBeGreaterThan(0);
+
+    const second = await town.clientWith({ addresses, secret: 'new', client });
+    const stopSecond = writing(second);
+    const own = await startAgain(0, { rw: 'new', ro: '' });
+    expect((await own.health()).oldSecrets).toBeNull();
+    expect(await stopSecond()).toBeGreaterThan(0);
+    const late = town.clientWith({ addresses: addresses.slice(0, 1), secret: 'old' });
+    await expect(late).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
+  } finally {
+    await town.end();
+  }
+});

@@ -1,0 +1,140 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { doozerdFlagTable } from '../../../src/cli/doozerd/help.ts';
+import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
+import { nodeOptions, optionEntries } from '../../../src/server/daemon/config/index.ts';
+import { ordersOf } from '../../../src/server/embed/options.ts';
+
+const hourMs = 3_600_000;
+const dayMs = 24 * hourMs;
+
+/** Parses `flag=value` and `VARIABLE=value` words, with the three defaults that differ set as in `startNode`. */
+function fromCommandLine(line: string) {
+  const pairs = `l=127.0.0.1:0 data=none w=false ${line}`
+    .trim()
+    .split(' ')
+    .map((word) => word.split(/=(.*)/).slice(0, 2));
+  const env = Object.fromEntries(pairs.filter(([name]) => name.startsWith('DOOZER_')));
+  const given = pairs.filter(([name]) => !name.startsWith('DOOZER_'));
+  const { version: _version, ...config } = daemonOptions({ given }, env, '1');
+  return withoutProgram(config);
+}
+
+const fromLibrary = (options: object) => withoutProgram(ordersOf(options));
+const withoutProgram = (config) => ({
+  ...config,
+  backup: config.backup && { ...config.backup, program: '' },
+});
+
+const accepted: [string, object][] = [
+  ['', {}],
+  [
+    'l=:1 advertise=a:2 w=b c=prod',
+    { listen: ':1', advertise: 'a:2', web: 'b', clusterName: 'prod' },
+  ],
+  ['data=/d log-level=debug', { data: '/d', logLevel: 'debug' }],
+  ['seed=B:2,a,b:2', { seed: ['B:2', 'a', 'b:2'] }],
+  ['a=a,b:1 replica=true', { attach: ['a', 'b:1'], replica: true }],
+  ['b=doozer:?ca=h', { bootUri: 'doozer:?ca=h' }],
+  [
+    'DOOZER_RWSECRET=a DOOZER_ROSECRET=b DOOZER_RWSECRET_OLD=c DOOZER_ROSECRET_OLD=d',
+    { secret: 'a', readOnlySecret: 'b', oldSecret: 'c', oldReadOnlySecret: 'd' },
+  ],
+  [
+    'tlscert=/c tlskey=/k tlsca=/a tlsclients=true',
+    { tls: { certFile: '/c', keyFile: '/k', caFile: '/a', clientsCertified: true } },
+  ],
+  ['origin=https://App.example host=B', { origins: ['https://App.example'], hosts: ['B'] }],
+  ['hist=1d12h', { historyMs: 36 * hourMs }],
+  ['hist=20', { historyRevisions: 20 }],
+  ['timeout=0 pulse=0.01', { silenceMs: 0, pulseMs: 10 }],
+  ['min-voters=3 clients-per-ip=9', { minVoters: 3, clientsPerAddress: 9 }],
+  ['log-kept=0 quota=1M', { logKeptBytes: 0, quotaBytes: 1024 ** 2 }],
+  ['audit=/config/** audit=/a', { audit: ['/config/**', '/a'] }],
+  ['backup=/b', { backup: { store: '/b' } }],
+  [
+    'backup=/b backup-key=/k backup-every=5 backup-keep=1d12h,1w',
+    {
+      backup: {
+        store: '/b',
+        keyFile: '/k',
+        everyMs: 5000,
+        keepMs: 36 * hourMs,
+        keepDailyMs: 7 * dayMs,
+      },
+    },
+  ],
+];
+
+test.each(accepted)(
+  'doozerd and startNode produce the same configuration for "%s"',
+  (line, options) => {
+    expect(fromLibrary(options)).toEqual(fromCommandLine(line));
+  },
+);
+
+test('the comparison covers every option', () => {
+  const covered = accepted.flatMap(([, options]) =>
+    Object.entries(options).flatMap(([name, value]) =>
+      value.constructor === Object ? Object.keys(value).map((key) => `${name}.${key}`) : name,
+    ),
+  );
+  expect(new Set(covered)).toEqual(new Set(Object.keys(nodeOptions)));
+});
+
+test.each([
+  ['seed=a a=b', { seed: ['a'], attach: ['b'] }, TypeError],
+  ['replica=true', { replica: true }, TypeError],
+  ['replica=true a=a timeout=0', { replica: true, attach: ['a'], silenceMs: 0 }, TypeError],
+  ['DOOZER_ROSECRET=r', { readOnlySecret: 'r' }, TypeError],
+  [
+    'DOOZER_RWSECRET=w DOOZER_ROSECRET=r DOOZER_RWSECRET_OLD=r',
+    { secret: 'w', readOnlySecret: 'r', oldSecret: 'r' },
+    TypeError,
+  ],
+  ['tlscert=c', { tls: { certFile: 'c' } }, TypeError],
+  ['audit=config', { audit: ['config'] }, TypeError],
+  ['b=http://h', { bootUri: 'http://h' }, TypeError],
+  ['backup=', { backup: {} }, TypeError],
+  ['timeout=0.5', { silenceMs: 500 }, RangeError],
+  ['min-voters=16', { minVoters: 16 }, RangeError],
+  [
+    'backup=b backup-keep=8d,2d',
+    { backup: { store: 'b', keepMs: 8 * dayMs, keepDailyMs: 2 * dayMs } },
+    RangeError,
+  ],
+])('doozerd and startNode both reject "%s"', (line, options, errorClass) => {
+  expect(() => fromCommandLine(line)).toThrow(expect.objectContaining({ status: 1 }));
+  expect(() => fromLibrary(options)).toThrow(errorClass);
+});
+
+test('doozerd and startNode keep their released differences', () => {
+  expect(fromCommandLine('backup=/b backup-keep=2d').backup.keep.dailyMs).toBe(2 * dayMs);
+  const backup = { store: '/b', keepMs: 2 * dayMs };
+  expect(fromLibrary({ backup }).backup.keep.dailyMs).toBe(30 * dayMs);
+  expect(fromCommandLine('advertise=a').advertise).toBe('a');
+  expect(fromLibrary({ advertise: 'a' }).advertise).toBe('a:8046');
+  expect(fromCommandLine('timeout=365d').silenceMs).toBe(365 * dayMs);
+  expect(() => fromLibrary({ silenceMs: 365 * dayMs })).toThrow(RangeError);
+});
+
+test('the table refers only to existing options, and has the flags that the help lists', () => {
+  for (const [, { conflicts, requires }] of optionEntries) {
+    for (const name of Object.keys({ ...conflicts, ...requires })) {
+      expect(Object.keys(nodeOptions)).toContain(name);
+    }
+  }
+  const flags = optionEntries.flatMap(([, { flag }]) => flag ?? []);
+  const documented = doozerdFlagTable.map(({ name }) => name);
+  expect(new Set([...flags, 'fill', 'v', 'h'])).toEqual(new Set(documented));
+});
+
+test('validation does not load the server', () => {
+  const directory = 'src/server/daemon/config';
+  for (const file of readdirSync(directory)) {
+    const source = readFileSync(`${directory}/${file}`, 'utf8');
+    for (const [, path] of source.matchAll(/^import (?!type )[^;]* from '(\.\.[^']+)'/gm)) {
+      expect(path).toMatch(/\/(base|paths|naming|discovery)\/index\.ts$/);
+    }
+  }
+});

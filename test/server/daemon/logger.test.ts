@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest';
+import { systemClock } from '../../../src/io/system/index.ts';
+import { LogOutput } from '../../../src/io/system/log-output.ts';
+import { pinoLogger } from '../../../src/io/system/logger.ts';
+import { ProcessHost } from '../../../src/server/daemon/host.ts';
+
+test('a log that cannot be written is told of, tried again, and says where lines are missing', () => {
+  let room = 1000;
+  let text = '';
+  const output = new LogOutput((bytes) => {
+    if (room === 0) throw Object.assign(new Error('no'), { code: 'ENOSPC' });
+    const taken = bytes.subarray(0, room);
+    room -= taken.length;
+    text += taken;
+    return taken.length;
+  });
+  const logger = pinoLogger('info', {}, 'json', output);
+  const host = new ProcessHost({ clock: systemClock(), logger, dataFolder: null });
+  logger.info({}, 'one');
+  room = 10;
+  logger.info({}, 'two');
+  expect(host.alarms.standing).toMatchObject([{ name: 'log-lost' }]);
+  logger.info({}, 'three');
+  // The second line, the alarm, the third line.
+  expect(host.lostLogLines()).toBe(3);
+  room = 1000;
+  logger.info({}, 'four');
+  expect(host.alarms.standing).toEqual([]);
+  const lines = text.trim().split('\n');
+  expect(lines.filter((line) => line.endsWith('}')).map((line) => JSON.parse(line))).toMatchObject([
+    { msg: 'one' },
+    { msg: 'four' },
+    { lost: 3 },
+    { alarm: 'log-lost' },
+  ]);
+});
+
+test('a log whose reader is slow is waited for, but not for long', () => {
+  let busy = 2;
+  let text = '';
+  const output = new LogOutput((bytes) => {
+    if (busy-- > 0) throw Object.assign(new Error('full'), { code: 'EAGAIN' });
+    text += bytes;
+    return bytes.length;
+  });
+  output.line('one\n');
+  busy = Number.POSITIVE_INFINITY;
+  output.line('two\n');
+  expect([text, output.lost]).toEqual(['one\n', 1]);
+});

@@ -1,0 +1,179 @@
+// A majority is gone for good: one folder goes on as a cluster of its own.
+
+import { mkdirSync } from 'node:fs';
+import { afterEach, expect, test } from 'vitest';
+import { openStore } from '../../../src/io/object-store/index.ts';
+import { noHash } from '../../../src/server/backup/entries.ts';
+import { settleEpoch } from '../../../src/server/backup/epochs.ts';
+import { storeFull } from '../../../src/server/backup/full-copy.ts';
+import { claimEpoch, initStore } from '../../../src/server/backup/index.ts';
+import type { Daemon } from '../../../src/server/daemon/index.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { until } from '../../support/until.ts';
+import { Living } from '../backup/living.ts';
+import { inFolder, read, slots, Town, textOf } from './support/town.ts';
+
+const town = new Town();
+afterEach(() => town.end());
+
+const newEpoch = (...words: string[]) => inFolder('new-epoch', ...words);
+
+const ended = (daemons: readonly Daemon[]) => Promise.all(daemons.map((daemon) => daemon.stop()));
+
+test('one of three becomes the cluster, with all it holds, and new members come to it', async () => {
+  const daemons = await town.voters(3);
+  const client = await town.client(...daemons);
+  for (let i = 0; i < 20; i++) await client.set(`/kept/${i}`, `${i}`, 0);
+  const before = await client.rev();
+  const ids = await slots(client);
+  await ended(daemons);
+
+  const told = await newEpoch(town.data('0'));
+  expect(told).toMatchObject({ status: 0, errors: '' });
+  expect(told.output).toMatch(/^voters {4}3 at the end of the log/m);
+  expect(told.output).toMatch(
+    /^holds {5}what stands above; what others acknowledged without this node is gone/m,
+  );
+  expect(told.output.match(/does not answer$/gm)).toHaveLength(2);
+  expect(told.output).toMatch(/no epoch was begun; "doozerd new-epoch --yes \S+" does it/);
+
+  const done = await newEpoch('--yes', town.data('0'));
+  expect(done).toMatchObject({ status: 0, errors: '' });
+  expect(done.output).toMatch(/^becomes {3}epoch 2 \(\w{16}\), revision 10000\d+, one voter$/m);
+
+  const survivor = await town.start('0');
+  const later = await town.client(survivor);
+  for (let i = 0; i < 20; i++) expect(await read(later, `/kept/${i}`)).toBe(`${i}`);
+  expect(await later.rev()).toBeGreaterThan(before + 999_999_999);
+  expect(await slots(later)).toEqual([ids[0], '', '']);
+  expect((await later.members()).membership.voters).toEqual([ids[0]]);
+  expect((await later.members()).lineage).toMatchObject({ epoch: 2 });
+  expect(await read(later, `/ctl/node/${ids[1]}/addr`)).toBeNull();
+  for (const name of ['3', '4']) await town.start(name, { attach: [survivor.address] });
+  await until(
+    async () => (await slots(later)).every((id) => id !== ''),
+    'new members fill the slots',
+  );
+  expect(await read(await town.client(survivor), '/kept/7')).toBe('7');
+});
+
+test('a cluster of two hears that its survivor holds everything', async () => {
+  const daemons = await town.voters(2);
+  const client = await town.client(...daemons);
+  await client.set('/x', 'y', 0);
+  await ended(daemons);
+  expect((await newEpoch(town.data('1'))).output).toMatch(
+    /^holds {5}all that was ever acknowledged: no majority was without this node$/m,
+  );
+});
+
+test('what clients were told before is never told again, and no watch goes on across the gap', async () => {
+  const daemons = await town.voters(3);
+  const client = await town.client(...daemons);
+  const seen = await client.set('/lock', 'a', 0);
+  await client.set('/lock', 'b', -1);
+  await ended(daemons);
+  await newEpoch('--yes', town.data('2'));
+  const survivor = await town.start('2');
+  const later = await town.client(survivor);
+  const watch = later.watch('/lock', { from: seen })[Symbol.asyncIterator]();
+  await expect(watch.next()).rejects.toMatchObject({ code: 'ERR_COMPACTED' });
+  expect(await later.set('/lock', 'c', -1)).toBeGreaterThan(seen + 1_000_000_000);
+  // Twice is once more, and nothing is lost by it.
+  await survivor.stop();
+  expect((await newEpoch('--yes', town.data('2'))).output).toMatch(/^becomes {3}epoch 3 /m);
+  expect(await read(await town.client(await town.start('2')), '/lock')).toBe('c');
+});
+
+test('a replica follows its cluster into the new epoch, and not back', async () => {
+  const daemons = await town.voters(2);
+  const [first, second] = daemons;
+  const attach = daemons.map(({ address }) => address);
+  const replica = await town.start('r', { attach, isReplica: true });
+  const client = await town.client(replica);
+  await client.set('/x', 'old', 0);
+  await ended(daemons);
+  await newEpoch('--yes', town.data('0'));
+  const listen = first?.address ?? '';
+  const survivor = await town.client(await town.start('0', { listen }));
+  const write = () => survivor.set('/x', 'new', -1).then(Boolean, () => false);
+  await until(write, 'the survivor takes a write');
+  const own = { addresses: [replica.address], onlyThese: true };
+  const isNew = async () => {
+    const reader = await town.clientWith(own).catch(() => null);
+    const file = await reader?.get('/x', { local: true }).catch(() => null);
+    return textOf(file?.body) === 'new';
+  };
+  await until(isNew, 'the replica is in the new epoch');
+  await town.start('1', { listen: second?.address ?? '' }).catch(() => {});
+  expect(await isNew()).toBe(true);
+  const reader = await town.clientWith(own);
+  expect((await reader.members()).lineage).toMatchObject({ epoch: 2 });
+});
+
+test('of two survivors that ask one store each begins an epoch of its own', async () => {
+  await ended(await town.voters(2));
+  const folder = town.data('the store');
+  mkdirSync(folder);
+  await initStore({ store: await openStore(folder, {}), key: null }, true);
+  const told = await newEpoch('-backup', folder, town.data('0'));
+  const command = `doozerd new-epoch --yes -backup '${folder}' ${town.data('0')}`;
+  expect(told.output).toContain(`no epoch was begun; "${command}" does it`);
+  const begin = (name: string) => newEpoch('--yes', '-backup', folder, town.data(name));
+  expect((await begin('0')).output).toMatch(/^becomes {3}epoch 2 /m);
+  expect((await begin('1')).output).toMatch(/^becomes {3}epoch 3 /m);
+});
+
+test('a folder that holds less than the backup is sent to the end of its own epoch, and not to a successor', async () => {
+  const [node] = await town.voters(1);
+  const { lineage } = await (await town.client(node!)).members();
+  await ended([node!]);
+  const folder = town.data('the store');
+  mkdirSync(folder);
+  const vault = { store: await openStore(folder, {}), key: null };
+  await initStore(vault, true);
+  const living = new Living(new FakeClock());
+  for (let i = 0; i < 200; i++) living.set('/a', `${i}`);
+  const { appliedIndex: index, revision } = living.state;
+  await storeFull(vault, lineage!, living.state, {
+    wallMs: 1,
+    entryHash: noHash,
+    isRestored: false,
+  });
+  const about = { clusterName: 'test', address: 'b:1', isForced: true };
+  for (const next of [lineage!, { ...lineage!, epoch: 2, epochId: 'E' }]) {
+    await claimEpoch(vault, { ...about, lineage: next, index, revision });
+    await settleEpoch(vault, next, true);
+  }
+  const { errors } = await newEpoch('--yes', '-backup', folder, town.data('0'));
+  expect(errors).toContain(`-c test -replace -at ${revision}`);
+});
+
+test('it is refused while another member answers, or runs on the folder, and changes nothing', async () => {
+  const [first, second, third] = await town.voters(3);
+  const running = await newEpoch('--yes', town.data('0'));
+  expect(running).toMatchObject({ status: 2, output: '' });
+  expect(running.errors).toMatch(/a node runs on/);
+  await ended([first, third]);
+  const refused = await newEpoch('--yes', town.data('0'));
+  expect(refused).toMatchObject({ status: 2, output: '' });
+  expect(refused.errors).toContain(`others are there: ${second.address} (`);
+  expect((await newEpoch(town.data('0'))).output).toMatch(
+    /ANSWERS: .*; once those that answer are stopped, "doozerd new-epoch --yes/s,
+  );
+  const back = await town.start('0');
+  const client = await town.client(back, second);
+  await client.set('/goes-on', 'x', 0);
+  expect(await client.rev()).toBeLessThan(1000);
+});
+
+test('a folder without a node, and none at all, are refused with a reason', async () => {
+  const missing = await newEpoch('--yes', town.data('nobody'));
+  expect(missing).toMatchObject({ status: 2, output: '' });
+  expect(missing.errors).toMatch(/"\S+nobody" as a data folder: it does not exist/);
+  const empty = await newEpoch('--yes', town.folder);
+  expect(empty).toMatchObject({ status: 2, output: '' });
+  expect(empty.errors).toMatch(
+    /Cannot begin a new epoch with this folder: no node ever lived in it/,
+  );
+});

@@ -1,0 +1,116 @@
+import { afterEach, expect, test } from 'vitest';
+import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
+import { until } from '../../support/until.ts';
+import { read, Town } from './support/town.ts';
+
+const mib = 1024 * 1024;
+const town = new Town();
+afterEach(() => town.end());
+
+const value = new Uint8Array(mib / 2);
+/** The default quota is 3 MiB, so a replica holds 6 MiB, and 2,048 watches fit. */
+const small = { memoryLimits: { heapBytes: 32 * mib, processBytes: 1024 * mib } };
+const only = ({ address }) => town.clientWith({ addresses: [address], onlyThese: true });
+const hasAlarm = (client, wanted) => async () =>
+  (await client.health()).alarms.some(({ name }) => name === wanted);
+
+async function write(client, from, to) {
+  for (let i = from; i < to; i++) await client.set(`/data/${i}`, value);
+}
+
+test('the smallest member sets the quota, and every interface reports it', async () => {
+  const large = await town.start('large');
+  const client = await only(large);
+  const spare = await town.start('small', { attach: [large.address], quotaBytes: 3 * mib });
+  await until(
+    async () => (await client.health()).memory.quotaBytes === 3 * mib,
+    'the quota applies',
+  );
+  await write(client, 0, 5);
+  await until(hasAlarm(client, 'memory-low'), 'the early alarm');
+  await write(client, 5, 6);
+  await expect(client.set('/more', '')).rejects.toMatchObject({
+    code: 'ERR_QUOTA_EXCEEDED',
+    message: expect.stringContaining(`the node at ${spare.address} allows 3.0 MiB`),
+  });
+  await until(hasAlarm(client, 'memory-full'), 'the alarm');
+  const put = await fetch(`http://${large.address}/v1/tree/more`, { method: 'PUT', body: 'x' });
+  expect([put.status, await put.text()]).toEqual([507, expect.stringContaining('-quota')]);
+  const metrics = await (await fetch(`http://${large.address}/metrics`)).text();
+  expect(metrics).toContain(`doozer_memory_quota_bytes ${3 * mib}\n`);
+  expect(metrics).toMatch(/doozer_memory_used_bytes 31\d{5}\n/);
+  for (let i = 0; i < 3; i++) await client.delete(`/data/${i}`, -1);
+  await client.set('/more', '');
+  await until(async () => !(await hasAlarm(client, 'memory-full')()), 'no alarm');
+});
+
+test('a member or replica that is too small for the data does not start', async () => {
+  const large = await town.start('large');
+  const client = await only(large);
+  await write(client, 0, 14);
+  const attach = [large.address];
+  const refusal = { code: 'ERR_QUOTA_EXCEEDED', message: expect.stringContaining('7.0 MiB') };
+  await expect(town.start('member', { ...small, attach })).rejects.toMatchObject(refusal);
+  const replica = town.start('replica', { ...small, attach, isReplica: true });
+  await expect(replica).rejects.toMatchObject(refusal);
+  expect((await client.health()).members).toHaveLength(1);
+});
+
+test('a replica stops reading when the data outgrows it, and reloads once the data fits', async () => {
+  const large = await town.start('large');
+  const client = await only(large);
+  const replica = await town.start('replica', {
+    ...small,
+    attach: [large.address],
+    isReplica: true,
+  });
+  const local = await only(replica);
+  await write(client, 0, 30);
+  await until(hasAlarm(local, 'memory-too-small'), 'the alarm');
+  expect((await local.health()).memory.usedBytes).toBeLessThan(10 * mib);
+  for (let i = 0; i < 30; i++) await client.delete(`/data/${i}`, -1);
+  const revision = await client.set('/after', 'deleted');
+  await until(
+    () =>
+      local.status().then(
+        (status) => status.revision >= revision,
+        () => false,
+      ),
+    'it has caught up',
+  );
+  expect(await read(local, '/after')).toBe('deleted');
+});
+
+test('the watches of all connections together are bounded', async () => {
+  const node = await town.start('small', small);
+  const [first, second] = [await only(node), await only(node)];
+  for (let i = 0; i < 2048; i++)
+    first
+      .watch(`/w/${i}`)
+      [Symbol.asyncIterator]()
+      .next()
+      .catch(() => {});
+  const waits = async () => {
+    const metrics = await (await fetch(`http://${node.address}/metrics`)).text();
+    return Number(/^doozer_waits (\d+)/m.exec(metrics)[1]);
+  };
+  await until(async () => (await waits()) === 2048, 'all watches run');
+  const response = await fetch(`http://${node.address}/v1/watch?glob=/more`);
+  expect([response.status, await response.text()]).toEqual([
+    503,
+    expect.stringContaining('this node has 2048'),
+  ]);
+  await second.set('/still', 'served');
+});
+
+test.each([
+  ['2G', 2048 * mib],
+  ['1.5 MiB', 1.5 * mib],
+  ['512', /-quota 512: must be from 1M to .*without a unit is in bytes/],
+  ['0', /from 1M/],
+  ['much', /invalid value "much" for flag -quota/],
+])('-quota %s', (text, expected) => {
+  const parse = () => daemonOptions({ given: [['quota', text]] }, {}, '1').quotaBytes;
+  if (typeof expected === 'number') expect(parse()).toBe(expected);
+  else expect(parse).toThrow(expected);
+});

@@ -1,0 +1,70 @@
+// The procedures of docs/backup.md for rolling a cluster back and for a store whose oldest objects expired.
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, test } from 'vitest';
+import { textOf } from '../../../src/base/index.ts';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { FakeTerminal } from '../../cli/fake-terminal.ts';
+import { inFolder, Town } from './support/town.ts';
+
+const town = new Town();
+afterEach(() => town.end());
+
+test('a cluster is rolled back, and the rollback is undone after the marker and claims expired', async () => {
+  const [url, keyFile] = [town.data('store'), town.data('backup.key')];
+  mkdirSync(url);
+  writeFileSync(keyFile, randomBytes(32).toString('base64'));
+  const backupCommand = async (action, ...words) => {
+    const terminal = new FakeTerminal('', {});
+    const status = await doozer(['backup', action, '-backup-key', keyFile, ...words], terminal);
+    expect(status, terminal.errors).toBe(0);
+    return terminal;
+  };
+  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
+  const backup = { url, keyFile, everyMs: 100, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
+  const withNode = async (name, use) => {
+    const node = await town.start(name, { backup, minVoters: 1 });
+    const client = await town.client(node);
+    const result = await use(client);
+    await expect
+      .poll(async () => (await client.health()).backup.state, { timeout: 20_000 })
+      .toBe('copying');
+    await client.close();
+    await node.stop();
+    return result;
+  };
+  const restoreAt = async (name, revision) => {
+    const from = ['-from', url, '-backup-key', keyFile, '-c', 'test', '-l', '127.0.0.1:1'];
+    const how = ['-at', String(revision), '-replace', '-force'];
+    const { status, errors } = await inFolder('restore', town.data(name), ...from, ...how);
+    expect(status, errors).toBe(0);
+  };
+
+  await backupCommand('init', url);
+  const { good, bad } = await withNode('first', async (client) => ({
+    good: await client.set('/colour', 'good', -1),
+    bad: await client.set('/colour', 'bad', -1),
+  }));
+
+  await restoreAt('rolled-back', good);
+  await withNode('rolled-back', async (client) => {
+    expect(textOf((await client.get('/colour')).body)).toBe('good');
+    expect(await client.set('/next', '', -1)).toBeGreaterThan(bad);
+  });
+  expect((await backupCommand('get', '-at', String(bad), url, '/colour')).output).toBe('bad');
+
+  const [line] = (await backupCommand('list', '-json', url)).output.split('\n');
+  const { clusterId } = JSON.parse(line);
+  rmSync(join(url, 'doozer-backup'));
+  rmSync(join(url, clusterId, 'epochs'), { recursive: true });
+  const listed = await backupCommand('list', url);
+  expect(listed.output.match(/^test .* begun /gm)).toHaveLength(2);
+  expect(listed.errors).toContain('expiry rule');
+
+  await restoreAt('undone', bad);
+  await withNode('undone', async (client) => {
+    expect(textOf((await client.get('/colour')).body)).toBe('bad');
+  });
+  expect((await backupCommand('init', url)).output).toContain(`a backup of cluster ${clusterId}`);
+}, 60_000);

@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { SaveTimes } from '../../../src/server/daemon/timed-log.ts';
+
+function disk() {
+  const clock = { nowMs: 0, now: () => clock.nowMs };
+  const times = new SaveTimes(clock);
+  const save = async (ms, count = 1) => {
+    for (let i = 0; i < count; i++) {
+      await times.time(async () => {
+        clock.nowMs += ms;
+      });
+    }
+  };
+  return { clock, times, save, isSlow: () => times.sustainedMs() >= limits.slowSyncMs };
+}
+
+test('one slow sync on an idle node is not a slow disk', async () => {
+  const { save, isSlow } = disk();
+  await save(3000);
+  expect(isSlow()).toBe(false);
+});
+
+test('syncs of 0.4 s are a slow disk, however many fast ones came before', async () => {
+  const { save, isSlow } = disk();
+  await save(0.1, 5000);
+  await save(400, 3);
+  expect(isSlow()).toBe(true);
+  await save(1, 6);
+  expect(isSlow()).toBe(false);
+});
+
+test('slow syncs are forgotten after a minute', async () => {
+  const { clock, save, isSlow } = disk();
+  await save(400, 3);
+  clock.nowMs += 60_000;
+  expect(isSlow()).toBe(false);
+});
+
+test('a sync that hangs counts before it ends', () => {
+  const { clock, times, isSlow } = disk();
+  void times.time(() => new Promise(() => {}));
+  clock.nowMs += 1000;
+  expect(isSlow()).toBe(true);
+});

@@ -1,0 +1,46 @@
+// Clusters in memory, for tests: such as this one.
+import { startCluster } from 'doozer/node';
+import { expect, test, vi } from 'vitest';
+import { nodeId } from '../../../src/base/index.ts';
+
+test('a cluster in memory is whole at once, and outlives the node that leads', async () => {
+  await using cluster = await startCluster(3, { secret: 'of the nodes' });
+  const ids = cluster.nodes.map(({ id }) => id);
+  const client = await cluster.connect();
+  const { membership } = await client.members();
+  expect([...membership.voters].sort()).toEqual([...ids].sort());
+  await client.set('/a', 'before', 0);
+  const { leader } = await client.status();
+  const leading = cluster.nodes.find(({ id }) => id === leader);
+  await leading?.stop();
+  expect(await leading?.ended).toBeNull();
+  await client.set('/a', 'after', -1);
+  const after = await client.members();
+  expect([...after.membership.voters].sort()).toEqual(ids.filter((id) => id !== leader).sort());
+  await client.close();
+});
+
+test('a node that is removed comes back under a new id, and founds nothing', async () => {
+  await using cluster = await startCluster(3);
+  const [, node] = cluster.nodes;
+  const client = await cluster.connect();
+  const id = node?.id ?? '';
+  await client.admin.changeMembership({ kind: 'remove', id: nodeId(id) }, null);
+  await vi.waitUntil(() => node?.id !== id, { timeout: 45_000 });
+  const { membership } = await client.members();
+  expect([...membership.addresses.keys()].sort()).toEqual(cluster.nodes.map((n) => n.id).sort());
+  await client.close();
+});
+
+test('the next cluster knows nothing of the one before, and one node is a cluster too', async () => {
+  await using cluster = await startCluster(1);
+  const client = await cluster.connect();
+  expect(await client.get('/a')).toBeNull();
+  await client.close();
+});
+
+test('what only a node with a folder or a known address has is refused', async () => {
+  await expect(startCluster(0)).rejects.toThrow('A cluster has 1 to 15 nodes, not 0');
+  const options: object = { data: 'folder' };
+  await expect(startCluster(3, options)).rejects.toThrow('startCluster() has no option "data"');
+});

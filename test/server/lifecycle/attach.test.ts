@@ -1,0 +1,44 @@
+import { describe, expect, it } from 'vitest';
+import { nodeId } from '../../../src/base/index.ts';
+import { connect } from '../../../src/client/connect/index.ts';
+import { systemClock } from '../../../src/io/system/index.ts';
+import { attach } from '../../../src/server/lifecycle/attach.ts';
+import { noting } from '../../support/noting.ts';
+
+const plan = {
+  nodeId: nodeId('AAAAAAAAAAAAAAAA'),
+  lineage: null,
+  through: ['127.0.0.1:1'],
+  withinMs: 300,
+  isOlderCopy: () => false,
+};
+const lifeWith = (said: string[]) =>
+  ({
+    world: { clock: systemClock(), connect },
+    options: { clusterName: 'test', secrets: { rw: '' } },
+    address: '127.0.0.1:2',
+    logger: noting(said),
+  }) as never;
+
+describe('attach()', () => {
+  it('tries for its time, says once that it waits, and then what it met', async () => {
+    const said: string[] = [];
+    const { signal } = new AbortController();
+    await expect(attach(lifeWith(said), plan, signal)).rejects.toMatchObject({
+      code: 'ERR_UNREACHABLE',
+      message:
+        'Cannot attach to cluster "test" through 127.0.0.1:1 within 0.3 s: Cannot reach 127.0.0.1:1: connection refused',
+    });
+    expect(said.length).toBeLessThanOrEqual(1);
+  });
+
+  it('gives up at once when it is told to stop', async () => {
+    const stop = new AbortController();
+    const patient = { ...plan, withinMs: Number.POSITIVE_INFINITY };
+    const attached = attach(lifeWith([]), patient, stop.signal);
+    stop.abort();
+    const startedAt = Date.now();
+    await expect(attached).rejects.toThrow();
+    expect(Date.now() - startedAt).toBeLessThan(1000);
+  });
+});

@@ -1,0 +1,189 @@
+// Who founds, when every process may stand still, die and come back between any two things that it does.
+import { expect, test } from 'vitest';
+import { ClusterError, type NodeId, type Prng, prng } from '../../../src/base/index.ts';
+import { discoverByNames } from '../../../src/server/lifecycle/boot.ts';
+import { freshNodeId } from '../../../src/server/lifecycle/removal.ts';
+import { FakeBoot, FakeBootClient } from '../../support/fake-boot.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { silentLogger } from '../api/rpc/support/silent.ts';
+
+/** Never resolves for a process that has died. */
+const never = new Promise<never>(() => {});
+
+/** A machine with one address: its folder outlives its process, unless it is wiped. */
+class Machine {
+  readonly address: string;
+  id: NodeId;
+  /** The cluster whose data is in the folder. */
+  data: string | null = null;
+  process: Candidate | null = null;
+
+  constructor(address: string, id: NodeId) {
+    this.address = address;
+    this.id = id;
+  }
+}
+
+class World {
+  readonly clock = new FakeClock();
+  readonly boot = new FakeBoot();
+  readonly chance: Prng;
+  readonly machines: Machine[];
+  readonly keepsData: boolean;
+  isQuiet = false;
+  founded = 0;
+  /** Memory only: whose right to found was certain at a moment when another's was. */
+  readonly wrongs: string[] = [];
+
+  constructor(seed: number, keepsData: boolean) {
+    this.chance = prng(seed);
+    this.keepsData = keepsData;
+    const count = 2 + this.chance.below(3);
+    this.machines = Array.from(
+      { length: count },
+      (_, i) => new Machine(`m:${i + 1}`, this.freshId()),
+    );
+  }
+
+  freshId(): NodeId {
+    return freshNodeId({
+      bytes: (n: number) => Uint8Array.from({ length: n }, () => this.chance.below(256)),
+      seed: () => this.chance.below(1000),
+    });
+  }
+
+  machineAt(address: string): Machine {
+    const found = this.machines.find((machine) => machine.address === address);
+    if (found === undefined || found.process === null) {
+      throw new ClusterError('ERR_UNREACHABLE', `nobody is at ${address}`);
+    }
+    return found;
+  }
+
+  founds(machine: Machine): void {
+    const cluster = `c${++this.founded}`;
+    for (const other of this.machines) {
+      if (other === machine) continue;
+      const holds = this.keepsData
+        ? other.data
+        : other.process?.certain() === true
+          ? 'memory'
+          : null;
+      if (holds !== null) this.wrongs.push(`${machine.address} founds ${cluster} beside ${holds}`);
+    }
+    machine.data = cluster;
+  }
+}
+
+/** One process that looks for its cluster. */
+class Candidate {
+  readonly #world: World;
+  readonly #machine: Machine;
+  readonly #client: FakeBootClient;
+  isDead = false;
+  certain: () => boolean = () => false;
+
+  constructor(world: World, machine: Machine) {
+    this.#world = world;
+    this.#machine = machine;
+    this.#client = new FakeBootClient(world.boot, world.clock, () => this.hop());
+  }
+
+  kill(): void {
+    this.isDead = true;
+    this.#client.dies();
+    this.#machine.process = null;
+    if (!this.#world.keepsData) this.#machine.data = null;
+  }
+
+  async hop(): Promise<void> {
+    const { chance, clock, isQuiet } = this.#world;
+    const stands = !isQuiet && chance.below(12) === 0;
+    const ms = stands ? 1000 + chance.below(29_000) : chance.below(120);
+    if (stands) this.#client.stillFor(ms);
+    await new Promise<void>((resolve) => clock.after(ms, resolve));
+    if (this.isDead) await never;
+  }
+
+  async run(): Promise<void> {
+    const { clock, keepsData } = this.#world;
+    const machine = this.#machine;
+    const newcomer = {
+      life: {
+        world: { clock, connect: ({ addresses: [address] }) => this.#connect(address) },
+        options: { clusterName: 'x', dataFolder: keepsData ? 'data' : null, secrets: { rw: '' } },
+        address: machine.address,
+        logger: silentLogger,
+      },
+      nodeId: machine.id,
+      attach: async ([address]) => {
+        await this.hop();
+        machine.data = this.#world.machineAt(address).data;
+      },
+      belongs: () => machine.data !== null,
+      lookForBackup: async () => null,
+      mayFound: () => true,
+    };
+    const boot = { addresses: ['boot'], secret: '' };
+    const { signal } = new AbortController();
+    while (machine.data === null) {
+      const permission = await discoverByNames(newcomer as never, boot, false, signal);
+      // Stopping the empty node takes a moment, in which everything may happen.
+      await this.hop();
+      if (permission === null || !permission.isGood()) continue;
+      this.certain = () => permission.boot?.lease.isLost === false;
+      this.#world.founds(machine);
+    }
+  }
+
+  async #connect(address: string) {
+    await this.hop();
+    const close = async () => {};
+    if (address === 'boot') return { ...this.#client.asClient, close };
+    const home = async () => {
+      const { id: nodeId, data } = this.#world.machineAt(address);
+      await this.hop();
+      return { nodeId, belongs: data !== null, seeds: [] };
+    };
+    return { home, close };
+  }
+}
+
+/** Faults for a while, then none: everybody is started and must come into one cluster. */
+async function live(world: World): Promise<void> {
+  const { chance, clock, machines } = world;
+  const start = (machine: Machine): void => {
+    const process = new Candidate(world, machine);
+    machine.process = process;
+    void process.run();
+  };
+  for (let step = 0; step < 25; step++) {
+    const machine = machines[chance.below(machines.length)];
+    if (machine === undefined) continue;
+    if (machine.process === null) {
+      // A folder is lost now and then, but only one that holds nothing: else its data is lost, and rightly forgotten.
+      if (!world.keepsData || (machine.data === null && chance.below(3) === 0)) {
+        machine.id = world.freshId();
+      }
+      start(machine);
+    } else if (chance.below(3) === 0) machine.process.kill();
+    await clock.advance(chance.below(4000));
+  }
+  world.isQuiet = true;
+  for (const machine of machines) if (machine.process === null) start(machine);
+  await clock.advance(120_000);
+}
+
+test.each([
+  ['with folders', true],
+  ['in memory', false],
+])('%s there are never two founders, and in the end one cluster', async (_, keepsData) => {
+  for (let seed = 1; seed <= 150; seed++) {
+    const world = new World(seed, keepsData);
+    await live(world);
+    expect({ seed, wrongs: world.wrongs }).toEqual({ seed, wrongs: [] });
+    if (!keepsData) continue;
+    const clusters = new Set(world.machines.map(({ data }) => data));
+    expect({ seed, clusters: [...clusters] }).toEqual({ seed, clusters: [expect.any(String)] });
+  }
+});

@@ -1,0 +1,177 @@
+// A new epoch on a disk that loses power at every operation: the folder is of the old epoch or of the new one, whole.
+import { expect, test } from 'vitest';
+import {
+  clusterId,
+  clusterTime,
+  type Lineage,
+  limits,
+  logIndex,
+  type Membership,
+  prng,
+  term,
+  textOf,
+  utf8,
+} from '../../../src/base/index.ts';
+import { path, slotPath } from '../../../src/core/paths/index.ts';
+import type { EntryPayload } from '../../../src/core/raft/index.ts';
+import {
+  apply,
+  type Command,
+  checkTree,
+  fileAt,
+  sessionsVersion,
+  type TreeState,
+  usualLimits,
+} from '../../../src/core/tree/index.ts';
+import { systemRandom } from '../../../src/io/system/index.ts';
+import { changeOf, encodeEnvelope } from '../../../src/protocol/index.ts';
+import { beginEpoch } from '../../../src/server/lifecycle/epoch.ts';
+import { loadState } from '../../../src/server/lifecycle/recovery.ts';
+import { openWal, walDefaults } from '../../../src/server/wal/index.ts';
+import { envelopeOf } from '../../support/envelope.ts';
+import { allLost, byChance, type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts';
+import { hard, identity, listener, me, other, persist, small } from '../wal/support.ts';
+
+const lineage: Lineage = { clusterId: clusterId('CLUSTERAAAAAAAAA'), epoch: 1, epochId: '' };
+const files = 12;
+class PowerCut extends Error {}
+
+const membership = (voters: readonly (typeof me)[], learners: readonly (typeof me)[] = []) =>
+  ({
+    voters,
+    outgoing: null,
+    learners,
+    learnersNext: [],
+    parked: [],
+    addresses: new Map([...voters, ...learners].map((id) => [id, `${id.slice(0, 5)}:1`])),
+  }) satisfies Membership;
+
+const payloads = (of: Membership): EntryPayload[] => {
+  const command = (body: Command): EntryPayload => ({
+    kind: 'command',
+    bytes: encodeEnvelope(envelopeOf(body)),
+  });
+  const set = (at: string, text: string) =>
+    command({ kind: 'set', path: path(at), body: utf8(text), guard: -1 });
+  return [
+    { kind: 'membership', membership: membership([me]) },
+    command({
+      kind: 'found',
+      lineage,
+      name: 'test',
+      behaviourVersion: sessionsVersion,
+      limits: usualLimits,
+      files: [
+        { path: slotPath('0'), body: utf8(me) },
+        { path: slotPath('1'), body: utf8('') },
+      ],
+    }),
+    { kind: 'membership', membership: of },
+    ...Array.from({ length: files }, (_, i) => set(`/kept/${i}`, `${i}`)),
+  ];
+};
+
+/** A folder whose log ends with the members `of`. */
+async function folderOf(of: Membership): Promise<MemoryDisk> {
+  const disk = memoryDisk();
+  const wal = await openWal({ disk, logger: listener(), options: small });
+  await wal.createIdentity({ ...identity, lineage });
+  await wal.recover();
+  const entries = payloads(of).map((payload, i) => ({
+    index: logIndex(i + 1),
+    term: term(3),
+    time: clusterTime(i + 1),
+    ...payload,
+  }));
+  await wal.log.save(persist({ hardState: hard(3), entries }));
+  await wal.stop();
+  return disk;
+}
+
+const parts = (disk: MemoryDisk) => ({
+  disk,
+  random: systemRandom(),
+  logger: listener(),
+});
+
+/** What a node would start with. */
+async function found(disk: MemoryDisk) {
+  const wal = await openWal({ disk, logger: listener(), options: walDefaults });
+  try {
+    const recovered = await wal.recover();
+    let state: TreeState = await loadState({ recovered, snapshots: wal.snapshots });
+    for (const entry of recovered.entries) state = apply(state, changeOf(entry)).state;
+    checkTree(state);
+    return { state, suspect: recovered.suspect, term: recovered.hardState.term };
+  } finally {
+    await wal.stop();
+  }
+}
+
+const keptIn = (state: TreeState): string[] =>
+  Array.from({ length: files }, (_, i) =>
+    textOf(fileAt(state, path(`/kept/${i}`))?.body ?? utf8('gone')),
+  );
+const allKept = Array.from({ length: files }, (_, i) => `${i}`);
+
+test('a power cut at any operation leaves the old epoch or the new one, and it can be begun again', async () => {
+  const two = membership([me, other]);
+  const counted = await folderOf(two);
+  let operations = 0;
+  counted.watch = () => {
+    operations++;
+  };
+  await beginEpoch(parts(counted), async () => true);
+  expect(operations).toBeGreaterThan(20);
+  const seen = new Set<number>();
+  for (let cut = 1; cut <= operations; cut++) {
+    for (const survival of [allLost, byChance(prng(cut)), byChance(prng(1000 + cut))]) {
+      const disk = await folderOf(two);
+      let left = cut;
+      disk.watch = () => {
+        if (--left === 0) throw new PowerCut('cut');
+      };
+      await beginEpoch(parts(disk), async () => true).catch((error: unknown) => {
+        if (!(error instanceof PowerCut)) throw error;
+      });
+      disk.watch = () => {};
+      disk.crash(survival);
+      const { state, suspect } = await found(disk);
+      expect([keptIn(state), suspect]).toEqual([allKept, null]);
+      const epoch = state.lineage?.epoch ?? 0;
+      seen.add(epoch);
+      expect(state.membership.voters).toEqual(epoch === 1 ? [me, other] : [me]);
+      expect(state.revision > limits.epochJump).toBe(epoch === 2);
+      const again = await beginEpoch(parts(disk), async () => true);
+      expect(again.to.epoch).toBe(epoch + 1);
+      expect(keptIn((await found(disk)).state)).toEqual(allKept);
+    }
+  }
+  expect([...seen].sort()).toEqual([1, 2]);
+}, 60_000);
+
+test('a survivor of two is told to hold everything, one of three not, and a spare may go on as well', async () => {
+  const third = 'NODECCCCCCCCCCCC' as typeof me;
+  const holdsAll = async (of: Membership) =>
+    (await beginEpoch(parts(await folderOf(of)), async () => false)).holdsAll;
+  expect(await holdsAll(membership([me, other]))).toBe(true);
+  expect(await holdsAll(membership([me, other, third]))).toBe(false);
+  const disk = await folderOf(membership([other], [me]));
+  const plan = await beginEpoch(parts(disk), async () => true);
+  expect([plan.holdsAll, plan.voters]).toEqual([false, [other]]);
+  const { state } = await found(disk);
+  expect(state.membership.voters).toEqual([me]);
+  // It stands in a slot, or nobody would.
+  expect(textOf(fileAt(state, slotPath('0'))?.body ?? utf8('none'))).toBe(me);
+});
+
+test('only told, the folder stays what it was; who was removed is refused', async () => {
+  const disk = await folderOf(membership([me, other]));
+  await beginEpoch(parts(disk), async () => false);
+  const { state, term: termOf } = await found(disk);
+  expect([state.lineage, state.membership.voters, termOf]).toEqual([lineage, [me, other], 3]);
+  const gone = await folderOf(membership([other]));
+  await expect(beginEpoch(parts(gone), async () => true)).rejects.toThrow(
+    'its node was removed from the cluster',
+  );
+});

@@ -1,0 +1,44 @@
+import { expect, test } from 'vitest';
+import { soleMembership } from '../../../src/base/index.ts';
+import { emptyTree } from '../../../src/core/tree/index.ts';
+import { systemRandom } from '../../../src/io/system/index.ts';
+import { saveState } from '../../../src/server/lifecycle/epoch.ts';
+import { saveFirstEntry } from '../../../src/server/lifecycle/founding.ts';
+import { openStore } from '../../../src/server/lifecycle/store.ts';
+import { idOf } from '../../support/cluster.ts';
+import { memoryDisk } from '../../support/memory-disk.ts';
+
+const lineage = { clusterId: idOf('C'), epoch: 1, epochId: '' };
+
+async function withStore(use) {
+  const logger = { debug() {}, info() {}, warn() {}, error() {} };
+  const world = { disk: async () => memoryDisk(), random: systemRandom() };
+  const options = { clusterName: 'c', dataFolder: 'data' };
+  const store = await openStore({ world, options, logger } as never);
+  try {
+    await use(store);
+  } finally {
+    await store.stop();
+  }
+}
+
+test('E1: a log that has entries is not bootstrapped again', () =>
+  withStore(async (store) => {
+    const membership = soleMembership(store.nodeId, 'a:1');
+    const recovered = await saveFirstEntry(membership, store);
+    await expect(saveFirstEntry(membership, { ...store, recovered })).rejects.toThrow('E1: ');
+  }));
+
+test('E2: a removed node cannot rejoin under its old id', () =>
+  withStore(async (store) => {
+    const note = { lineage, clusterName: 'c', addresses: ['a:1'], nodeId: store.nodeId };
+    await expect(store.retire(note)).rejects.toThrow('E2: ');
+  }));
+
+test('E3: an epoch cannot start without a cluster or with two voters', () =>
+  withStore(async (store) => {
+    const sole = soleMembership(store.nodeId, 'a:1');
+    await expect(saveState(store, { ...emptyTree(), membership: sole })).rejects.toThrow('E3: ');
+    const membership = { ...sole, voters: [store.nodeId, idOf('B')] };
+    await expect(saveState(store, { ...emptyTree(), lineage, membership })).rejects.toThrow('E3: ');
+  }));

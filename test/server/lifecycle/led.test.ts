@@ -1,0 +1,64 @@
+// A node that looks for its cluster, when some of the nodes it knows are cut off from it themselves.
+import { expect, test } from 'vitest';
+import { ClusterError } from '../../../src/base/index.ts';
+import type { Client } from '../../../src/client/index.ts';
+import { askLed } from '../../../src/server/lifecycle/ask.ts';
+import type { ClientWanted } from '../../../src/server/lifecycle/types.ts';
+import { idOf } from '../../support/cluster.ts';
+
+type Kind = 'led' | 'leaderless' | 'dead' | 'foreign' | 'silent';
+
+/** Nodes by address, and which clients of theirs were opened and not closed. */
+class Nodes {
+  readonly open = new Set<string>();
+  readonly #kinds: Readonly<Record<string, Kind>>;
+
+  constructor(kinds: Readonly<Record<string, Kind>>) {
+    this.#kinds = kinds;
+  }
+
+  readonly connect = async ({ addresses: [address = ''] }: ClientWanted): Promise<Client> => {
+    const kind = this.#kinds[address];
+    if (kind === 'silent') return new Promise(() => {});
+    if (kind === 'dead') throw new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}`);
+    if (kind === 'foreign') throw new ClusterError('ERR_WRONG_CLUSTER', `${address} is another's`);
+    this.open.add(address);
+    return {
+      status: async () => ({ leader: kind === 'led' ? 'LLLLLLLLLLLLLLLL' : null }),
+      close: async () => void this.open.delete(address),
+    } as unknown as Client;
+  };
+
+  /** Which nodes it is still connected to while it asks. */
+  ask(): Promise<void> {
+    const { connect } = this;
+    const asker = { world: { connect }, options: { clusterName: 'test', secrets: { rw: '' } } };
+    const addresses = Object.keys(this.#kinds);
+    return askLed(asker as never, idOf('A'), { addresses }, async () => {
+      await expect.poll(() => this.open.size).toBe(1);
+    });
+  }
+}
+
+test.each([
+  { 'a:1': 'leaderless', 'b:1': 'silent', 'c:1': 'dead', 'd:1': 'led' },
+  { 'a:1': 'led', 'b:1': 'led', 'c:1': 'led' },
+] as const)(
+  'of %o it asks one that knows who leads, and waits for none of the others',
+  async (kinds) => {
+    const nodes = new Nodes(kinds);
+    await nodes.ask();
+    expect([...nodes.open]).toEqual([]);
+  },
+);
+
+test.each([
+  [{ 'a:1': 'dead', 'b:1': 'foreign', 'c:1': 'leaderless' }, 'ERR_NO_LEADER'],
+  [{ 'a:1': 'dead', 'b:1': 'foreign' }, 'ERR_WRONG_CLUSTER'],
+  [{ 'a:1': 'dead' }, 'ERR_UNREACHABLE'],
+  [{}, 'ERR_UNREACHABLE'],
+] as const)('of %o it tells what matters most: %s', async (kinds, code) => {
+  const nodes = new Nodes(kinds);
+  await expect(nodes.ask()).rejects.toMatchObject({ code });
+  expect([...nodes.open]).toEqual([]);
+});

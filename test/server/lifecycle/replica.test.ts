@@ -1,0 +1,315 @@
+// Nodes that read the log and are no members.
+import { describe, expect, test, vi } from 'vitest';
+import { type ClusterError, limits, must, prng, textOf } from '../../../src/base/index.ts';
+import { Client, type ClientOptions } from '../../../src/client/index.ts';
+import { path } from '../../../src/core/paths/index.ts';
+import { leaseKey } from '../../../src/core/tree/index.ts';
+import { Feed, type FeedPiece } from '../../../src/server/node/feed.ts';
+import type { Machine } from '../../../src/sim/machine.ts';
+import { dialFrom } from '../../../src/sim/net/dial.ts';
+import { Process } from '../../../src/sim/process.ts';
+import { replicaOn } from '../../../src/sim/replicas.ts';
+import { ByHand } from '../../sim/by-hand.ts';
+
+function clientAt(hand: ByHand, address: string, options: Partial<ClientOptions> = {}): Client {
+  const process = new Process(hand.world);
+  return new Client(
+    { dial: dialFrom(hand.cluster.net, process), clock: process, prng: prng(7) },
+    { addresses: [address], onlyThese: true, clusterName: 'sim', ...options },
+  );
+}
+
+async function withReplica(voters = 3, attach = ['b:1']) {
+  const hand = await ByHand.of(voters);
+  const replica = replicaOn(hand.cluster, 'X');
+  replica.start(attach);
+  await hand.until(() => replica.isUp);
+  return { hand, replica, client: clientAt(hand, 'x:1') };
+}
+
+const isLevel = (hand: ByHand, replica: Machine) => () =>
+  replica.isUp &&
+  replica.node?.view().appliedIndex === hand.cluster.leader()?.node?.view().appliedIndex;
+
+const wronged = (piece: FeedPiece): FeedPiece => ({
+  ...piece,
+  entries: piece.entries.map((entry) => {
+    const bytes = Buffer.from(entry);
+    const at = bytes.indexOf('right');
+    if (at >= 0) bytes.write('wrong', at);
+    return bytes;
+  }),
+});
+
+const sourceOf = ({ node }: Machine) => node?.status().replica?.source ?? null;
+
+describe('a replica', () => {
+  test('answers reads and takes writes, and is no member', async () => {
+    const { hand, replica, client } = await withReplica();
+    await hand.write('w');
+    expect(textOf((await hand.done(client.get('/w/0')))?.body ?? new Uint8Array())).toBe('w');
+    const revision = await hand.done(client.set('/x', 'by way of x', 0));
+    // What it took is there at once, without a question to the cluster.
+    expect(replica.node?.view().revision).toBeGreaterThanOrEqual(revision);
+    const { file, ageMs } = await hand.done(client.read('/x', { local: true }));
+    expect(textOf(file?.body ?? new Uint8Array())).toBe('by way of x');
+    expect(ageMs).toBeLessThan(1000);
+    const { membership } = await hand.done(hand.client.members());
+    expect(membership.addresses.has(hand.cluster.machines[0]?.id as never)).toBe(true);
+    expect([...membership.addresses.values()]).not.toContain('x:1');
+    expect(hand.cluster.leader()?.node?.status().peers).toHaveLength(2);
+  });
+
+  test('answers no read behind a barrier while its source has no majority', async () => {
+    const { hand, client } = await withReplica();
+    await hand.write('w');
+    hand.cut('B', 'AC');
+    for (const at of ['a:1', 'c:1']) hand.cluster.net.block(at, 'x:1');
+    const asked = hand.done(client.get('/w/0', { timeoutMs: 30_000 }));
+    const code = expect.stringMatching(/^ERR_(NO_LEADER|TIMEOUT)$/);
+    await expect(asked).rejects.toMatchObject({ code });
+  });
+
+  test('comes soon to the one address of many that somebody has, also after it tried them all', async () => {
+    const hand = await ByHand.of(1);
+    const replica = replicaOn(hand.cluster, 'X');
+    const beganMs = hand.world.nowMs;
+    hand.stop('A');
+    replica.start(
+      [...'bcdefghi'].flatMap((letter) => [`${letter}:1`, `${letter}:2`]).concat('a:1'),
+    );
+    await hand.until(() => hand.world.nowMs > beganMs + 20_000);
+    hand.start('A');
+    await hand.until(() => replica.isUp);
+    expect(hand.world.nowMs - beganMs).toBeLessThan(45_000);
+  });
+
+  test('leaves a source that is cut off from the others', async () => {
+    const { hand, replica } = await withReplica();
+    await hand.until(() => sourceOf(replica) === 'b:1');
+    hand.cut('B', 'AC');
+    await hand.write('w');
+    await hand.until(isLevel(hand, replica));
+    expect(sourceOf(replica)).not.toBe('b:1');
+  });
+
+  test('holds locks and leases for its clients', async () => {
+    const { hand, client } = await withReplica();
+    const lock = await hand.done(client.lock('/lock', { lengthMs: 2000 }));
+    await hand.pass(6000);
+    expect(lock.isLost).toBe(false);
+    expect(await hand.done(hand.client.tryLock('/lock'))).toBe(null);
+    await hand.done(lock.release());
+    expect(await hand.done(hand.client.tryLock('/lock'))).not.toBe(null);
+  });
+
+  test('has a lease that it was asked for, though it takes no revision', async () => {
+    const { hand, replica, client } = await withReplica();
+    for (let i = 0; i < 30; i++) {
+      const { id } = await hand.done(client.grant(5000));
+      expect(replica.node?.view().leases.has(leaseKey(id))).toBe(true);
+    }
+  });
+
+  test('reads from a follower, goes on with another one, and comes back to the one it was told', async () => {
+    const { hand, replica } = await withReplica(3, ['x:1', 'a:1']);
+    expect(hand.leader).toBe('A');
+    await hand.until(() => ['b:1', 'c:1'].includes(sourceOf(replica) ?? ''));
+    const first = sourceOf(replica) === 'b:1' ? 'B' : 'C';
+    hand.stop(first);
+    const stoppedMs = hand.world.nowMs;
+    await hand.until(() => ![null, `${first.toLowerCase()}:1`].includes(sourceOf(replica)));
+    expect(hand.world.nowMs - stoppedMs).toBeLessThan(1000);
+    await hand.write('w');
+    await hand.until(isLevel(hand, replica));
+  });
+
+  test('goes on reading while it looks whether the one that it was told is back', async () => {
+    const { hand, replica } = await withReplica();
+    const heal = hand.cluster.net.cut([['b:1', 'x:1']]);
+    await hand.until(() => !['b:1', null].includes(sourceOf(replica)));
+    let oldestMs = 0;
+    for (let ms = 0; ms < 2 * limits.replicaLookMs; ms += 100) {
+      await hand.pass(100);
+      oldestMs = Math.max(oldestMs, replica.node?.ageMs() ?? Number.POSITIVE_INFINITY);
+    }
+    expect(oldestMs).toBeLessThan(2 * limits.replicaAskMs);
+    heal();
+    await hand.pass(limits.replicaLookMs);
+    await hand.until(() => sourceOf(replica) === 'b:1');
+  });
+
+  test('that stood still takes no answer for new that waited meanwhile', async () => {
+    const { hand, replica } = await withReplica();
+    const ageMs = () => replica.node?.ageMs() ?? Number.POSITIVE_INFINITY;
+    await hand.until(() => ageMs() < 1000);
+    // It has asked for what is new.
+    await hand.pass(100);
+    replica.pause(false);
+    await hand.pass(2 * limits.replicaAskMs);
+    for (const at of ['a:1', 'b:1', 'c:1']) hand.cluster.net.block(at, 'x:1');
+    await hand.pass(10_000);
+    replica.resume();
+    await hand.pass(100);
+    expect(ageMs()).toBeGreaterThan(10_000);
+  });
+
+  test('feeds others, which say how old their state is by way of it', async () => {
+    const { hand, replica } = await withReplica();
+    const next = replicaOn(hand.cluster, 'Y');
+    next.start(['x:1']);
+    await hand.until(() => next.isUp && sourceOf(next) === 'x:1');
+    expect(next.node?.status().replica?.via).toEqual([replica.id]);
+    const { replicas } = await hand.done(clientAt(hand, 'x:1').health());
+    expect(replicas).toMatchObject([{ address: 'y:1' }]);
+    hand.cluster.net.block('b:1', 'x:1');
+    hand.cluster.net.block('a:1', 'x:1');
+    hand.cluster.net.block('c:1', 'x:1');
+    await hand.pass(5000);
+    // It hears of its source all the time, and this one of nobody.
+    expect(next.node?.ageMs()).toBeGreaterThan(4000);
+  });
+
+  test('asks the cluster, and not itself or one that asks it, where all were told the same addresses', async () => {
+    const hand = await ByHand.of(3);
+    const replicas = ['X', 'Y', 'Z'].map((letter) => replicaOn(hand.cluster, letter));
+    for (const replica of replicas) replica.start(['x:1', 'y:1', 'z:1', 'a:1']);
+    await hand.until(() => replicas.every(({ isUp }) => isUp));
+    await hand.write('w');
+    for (const replica of replicas) {
+      await hand.until(isLevel(hand, replica));
+      const file = hand.done(clientAt(hand, replica.address).get('/w/0', { timeoutMs: 1000 }));
+      expect(textOf((await file)?.body ?? new Uint8Array())).toBe('w');
+    }
+  });
+
+  test('is used by a client that prefers it, also after it was away', async () => {
+    const { hand, replica } = await withReplica();
+    const client = clientAt(hand, 'a:1', { prefer: ['x:1'], onlyThese: false });
+    expect(await hand.done(client.self())).toBe(replica.id);
+    const seen: number[] = [];
+    const follow = async () => {
+      for await (const { revision } of client.watch('/w/*')) seen.push(revision);
+    };
+    follow().catch(() => {});
+    replica.kill();
+    expect(await hand.done(client.self())).not.toBe(replica.id);
+    await hand.write('w', 3);
+    replica.start(['b:1']);
+    await hand.until(() => replica.isUp);
+    await hand.pass(11_000);
+    expect(await hand.done(client.self())).toBe(replica.id);
+    await hand.write('w', 3);
+    await hand.until(() => seen.length >= 6);
+    expect(seen).toEqual([...new Set(seen)].sort((a, b) => a - b));
+    await hand.done(client.close());
+  });
+
+  test('goes on after a crash where it was, and with a snapshot where the log is gone', async () => {
+    const { hand, replica } = await withReplica();
+    await hand.write('w', 20);
+    await hand.until(isLevel(hand, replica));
+    const index = replica.node?.view().appliedIndex ?? 0;
+    // What is applied may not be on its disk yet.
+    await hand.pass(100);
+    replica.cutPower();
+    replica.start(['b:1']);
+    await hand.until(() => replica.isUp);
+    expect(replica.node?.status().raft.last.index).toBeGreaterThanOrEqual(index);
+    replica.kill();
+    replica.loseFolder();
+    replica.start(['b:1']);
+    await hand.until(isLevel(hand, replica));
+  });
+
+  test.each(['kill', 'cutPower'] as const)(
+    'serves its whole log after %s while the cluster is down',
+    async (end) => {
+      const { hand, replica } = await withReplica();
+      await hand.write('w', 20);
+      await hand.until(isLevel(hand, replica));
+      await hand.pass(100);
+      const revision = replica.node?.view().revision;
+      for (const member of hand.cluster.machines) member.kill();
+      replica[end]();
+      replica.start(['b:1']);
+      await hand.until(() => replica.isUp);
+      const read = await hand.done(clientAt(hand, 'x:1').read('/w/19', { local: true }));
+      expect(read.file?.text()).toBe('w');
+      expect(read).toMatchObject({ at: revision, ageMs: null });
+    },
+  );
+
+  test('begins anew when its state is not that of a majority, and answers nobody until then', async () => {
+    const { hand, replica, client } = await withReplica();
+    await hand.write('w', 10);
+    await hand.until(isLevel(hand, replica));
+    const { id } = replica;
+    const feeds = hand.cluster.machines.flatMap(({ node }) => node?.feed ?? []);
+    const { get } = Object.getOwnPropertyDescriptor(Feed.prototype, 'digests') ?? {};
+    const lies = feeds.map((feed) =>
+      vi.spyOn(feed, 'digests', 'get').mockImplementation(() => {
+        const points = get?.call(feed) as Feed['digests'];
+        return points.map((point) => ({ ...point, digest: '0'.repeat(32) }));
+      }),
+    );
+    await hand.until(() => replica.id !== id);
+    for (const lie of lies) lie.mockRestore();
+    await hand.until(isLevel(hand, replica));
+    expect(textOf((await hand.done(client.get('/w/9')))?.body ?? new Uint8Array())).toBe('w');
+  });
+
+  test('is not spoilt for good by one that feeds it and is wrong itself', async () => {
+    const { hand, replica } = await withReplica();
+    const next = replicaOn(hand.cluster, 'Y');
+    next.start(['x:1']);
+    await hand.until(() => next.isUp && sourceOf(next) === 'x:1' && sourceOf(replica) === 'b:1');
+    const { feed } = must(hand.machine('B').node, 'B runs');
+    const lie = vi.spyOn(feed, 'after').mockImplementation((...asked) => {
+      const piece = Feed.prototype.after.apply(feed, asked);
+      return piece === null || piece instanceof Promise ? piece : wronged(piece);
+    });
+    // They would say that it is wrong, and they are right.
+    const { replicas } = hand.cluster.checkers;
+    const silenced = (['applied', 'event'] as const).map((name) =>
+      vi.spyOn(replicas, name).mockImplementation(() => {}),
+    );
+    await hand.done(hand.client.set('/x', 'right', 0));
+    const bodyAt = ({ node }: Machine) =>
+      textOf(must(node, 'it runs').view().files.get(path('/x'))?.body ?? new Uint8Array());
+    await hand.until(() => bodyAt(next) === 'wrong');
+    lie.mockRestore();
+    const before = [replica.id, next.id];
+    await hand.write('w', 10);
+    await hand.until(() => replica.id !== before[0] && next.id !== before[1]);
+    for (const one of silenced) one.mockRestore();
+    await hand.until(isLevel(hand, next));
+    expect([replica, next].map(bodyAt)).toEqual(['right', 'right']);
+  });
+
+  test('does not start where every node that it was told refuses it', async () => {
+    const hand = await ByHand.of(1);
+    const ends: unknown[] = [];
+    const replica = replicaOn(hand.cluster, 'X', (error) => ends.push(error));
+    replica.start(['x:1']);
+    await hand.until(() => ends.length > 0);
+    expect((ends[0] as ClusterError).message).toMatch('this replica itself');
+  });
+
+  test('does not start on the folder of a member, nor a member on that of a replica', async () => {
+    const { hand, replica } = await withReplica();
+    const ends: string[] = [];
+    const other = replicaOn(hand.cluster, 'Y', (error) => ends.push(String(error)));
+    other.disk.names.putBack(hand.copy('C').disk);
+    other.start(['b:1']);
+    await hand.until(() => ends.length > 0);
+    expect(ends[0]).toMatch('it is that of a member: a replica needs one of its own');
+    replica.kill();
+    hand.stop('C');
+    hand.machine('C').disk.names.putBack(replica.disk.names.copy(replica.disk.chance, 'all kept'));
+    const complaint = vi.spyOn(hand.cluster, 'startLater').mockImplementation(() => {});
+    hand.start('C');
+    await hand.until(() => complaint.mock.calls.length > 0);
+    expect(hand.machine('C').isUp).toBe(false);
+  });
+});

@@ -1,0 +1,83 @@
+import { expect, test } from 'vitest';
+import { soleMembership, term } from '../../../src/base/index.ts';
+import { systemRandom } from '../../../src/io/system/index.ts';
+import { nextEpoch, restoreFolder } from '../../../src/server/lifecycle/index.ts';
+import { openWal } from '../../../src/server/wal/index.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { allKept, allLost, memoryDisk } from '../../support/memory-disk.ts';
+import { Living } from '../backup/living.ts';
+import { identity, listener, small } from '../wal/support.ts';
+
+const logger = listener();
+const { state, lineage } = new Living(new FakeClock());
+
+const restoreOn = (disk) =>
+  restoreFolder({ disk, random: systemRandom(), logger, options: small }, async (nodeId) => {
+    const membership = soleMembership(nodeId, 'a:1');
+    return { state: nextEpoch(state, { term: term(1), membership, lineage, keys: null }) };
+  });
+
+/** What a node would start with. */
+async function startOn(disk) {
+  const wal = await openWal({ disk, logger, options: small });
+  try {
+    return wal.identity && (await wal.recover()).snapshot.index;
+  } finally {
+    await wal.stop();
+  }
+}
+
+test('a restore that was interrupted anywhere can be made again, and no node starts before', async () => {
+  let isWhole = false;
+  const refused = [];
+  for (let operations = 0; !isWhole; operations++) {
+    const disk = memoryDisk();
+    let left = operations;
+    disk.watch = () => {
+      if (left-- <= 0) throw new Error('power cut');
+    };
+    isWhole = await restoreOn(disk).then(
+      () => true,
+      () => false,
+    );
+    disk.watch = () => {};
+    disk.crash(operations % 2 === 0 ? allKept : allLost);
+    const found = await startOn(disk).catch((error) => error.message);
+    if (typeof found === 'string') {
+      expect(found).toContain('run the same "doozerd restore" again');
+      refused.push(operations);
+    }
+    // Only the last sync can leave it open whether the restore had ended.
+    if (typeof found !== 'number') await restoreOn(disk);
+    expect(await startOn(disk)).toBeGreaterThan(1e9);
+  }
+  expect(refused.length).toBeGreaterThan(20);
+});
+
+test('a restore leaves a folder alone that holds anything else', async () => {
+  const disk = memoryDisk();
+  await restoreOn(disk);
+  const before = disk.paths();
+  await expect(restoreOn(disk)).rejects.toThrow(
+    'of cluster "prod"; start that node, or choose an empty directory',
+  );
+  expect(disk.paths()).toEqual(before);
+});
+
+test("hidden files, as file systems show them, are in nobody's way", async () => {
+  const disk = memoryDisk();
+  await disk.makeFolder('.snapshot');
+  await restoreOn(disk);
+  expect(await startOn(disk)).toBeGreaterThan(1e9);
+  expect(await disk.exists('.snapshot')).toBe(true);
+});
+
+test('into the folder of a node that waits for its cluster: the way is to empty it', async () => {
+  const disk = memoryDisk();
+  const wal = await openWal({ disk, logger, options: small });
+  await wal.createIdentity(identity);
+  await wal.stop();
+  await expect(restoreOn(disk)).rejects.toThrow(
+    'not joined a cluster yet; empty it and run this command again',
+  );
+});

@@ -1,0 +1,37 @@
+import { expect, test } from 'vitest';
+import { nodeId } from '../../../src/base/index.ts';
+import { checkSameCluster } from '../../../src/server/lifecycle/same-cluster.ts';
+import { noting } from '../../support/noting.ts';
+
+const lineage = (letter) => ({ clusterId: letter.repeat(16), epoch: 0 });
+
+/** Starts a node of cluster A with `-a b:1`, where cluster B is; its folder knows so many members. */
+function check(members, lines) {
+  const client = { members: async () => ({ lineage: lineage('B') }), close: async () => {} };
+  const addresses = new Map(Array.from({ length: members }, (_, i) => [i, `a:${i}`]));
+  const node = {
+    id: nodeId('N'.repeat(16)),
+    status: () => ({ raft: { membership: { addresses } } }),
+  };
+  const options = { attach: ['b:1'], clusterName: 'c', dataFolder: 'd', secrets: { rw: '' } };
+  const parts = {
+    world: { connect: async () => client },
+    options,
+    address: 'a:0',
+    logger: noting(lines),
+  };
+  return checkSameCluster(
+    parts as never,
+    node as never,
+    lineage('A') as never,
+    new AbortController().signal,
+  );
+}
+
+test('a node alone in its cluster ends when -a names another one; a member that others need goes on', async () => {
+  const lines = [];
+  await expect(check(1, lines)).rejects.toMatchObject({ code: 'ERR_WRONG_CLUSTER' });
+  expect(lines).toEqual([]);
+  await check(2, lines);
+  expect(lines).toEqual([expect.stringContaining('another one is')]);
+});

@@ -1,0 +1,162 @@
+import { describe, expect, test } from 'vitest';
+import { ClusterError, type NodeId, nodeId } from '../../../src/base/index.ts';
+import { type Answer, discover } from '../../../src/server/lifecycle/discovery.ts';
+import { discoverBySeeds, judgeSeeds } from '../../../src/server/lifecycle/seeds.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { silentLogger } from '../api/rpc/support/silent.ts';
+
+const list = ['a:1', 'b:1', 'c:1'];
+const idAt = (address: string): NodeId =>
+  nodeId(`${address[0]?.toUpperCase()}AAAAAAAAAAAAAAA`.slice(0, 16));
+const empty = (address: string, seeds = list): Answer => ({
+  kind: 'home',
+  nodeId: idAt(address),
+  belongs: false,
+  seeds,
+});
+const member = (address: string): Answer => ({ ...empty(address), belongs: true }) as Answer;
+const failed = (code: 'ERR_UNREACHABLE' | 'ERR_ACCESS_DENIED', why: string): Answer => ({
+  kind: 'failed',
+  error: new ClusterError(code, why),
+});
+
+/** What the node at `address` decides when the others said `answers`. */
+const judged = (address: string, answers: Record<string, Answer>, seeds = list) =>
+  judgeSeeds({ nodeId: idAt(address), address, seeds }, new Map(Object.entries(answers)));
+
+describe('a node without data and with a list', () => {
+  test('founds when it is the lowest, and all others are empty and were given the same', () => {
+    const others = { 'b:1': empty('b:1'), 'c:1': empty('c:1') };
+    expect(judged('a:1', others)).toEqual({ kind: 'found' });
+    expect(judged('a:1', {}, ['a:1'])).toEqual({ kind: 'found' });
+  });
+
+  test.each(['b:1', 'c:1'])('waits for the lowest when it is %s', (address) => {
+    const answers = Object.fromEntries(
+      list.filter((each) => each !== address).map((each) => [each, empty(each)]),
+    );
+    expect(judged(address, answers)).toEqual({
+      kind: 'wait',
+      why: 'for a:1 to found the cluster',
+      isWrong: false,
+    });
+  });
+
+  test('attaches through whoever belongs to the cluster, whatever the others say', () => {
+    const answers = { 'b:1': member('b:1'), 'c:1': failed('ERR_ACCESS_DENIED', 'no') };
+    expect(judged('a:1', answers)).toEqual({ kind: 'attach', through: ['b:1'] });
+    const other = { 'b:1': empty('b:1', ['x:1']), 'c:1': member('c:1') };
+    expect(judged('a:1', other)).toEqual({ kind: 'attach', through: ['c:1'] });
+  });
+
+  test('waits while one does not answer, and says for whom and why', () => {
+    const answers = { 'b:1': empty('b:1'), 'c:1': failed('ERR_UNREACHABLE', 'refused') };
+    expect(judged('a:1', answers)).toEqual({
+      kind: 'wait',
+      why: 'for c:1 (refused)',
+      isWrong: false,
+      isSilent: true,
+    });
+    expect(judged('a:1', { 'b:1': empty('b:1') })).toMatchObject({ why: 'for c:1 (not asked)' });
+  });
+
+  test('complains about another list, and shows both', () => {
+    const answers = { 'b:1': empty('b:1', ['a:1', 'b:1']), 'c:1': empty('c:1') };
+    expect(judged('a:1', answers)).toEqual({
+      kind: 'wait',
+      why: 'the lists differ: this node was given -seed a:1,b:1,c:1, b:1 was given -seed a:1,b:1',
+      isWrong: true,
+    });
+    const none = { 'b:1': empty('b:1', []), 'c:1': empty('c:1') };
+    expect(judged('a:1', none)).toMatchObject({
+      why: expect.stringMatching(/b:1 was given no -seed$/),
+    });
+  });
+
+  test('complains about a secret that is not the same', () => {
+    const answers = { 'b:1': failed('ERR_ACCESS_DENIED', 'denied'), 'c:1': empty('c:1') };
+    expect(judged('a:1', answers)).toMatchObject({
+      isWrong: true,
+      why: expect.stringContaining('DOOZER_RWSECRET must be the same'),
+    });
+  });
+
+  test('knows its own address in the list by meeting itself there', () => {
+    const met = { 'a:1': empty('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
+    expect(judged('x:9', met)).toEqual({ kind: 'found' });
+    const taken = { 'a:1': member('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
+    expect(judged('x:9', taken)).toEqual({ kind: 'found' });
+  });
+
+  test('never founds when it is not in its own list', () => {
+    const all = { 'a:1': empty('a:1'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
+    expect(judged('x:9', all)).toMatchObject({
+      isWrong: true,
+      why: 'for a cluster to attach to: x:9 is not in its own list a:1,b:1,c:1',
+    });
+  });
+
+  test('complains when two addresses are one node: somebody has not been heard', () => {
+    const answers = { 'b:1': empty('b:1'), 'c:1': empty('b:1') };
+    expect(judged('a:1', answers)).toMatchObject({
+      isWrong: true,
+      why: 'b:1 and c:1 in the list of -seed are one node',
+    });
+  });
+});
+
+test('a node whose list stays silent for long goes where the backup says the cluster is', async () => {
+  const clock = new FakeClock();
+  const attached: string[] = [];
+  const life = {
+    world: {
+      clock,
+      connect: async () => {
+        throw new ClusterError('ERR_UNREACHABLE', 'refused');
+      },
+    },
+    options: { clusterName: 'x', secrets: { rw: '' }, seeds: list },
+    address: 'a:1',
+    logger: silentLogger,
+  };
+  const newcomer = {
+    life,
+    nodeId: idAt('a:1'),
+    attach: async (through: readonly string[]) => {
+      attached.push(...through);
+    },
+    belongs: () => false,
+    mayFound: () => true,
+    lookForBackup: async () => ({ kind: 'attach', through: ['z:1'] }),
+  };
+  const found = discoverBySeeds(newcomer as never, new AbortController().signal);
+  await clock.advance(9000);
+  expect(attached).toEqual([]);
+  await clock.advance(2000);
+  expect(attached).toEqual(['z:1']);
+  expect(await found).toBe(null);
+});
+
+test('a node that starts long after the others is seen at once, where no backup tells of the cluster', async () => {
+  const clock = new FakeClock();
+  let [isThere, asked] = [false, 0];
+  const lookForBackup = async () => {
+    asked++;
+    return null;
+  };
+  const newcomer = { life: { world: { clock }, logger: silentLogger }, lookForBackup };
+  const look = async () =>
+    isThere
+      ? ({ kind: 'belongs' } as const)
+      : ({ kind: 'wait', why: 'for c:1', isWrong: false, isSilent: true } as const);
+  let isOver = false;
+  const found = discover(newcomer as never, look, new AbortController().signal).then(() => {
+    isOver = true;
+  });
+  await clock.advance(20_100);
+  expect(asked).toBeLessThan(5);
+  isThere = true;
+  await clock.advance(300);
+  expect(isOver).toBe(true);
+  await found;
+});

@@ -1,0 +1,21 @@
+// Which node a replica reads from.
+import { expect, test } from 'vitest';
+import { limits, prng } from '../../../src/base/index.ts';
+import { Sources } from '../../../src/server/lifecycle/sources.ts';
+import { idOf } from '../../support/cluster.ts';
+
+const [a, b, c] = ['A', 'B', 'C'].map(idOf) as [never, never, never];
+
+test('one that it was told is left while it leads, and taken again once another one does', () => {
+  const sources = new Sources(['a:1'], 'x:1', prng(1));
+  sources.setMembers(['a:1', 'b:1', 'c:1']);
+  expect(sources.next(0)).toBe('a:1');
+  expect(sources.served('a:1', { leader: a, leads: true }, 0)).toBe('look');
+  const other = sources.next(0) ?? '';
+  expect(['b:1', 'c:1']).toContain(other);
+  const laterMs = limits.replicaLookMs;
+  expect(sources.served(other, { leader: a, leads: false }, laterMs)).toBe('stay');
+  const leader = other === 'b:1' ? c : b;
+  expect(sources.served(other, { leader, leads: false }, 2 * laterMs)).toBe('look');
+  expect(sources.next(2 * laterMs)).toBe('a:1');
+});

@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import { handOver } from '../../../src/server/lifecycle/stopping.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+
+test('a node without data asks to be removed for two seconds, and then leaves off', async () => {
+  const clock = new FakeClock();
+  let signal: AbortSignal | undefined;
+  const connect = (wanted: { signal?: AbortSignal }) => {
+    signal = wanted.signal;
+    return new Promise((_, reject) => signal?.addEventListener('abort', reject));
+  };
+  const status = () => ({ raft: { role: 'follower' } });
+  const node = { id: 'A', status, drain: () => {}, otherAddresses: () => ['b:1'] };
+  const options = { dataFolder: null, clusterName: 'test', secrets: { rw: '' } };
+  const left = handOver(node as never, { options, world: { clock, connect } } as never);
+  await clock.advance(1999);
+  expect(signal?.aborted).toBe(false);
+  await clock.advance(1);
+  await left;
+  expect(signal?.aborted).toBe(true);
+});

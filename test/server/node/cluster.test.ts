@@ -1,0 +1,146 @@
+import { expect, test } from 'vitest';
+import { type ClusterError, revision } from '../../../src/base/index.ts';
+import type { PeerFrame } from '../../../src/protocol/index.ts';
+import { Cluster, idOf } from '../../support/cluster.ts';
+
+const byHand = { controller: null } as const;
+
+test('a read without a quorum fails in the end, with no effect', async () => {
+  const cluster = await Cluster.of('AB', byHand);
+  cluster.board.cut(idOf('A'), idOf('B'));
+  const read = cluster.read('A');
+  await cluster.run(6000);
+  expect(read).toMatchObject({ calls: 1, error: { code: 'ERR_NO_LEADER' } });
+});
+
+test('a forward that is lost with its link is sent again, and takes effect once', async () => {
+  const cluster = await Cluster.of('ABC', byHand);
+  const leader = await cluster.newLeader();
+  const follower = leader === 'C' ? 'B' : 'C';
+  const isForward = (frame: PeerFrame) => frame.nodeMessages.some(({ kind }) => kind === 'forward');
+  let lost = 0;
+  cluster.board.rules.push((_from, _to, frame) => {
+    if (!isForward(frame) || lost > 0) return null;
+    lost++;
+    return { copies: 0, delayRounds: 0 };
+  });
+  const first = cluster.set(follower, '/first', '1', 0);
+  await cluster.run(10);
+  // What comes after it arrives before it.
+  expect((await cluster.write(follower, '/second', '2', 0)).value?.kind).toBe('applied');
+  expect(first.calls).toBe(0);
+  await cluster.run(600);
+  expect(lost).toBe(1);
+  expect(first).toMatchObject({ calls: 1, value: { kind: 'applied' } });
+  await cluster.run(2000);
+  expect(cluster.body(leader, '/ctl/err')).toBe(null);
+});
+
+test('one turn sends one forward, whatever waits', async () => {
+  const cluster = await Cluster.of('ABC', byHand);
+  cluster.board.recording = true;
+  const outcomes = Array.from({ length: 100 }, (_, i) => cluster.set('B', `/n/${i}`, 'x'));
+  await cluster.until(() => outcomes.every(({ calls }) => calls === 1), 'all are answered');
+  const forwards = cluster.board.sent.flatMap(({ frame }) =>
+    frame.nodeMessages.filter(({ kind }) => kind === 'forward'),
+  );
+  expect(forwards.length).toBe(1);
+});
+
+test('a write that found no leader certainly did nothing; one that was handed on may have', async () => {
+  const cluster = await Cluster.of('AB', byHand);
+  const [follower, leader] = cluster.leader() === 'A' ? ['B', 'A'] : ['A', 'B'];
+  cluster.board.cut(idOf('A'), idOf('B'));
+  const handedOn = cluster.set(follower ?? '', '/x', '1');
+  await cluster.run(3000);
+  const waiting = cluster.set(leader ?? '', '/y', '1');
+  await cluster.run(6000);
+  expect(handedOn).toMatchObject({ calls: 1, error: { code: 'ERR_OUTCOME_UNKNOWN' } });
+  expect(waiting).toMatchObject({ calls: 1, error: { code: 'ERR_NO_LEADER' } });
+});
+
+test('stop ends every wait, each once', async () => {
+  const cluster = await Cluster.of('AB', byHand);
+  cluster.board.cut(idOf('A'), idOf('B'));
+  const [a] = [cluster.node('A')];
+  const write = cluster.set('A', '/x', '1');
+  const unsent = cluster.status('A').raft.role === 'leader';
+  const read = cluster.read('A');
+  const future: string[] = [];
+  a.whenRevision(revision(1000), { ready: () => {}, failed: ({ code }) => future.push(code) });
+  const change = a.changeMembership({ kind: 'add', id: idOf('Z'), address: 'z:1' }, null);
+  const changed = change.then(
+    () => 'made',
+    (error: { code: string }) => error.code,
+  );
+  await cluster.clock.quiet();
+  await cluster.kill('A');
+  expect(write.calls).toBe(1);
+  expect(write.error?.code).toBe('ERR_OUTCOME_UNKNOWN');
+  expect(unsent).toBe(true);
+  expect(read).toMatchObject({ calls: 1, error: { code: 'ERR_STOPPED' } });
+  expect(future).toEqual(['ERR_STOPPED']);
+  expect(await changed).toBe('ERR_OUTCOME_UNKNOWN');
+  // Afterwards nothing waits any more.
+  let late = '';
+  a.propose({ kind: 'nop' }, { applied: () => {}, failed: ({ code }) => (late = code) });
+  expect(late).toBe('ERR_STOPPED');
+  await expect(a.transferLeadership(null)).rejects.toMatchObject({ code: 'ERR_STOPPED' });
+  await a.stop();
+});
+
+test('a change of members that was not begun in time, since the disk stood still, is never begun', async () => {
+  const cluster = await Cluster.found(byHand);
+  cluster.store('A').isStuck = true;
+  const write = cluster.set('A', '/x', '1');
+  await cluster.run(100);
+  const add = { kind: 'add', id: idOf('Z'), address: 'z:1' } as const;
+  const changed = cluster
+    .node('A')
+    .changeMembership(add, null)
+    .then(
+      () => null,
+      (error: ClusterError) => error,
+    );
+  await cluster.run(6000);
+  cluster.store('A').isStuck = false;
+  await cluster.run(1000);
+  expect(await changed).toMatchObject({ code: 'ERR_TIMEOUT', effect: 'none' });
+  expect(cluster.learners()).toBe('');
+  expect(write).toMatchObject({ calls: 1, error: { code: 'ERR_OUTCOME_UNKNOWN' } });
+  expect(cluster.body('A', '/x')).toBe('1');
+});
+
+test('a change of members is refused by a follower, with the address of the leader', async () => {
+  const cluster = await Cluster.of('AB', byHand);
+  const follower = cluster.leader() === 'A' ? 'B' : 'A';
+  const asked = cluster.node(follower).changeMembership({ kind: 'promote', id: idOf('A') }, null);
+  const error = asked.catch((e: unknown) => e);
+  await cluster.run(20);
+  expect(await error).toMatchObject({
+    code: 'ERR_NOT_LEADER',
+    message: `${cluster.leader()}:8046`,
+  });
+});
+
+test('a hand-over resolves once another leads, and fails when nobody takes it', async () => {
+  const cluster = await Cluster.of('ABC', byHand);
+  const leader = await cluster.newLeader();
+  const handed = cluster.node(leader).transferLeadership(null);
+  await cluster.run(100);
+  await handed;
+  expect(cluster.status(leader).raft.role).toBe('follower');
+
+  const next = await cluster.newLeader(leader);
+  const to = 'ABC'.replace(next, '').charAt(0);
+  cluster.board.rules.push((_from, _to, { messages }) =>
+    messages.some(({ kind }) => kind === 'timeoutNow') ? { copies: 0, delayRounds: 0 } : null,
+  );
+  const refused = cluster
+    .node(next)
+    .transferLeadership(idOf(to))
+    .catch((e: unknown) => e);
+  await cluster.run(1000);
+  expect(await refused).toMatchObject({ code: 'ERR_TIMEOUT' });
+  expect(cluster.status(next).raft.role).toBe('leader');
+});

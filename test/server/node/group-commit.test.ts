@@ -1,0 +1,67 @@
+import { expect, test } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { GroupCommit } from '../../../src/server/node/group-commit.ts';
+
+const few = 100;
+
+function begun() {
+  const wakes: number[] = [];
+  const groupCommit = new GroupCommit((ms) => wakes.push(ms));
+  return { groupCommit, wakes };
+}
+
+test('who comes alone goes at once, and a second does not wait for the first', () => {
+  const { groupCommit, wakes } = begun();
+  for (let ms = 0; ms < 100; ms++) {
+    expect(groupCommit.goes(1, few, 0, ms)).toBe(true);
+    expect(groupCommit.goes(1, few, 1, ms)).toBe(true);
+  }
+  expect(wakes).toEqual([]);
+});
+
+test('while more is under way than waits its commit is waited for, and not for long', () => {
+  const { groupCommit, wakes } = begun();
+  expect(groupCommit.goes(4, few, 0, 0)).toBe(true);
+  expect(groupCommit.goes(3, few, 4, 1)).toBe(false);
+  expect(groupCommit.goes(4, few, 4, 2)).toBe(true);
+  expect(groupCommit.goes(1, few, 8, 3)).toBe(false);
+  expect(groupCommit.goes(1, few, 8, 2 + limits.tickMs)).toBe(true);
+  expect(wakes).toEqual([]);
+});
+
+test('a crowd that comes back in parts goes as one', () => {
+  const { groupCommit, wakes } = begun();
+  expect(groupCommit.goes(20, few, 0, 0)).toBe(true);
+  // Halves would wait for each other from here on.
+  expect(groupCommit.goes(40, few, 20, 1)).toBe(false);
+  expect(groupCommit.goes(40, few, 0, 2)).toBe(false);
+  expect(wakes).toEqual([2]);
+  expect(groupCommit.goes(55, few, 0, 3)).toBe(true);
+});
+
+test('who of a crowd does not come back is waited for once, and a moment', () => {
+  const { groupCommit, wakes } = begun();
+  expect(groupCommit.goes(60, few, 0, 0)).toBe(true);
+  expect(groupCommit.goes(1, few, 0, 10)).toBe(false);
+  expect(groupCommit.goes(1, few, 0, 11)).toBe(false);
+  expect(groupCommit.goes(1, few, 0, 12)).toBe(true);
+  expect(groupCommit.goes(1, few, 0, 13)).toBe(true);
+  expect(wakes).toEqual([2]);
+});
+
+test('many bytes are worth a turn of their own', () => {
+  const { groupCommit } = begun();
+  expect(groupCommit.goes(60, few, 0, 0)).toBe(true);
+  expect(groupCommit.goes(2, 150_000, 0, 1)).toBe(true);
+  expect(groupCommit.goes(2, 150_000, 2, 1)).toBe(true);
+  expect(groupCommit.goes(1, 150_000, 2, 1)).toBe(false);
+});
+
+test('many commands are worth a turn too, whatever is under way', () => {
+  const { groupCommit, wakes } = begun();
+  expect(groupCommit.goes(500, few, 0, 0)).toBe(true);
+  expect(groupCommit.goes(199, few, 301, 1)).toBe(false);
+  expect(groupCommit.goes(200, few, 300, 1)).toBe(true);
+  expect(groupCommit.goes(200, few, 0, 1)).toBe(true);
+  expect(wakes).toEqual([]);
+});

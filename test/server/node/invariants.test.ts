@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { limits, nodeId } from '../../../src/base/index.ts';
+import { BootHistory } from '../../../src/server/node/boot-history.ts';
+import { StartupConfirmation } from '../../../src/server/node/startup-confirmation.ts';
+
+test('N5: an older copy cannot become active', () => {
+  const confirmation = new StartupConfirmation(nodeId('A'.repeat(16)), true);
+  confirmation.markOlderCopy(false);
+  expect(() => confirmation.tryActivate(0, true, [])).toThrow('N5: ');
+});
+
+test('an older copy stays unconfirmed and overruled when it is detected again', () => {
+  const confirmation = new StartupConfirmation(nodeId('A'.repeat(16)), true);
+  const isNew = [false, true, false].map((isOverruled) => confirmation.markOlderCopy(isOverruled));
+  expect(isNew).toEqual([true, false, false]);
+  expect([confirmation.isUnconfirmed, confirmation.isOverruled]).toEqual([true, true]);
+});
+
+test('N6: a lower heartbeat count is not saved', async () => {
+  const start = { boot: 1, nonce: 'N'.repeat(16), beats: 0 };
+  const errors: unknown[] = [];
+  const store = { found: { own: [start], peers: new Map() }, save: expect.unreachable };
+  const history = new BootHistory(store as never, (error) => errors.push(error));
+  history.tick(0, true, () => {});
+  history.tick(limits.startBeatMs, true, () => {});
+  start.beats = 5;
+  await history.stop();
+  expect(String(errors)).toContain('N6: ');
+});

@@ -1,0 +1,143 @@
+import { expect, test } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { newestVersion } from '../../../src/core/tree/index.ts';
+import { Cluster } from '../../support/cluster.ts';
+
+/** A leads and copies, B has a copier that stands by, and C was started without a backup. */
+async function guardedCluster() {
+  const expedited = [];
+  const copierOf = (letter) => ({ peerReported: () => {}, expedite: () => expedited.push(letter) });
+  const cluster = await Cluster.of('ABC', { copiers: { A: copierOf('A'), B: copierOf('B') } });
+  cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
+  await cluster.run(100);
+  /** The backup catches up with the leader. */
+  const store = async (fields = {}) => {
+    const { lineage, appliedIndex: storedIndex } = cluster.status('A');
+    const progress = { lineage, address: 'A:8046', storedIndex, active: null, ...fields };
+    cluster.node('A').copierReported(progress);
+    await cluster.run(50);
+  };
+  const take = async (letter, count, fields = {}) => {
+    const outcome = cluster.propose(letter, {
+      ...{ kind: 'takeKeys', space: 'invoices', form: 'short', count, random: 1 },
+      ...{ start: null, skip: 100, begin: null, ...fields },
+    });
+    await cluster.run(100);
+    return outcome;
+  };
+  await store();
+  return { cluster, expedited, store, take };
+}
+
+async function storedSpace() {
+  const guarded = await guardedCluster();
+  await guarded.take('A', 1);
+  await guarded.store();
+  return guarded;
+}
+
+test.each(['A', 'B', 'C'])('K2: %s withholds keys that a restore would reissue', async (letter) => {
+  const { expedited, store, take } = await guardedCluster();
+  const first = await take(letter, 1);
+  expect(first.calls).toBe(0);
+  expect(expedited).toContain('A');
+  await store();
+  expect(first.value).toMatchObject({ first: 1 });
+  // A restore would continue at 102.
+  expect((await take('A', 60)).value).toMatchObject({ first: 2 });
+  expect((await take(letter, 40)).value).toMatchObject({ first: 62 });
+  const beyond = await take(letter, 1);
+  expect(beyond.calls).toBe(0);
+  await store();
+  expect(beyond).toMatchObject({ value: { first: 102 }, calls: 1 });
+});
+
+test('a withheld reply is refused after the timeout, and later requests consume no keys', async () => {
+  const { cluster, store, take } = await storedSpace();
+  const large = await take('B', 101);
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(large.error).toMatchObject({ code: 'ERR_STORE_UNREACHABLE', retry: 'same' });
+  expect((await take('B', 5)).error.message).toContain('doozer backup status');
+  await store();
+  expect(large.calls).toBe(1);
+  expect((await take('B', 1)).value).toMatchObject({ first: 103 });
+});
+
+test('every node reports the risk while keys are still issued', async () => {
+  const { cluster, store, take } = await storedSpace();
+  const risks = () => cluster.running().map((letter) => cluster.status(letter).keysAtRisk);
+  await take('A', 49);
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(risks()).toEqual([null, null, null]);
+  await take('A', 1);
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(risks()).toEqual(Array(3).fill({ space: 'invoices', isExhausted: false }));
+  expect((await take('A', 50)).value).toMatchObject({ first: 52 });
+  expect(risks()[0]).toEqual({ space: 'invoices', isExhausted: true });
+  for (const form of ['uuid', 'number']) {
+    expect((await take('A', 1, { space: form, form, skip: null })).value.kind).toBe('keys');
+  }
+  await store();
+  expect(risks()).toEqual([null, null, null]);
+});
+
+test('a lower skip counts at once, and a higher skip or a jump only when it is stored', async () => {
+  const { store, take } = await storedSpace();
+  await take('A', 0, { begin: 2, skip: 5 });
+  expect((await take('A', 6, { skip: null })).calls).toBe(0);
+  await store();
+  await take('A', 0, { begin: 8, skip: 1000 });
+  expect((await take('A', 6, { skip: null })).calls).toBe(0);
+  await store();
+  expect((await take('A', 0, { begin: 5000, skip: null })).calls).toBe(1);
+  expect((await take('A', 1, { skip: null })).calls).toBe(0);
+});
+
+test('the backup of another epoch releases nothing', async () => {
+  const { cluster, store, take } = await storedSpace();
+  const beyond = await take('B', 101);
+  await store({ lineage: { ...cluster.status('A').lineage, epoch: 2, epochId: 'E' } });
+  expect(beyond.calls).toBe(0);
+});
+
+test('a restarted follower learns the limit from the other members', async () => {
+  const { cluster, store, take } = await storedSpace();
+  const storedIndex = cluster.status('A').appliedIndex;
+  await take('A', 90);
+  await cluster.kill('B');
+  cluster.start('B');
+  await cluster.converge();
+  await store({ storedIndex });
+  expect((await take('B', 10)).value).toMatchObject({ first: 92 });
+  expect((await take('B', 1)).calls).toBe(0);
+});
+
+test('after a start, a request waits for the first report before it consumes keys', async () => {
+  const { cluster, store, take } = await storedSpace();
+  await cluster.kill('B');
+  cluster.start('B');
+  await cluster.converge();
+  const early = await take('B', 1);
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(early.error).toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
+  await cluster.kill('B');
+  cluster.start('B');
+  await cluster.converge();
+  const waiting = await take('B', 1);
+  expect(waiting.calls).toBe(0);
+  await store();
+  await cluster.run(100);
+  expect(waiting.value).toMatchObject({ first: 2 });
+});
+
+test('without a backup no reply waits', async () => {
+  const cluster = await Cluster.found();
+  cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
+  const outcome = cluster.propose('A', {
+    ...{ kind: 'takeKeys', space: 'invoices', form: 'short', count: 1000, random: 1 },
+    ...{ start: null, skip: 1, begin: null },
+  });
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(outcome.value).toMatchObject({ first: 1 });
+  expect(cluster.status('A').keysAtRisk).toBe(null);
+});

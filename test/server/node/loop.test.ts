@@ -1,0 +1,293 @@
+import { expect, test } from 'vitest';
+import { logIndex, term } from '../../../src/base/index.ts';
+import type { Entry, Input, Output, Persist } from '../../../src/core/raft/index.ts';
+import { emptyTree } from '../../../src/core/tree/index.ts';
+import { Loop } from '../../../src/server/node/loop.ts';
+import { Reads } from '../../../src/server/node/reads.ts';
+import { idOf } from '../../support/cluster.ts';
+import { FakeClock, settled } from '../../support/fake-clock.ts';
+import { outputOf } from '../../support/output.ts';
+import { entry, metaAt } from '../wal/support.ts';
+
+const entriesOf = (count: number): Entry[] =>
+  Array.from({ length: count }, (_, i) => entry(i + 1, 1));
+
+const persist = (index: number, asked: Partial<Persist> = {}): Persist => ({
+  snapshot: null,
+  hardState: null,
+  truncateFrom: null,
+  entries: [],
+  through: { index: logIndex(index), term: term(1) },
+  ...asked,
+});
+
+/** What the core asks for, with a request and a promise to another node. */
+const asking = (asked: Partial<Output>): Output => {
+  const to = (kind: string) => [{ to: idOf('B'), message: { kind } as never }];
+  return outputOf({ sendNow: to('send'), sendAfterPersist: to('promise'), ...asked });
+};
+
+/** A loop over a core, a tree and a disk that do what the test says, and a journal of all that happened. */
+class Stage {
+  readonly clock = new FakeClock();
+  readonly journal: string[] = [];
+  /** What the next calls of `take` answer. */
+  readonly wishes: Output[] = [];
+  readonly failures: unknown[] = [];
+  readonly saves: { resolve: () => void; reject: (error: Error) => void }[] = [];
+  readonly reads = new Reads(10);
+  applies: (() => void) | null = null;
+  slices = 0;
+  applied = { index: logIndex(0), term: term(1) };
+  readonly loop: Loop;
+
+  constructor() {
+    const note = (what: string) => this.journal.push(what);
+    const unsent: string[] = [];
+    const stage = this;
+    const parts = {
+      clock: this.clock,
+      reads: this.reads,
+      core: {
+        role: 'leader',
+        step: (input: Input) => note(`step ${nameOf(input)}`),
+        take: () => this.wishes.shift() ?? null,
+      },
+      log: {
+        save: (batch: Persist) => {
+          note(`save ${batch.through.index}`);
+          return new Promise<void>((resolve, reject) => this.saves.push({ resolve, reject }));
+        },
+      },
+      outbox: {
+        addCore: (_: unknown, { kind }: { kind: string }) => unsent.push(kind),
+        flush: () => this.journal.push(...unsent.splice(0)),
+      },
+      applier: {
+        state: emptyTree(),
+        get applied() {
+          return stage.applied;
+        },
+        pendingCount: 1,
+        push: (entries: readonly Entry[]) => {
+          if (entries.length > 0) note(`push ${entries.length}`);
+        },
+        run: () => {
+          note('apply');
+          this.applies?.();
+          if (this.slices > 0) this.slices--;
+          return this.slices === 0;
+        },
+        install: () => {
+          this.applied = { index: logIndex(10), term: term(1) };
+          note('install');
+        },
+      },
+      writes: { submit: () => note('submit'), jumped: () => note('jumped') },
+      snapshotReceiver: {
+        settle: () => note('begin'),
+        take: () => null,
+        install: () => ({ state: emptyTree(), meta: metaAt(10, 1) }),
+      },
+      snapshotWriter: { due: false, applied: () => {}, committed: () => {} },
+      revisions: { reached: () => {} },
+      feed: { heardCommitted: () => {}, progressed: () => {} },
+      owner: { failed: (error: unknown) => this.failures.push(error) },
+      quarantine: { settle: () => false, installed: () => {} },
+      changes: { take: () => [] },
+      age: { caughtUp: { committed: () => {} } },
+    };
+    this.loop = new Loop(parts as never, { stateChanged: () => {} } as never);
+  }
+
+  read(n: number): void {
+    this.loop.offer({ kind: 'read', ref: n });
+  }
+
+  /** What happened since the last look. */
+  async seen(): Promise<string[]> {
+    await this.clock.quiet();
+    return this.journal.splice(0);
+  }
+}
+
+const nameOf = (input: Input): string => {
+  if (input.kind === 'read') return `read ${input.ref}`;
+  return input.kind === 'persisted' ? `persisted ${input.through.index}` : input.kind;
+};
+
+test('a turn steps what waits, submits writes, ticks, sends, saves, applies, reports, promises', async () => {
+  const stage = new Stage();
+  stage.wishes.push(asking({ persist: persist(5) }));
+  stage.loop.tick();
+  stage.read(1);
+  stage.read(2);
+  const before = ['begin', 'step read 1', 'step read 2', 'submit', 'step tick'];
+  expect(await stage.seen()).toEqual([...before, 'send', 'save 5', 'apply']);
+  stage.saves[0]?.resolve();
+  expect(await stage.seen()).toEqual(['step persisted 5', 'promise', 'apply']);
+});
+
+test('N1: nothing is stepped between a save and its persisted, whatever arrives meanwhile', async () => {
+  const stage = new Stage();
+  stage.wishes.push(asking({ persist: persist(5) }));
+  stage.read(1);
+  await stage.seen();
+  stage.read(2);
+  stage.loop.tick();
+  stage.loop.wake();
+  expect(await stage.seen()).toEqual([]);
+  stage.saves[0]?.resolve();
+  expect(await stage.seen()).toEqual([
+    'step persisted 5',
+    'promise',
+    'apply',
+    'begin',
+    'step read 2',
+    'submit',
+    'step tick',
+    'apply',
+  ]);
+});
+
+test('what a persisted report leads to is taken in the same turn', async () => {
+  const stage = new Stage();
+  stage.wishes.push(asking({ persist: persist(5) }), asking({ persist: persist(6) }));
+  stage.read(1);
+  await stage.seen();
+  stage.saves[0]?.resolve();
+  const second = ['step persisted 5', 'promise', 'send', 'save 6', 'apply'];
+  expect(await stage.seen()).toEqual(second);
+  stage.saves[1]?.resolve();
+  expect(await stage.seen()).toEqual(['step persisted 6', 'promise', 'apply']);
+});
+
+test('nothing to save: promises leave at once', async () => {
+  const stage = new Stage();
+  stage.wishes.push(asking({}));
+  stage.read(1);
+  expect(await stage.seen()).toEqual([
+    'begin',
+    'step read 1',
+    'submit',
+    'send',
+    'apply',
+    'promise',
+    'apply',
+  ]);
+});
+
+test('after a stall many ticks are one, behind the messages that waited', async () => {
+  const stage = new Stage();
+  for (let i = 0; i < 50; i++) stage.loop.tick();
+  stage.read(1);
+  const seen = await stage.seen();
+  expect(seen.filter((what) => what === 'step tick').length).toBe(1);
+  expect(seen.indexOf('step tick')).toBeGreaterThan(seen.indexOf('step read 1'));
+});
+
+test('what waits outside the inbox while the disk works gets a turn without a tick', async () => {
+  const stage = new Stage();
+  stage.wishes.push(asking({ persist: persist(5) }));
+  stage.read(1);
+  await stage.seen();
+  stage.loop.wake();
+  stage.saves[0]?.resolve();
+  expect(await stage.seen()).toContain('submit');
+});
+
+test('a backlog is applied over several turns, with the event loop in between', async () => {
+  const stage = new Stage();
+  stage.slices = 4;
+  stage.read(1);
+  await stage.clock.round();
+  expect(stage.journal.splice(0)).toEqual(['begin', 'step read 1', 'submit', 'apply']);
+  stage.read(2);
+  await stage.clock.round();
+  expect(stage.journal.splice(0)).toEqual(['begin', 'step read 2', 'submit', 'apply']);
+  expect((await stage.seen()).filter((what) => what === 'apply').length).toBe(2);
+});
+
+test('a failed save is fatal: nothing is reported or promised, and there are no more turns', async () => {
+  const stage = new Stage();
+  stage.wishes.push(asking({ persist: persist(5) }));
+  stage.read(1);
+  await stage.seen();
+  const refused = new Error('the disk refused');
+  stage.saves[0]?.reject(refused);
+  stage.read(2);
+  expect(await stage.seen()).toEqual([]);
+  expect(stage.failures).toEqual([refused]);
+  stage.loop.tick();
+  expect(await stage.seen()).toEqual([]);
+});
+
+test('a broken invariant is told once, also when the save under way fails after it', async () => {
+  const stage = new Stage();
+  stage.wishes.push(asking({ persist: persist(5) }));
+  const broken = new Error('an invariant is broken');
+  stage.applies = () => {
+    throw broken;
+  };
+  stage.read(1);
+  expect(await stage.seen()).toEqual(['begin', 'step read 1', 'submit', 'send', 'save 5', 'apply']);
+  // Were nobody to wait for it, the process would end by it.
+  stage.saves[0]?.reject(new Error('later'));
+  await settled();
+  expect(stage.failures).toEqual([broken]);
+});
+
+test('stop waits for the turn under way, and no other begins', async () => {
+  const stage = new Stage();
+  stage.wishes.push(asking({ persist: persist(5) }), asking({}));
+  stage.read(1);
+  await stage.seen();
+  stage.read(2);
+  let stopped = false;
+  const stopping = stage.loop.stop().then(() => {
+    stopped = true;
+  });
+  await settled();
+  expect(stopped).toBe(false);
+  stage.saves[0]?.resolve();
+  expect((await stage.seen())[0]).toBe('step persisted 5');
+  await stopping;
+  stage.read(3);
+  expect(await stage.seen()).toEqual([]);
+  await stage.loop.stop();
+});
+
+test('what is committed behind a snapshot is applied once that is installed, and not before', async () => {
+  const stage = new Stage();
+  stage.reads.add({ ready: () => stage.journal.push('read'), failed: () => {} }, 1000);
+  const reads = [{ ref: stage.reads.ask(), index: logIndex(10) }];
+  const batch = persist(11, { snapshot: metaAt(10, 1) });
+  stage.wishes.push(asking({ persist: batch, committed: entriesOf(1), reads }));
+  stage.loop.wake();
+  expect(await stage.seen()).toEqual(['begin', 'submit', 'send', 'save 11', 'apply']);
+  stage.saves[0]?.resolve();
+  const after = ['promise', 'jumped', 'install', 'push 1', 'read', 'apply'];
+  expect(await stage.seen()).toEqual(['step persisted 11', ...after]);
+});
+
+test('followers hear of a few entries once these are written and before they are durable, of many at once', async () => {
+  const appending = async (count: number): Promise<string[]> => {
+    const stage = new Stage();
+    stage.wishes.push(asking({ persist: persist(count, { entries: entriesOf(count) }) }));
+    stage.loop.wake();
+    return (await stage.seen()).slice(2);
+  };
+  expect(await appending(64)).toEqual(['save 64', 'send', 'apply']);
+  expect(await appending(200)).toEqual(['send', 'save 200', 'apply']);
+});
+
+test('who waits alone is answered before the other nodes hear of the commit; many wait on all nodes', async () => {
+  const committing = async (count: number): Promise<string[]> => {
+    const stage = new Stage();
+    stage.wishes.push(asking({ committed: entriesOf(count) }));
+    stage.loop.wake();
+    return (await stage.seen()).filter((what) => what === 'apply' || what === 'send').slice(0, 2);
+  };
+  expect(await committing(1)).toEqual(['apply', 'send']);
+  expect(await committing(64)).toEqual(['send', 'apply']);
+});

@@ -1,0 +1,320 @@
+// A sender and receivers of snapshots against each other, over links that lose and repeat.
+import { expect, test } from 'vitest';
+import { bootNumber, limits, logIndex, term } from '../../../src/base/index.ts';
+import { encodeSnapshot, type TreeState } from '../../../src/core/tree/index.ts';
+import type { NodeMessage, PeerFrame } from '../../../src/protocol/index.ts';
+import { SnapshotReceiver } from '../../../src/server/node/snapshot-receiver.ts';
+import { SnapshotSender } from '../../../src/server/node/snapshot-sender.ts';
+import { idOf, letterOf } from '../../support/cluster.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { joined, KeptStore } from '../../support/kept-store.ts';
+import { componentsWith, metaOf, treeOf } from './support.ts';
+
+const leader = idOf('A');
+const big = (count: number): TreeState => treeOf(count, 100 * 1024);
+
+type Piece = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
+type Ack = Extract<NodeMessage, { kind: 'snapshotAck' }>;
+
+class Stage {
+  readonly clock = new FakeClock();
+  readonly source = new KeptStore(this.clock);
+  readonly receivers = new Map<string, SnapshotReceiver>();
+  readonly stores = new Map<string, KeptStore>();
+  readonly pieces: Piece[] = [];
+  readonly ended: string[] = [];
+  /** Receivers that may install a snapshot in their next turn. */
+  readonly arrived: string[] = [];
+  commitIndex = 0;
+  isWriting = false;
+  /** How often a piece, or an acknowledgement, arrives. */
+  copies: (message: Piece | Ack) => number = () => 1;
+  /** What the links carry, one frame after the other. */
+  bytesPerMs = Number.POSITIVE_INFINITY;
+  #freeAtMs = 0;
+
+  readonly sender = new SnapshotSender(
+    componentsWith({
+      clock: this.clock,
+      links: {
+        send: (to, frame) => this.carry(letterOf(to), frame),
+        unsentBytes: () => (this.#freeAtMs > this.clock.now() ? 1 : 0),
+      },
+      applier: { isFrozen: false },
+      snapshotStore: this.source.snapshots,
+      owner: {
+        offer: ({ to, delivered }) =>
+          this.ended.push(`${letterOf(to)} ${delivered ? 'delivered' : 'given up'}`),
+      },
+    }),
+  );
+
+  /** Of a source that holds `state`. */
+  static async of(state: TreeState, spoil = false): Promise<Stage> {
+    const stage = new Stage();
+    const sink = await stage.source.snapshots.begin(metaOf(state));
+    const bytes = joined([...encodeSnapshot(state)]);
+    if (spoil) bytes[bytes.length >> 1] ^= 1;
+    const kept = sink.write(bytes).then(sink.finish);
+    await stage.clock.quiet();
+    await kept;
+    return stage;
+  }
+
+  join(letter: string): SnapshotReceiver {
+    const store = new KeptStore(this.clock);
+    const stage = this;
+    const acked = (_: unknown, ack: Ack) =>
+      this.clock.soon(() => {
+        for (let i = this.copies(ack); i > 0; i--) this.sender.acked(idOf(letter), ack);
+      });
+    const receiver = new SnapshotReceiver(
+      componentsWith({
+        clock: this.clock,
+        core: {
+          get commitIndex() {
+            return stage.commitIndex;
+          },
+        },
+        applier: { isFrozen: false, applied: { index: 0 }, state: treeOf(0) },
+        snapshotStore: store.snapshots,
+        snapshotWriter: {
+          installed: () => {},
+          get busy() {
+            return stage.isWriting;
+          },
+        },
+        outbox: { add: acked, flush: () => {} },
+        owner: { wake: () => this.arrived.push(letter) },
+      }),
+    );
+    this.receivers.set(letter, receiver);
+    this.stores.set(letter, store);
+    return receiver;
+  }
+
+  send(letter: string, state: TreeState, inTerm = 2): void {
+    this.sender.send(idOf(letter), { kind: 'snapshot', term: term(inTerm), meta: metaOf(state) });
+  }
+
+  carry(letter: string, frame: PeerFrame): void {
+    if (this.bytesPerMs === Number.POSITIVE_INFINITY) {
+      return this.clock.soon(() => this.deliver(letter, frame));
+    }
+    const pieces = frame.nodeMessages as readonly Piece[];
+    const bytes = pieces.reduce((sum, piece) => sum + piece.bytes.length, 0);
+    const nowMs = this.clock.now();
+    this.#freeAtMs = Math.max(nowMs, this.#freeAtMs) + bytes / this.bytesPerMs;
+    this.clock.after(this.#freeAtMs - nowMs, () => this.deliver(letter, frame));
+  }
+
+  deliver(letter: string, { messages, nodeMessages }: PeerFrame): void {
+    const receiver = this.receivers.get(letter);
+    for (const piece of nodeMessages as Piece[]) {
+      this.pieces.push(piece);
+      for (let i = this.copies(piece); i > 0; i--) receiver?.piece(leader, piece);
+    }
+    for (const message of messages) {
+      void receiver?.arrived(leader, bootNumber(1), message as never);
+    }
+  }
+}
+
+/** The turn in which the core installs what waits; `null`: nothing does. */
+function installed(receiver: SnapshotReceiver): TreeState | null {
+  const input = receiver.take();
+  const { state } =
+    input?.kind === 'message' && input.message.kind === 'snapshot'
+      ? receiver.install(input.message.meta.index)
+      : { state: null };
+  receiver.settle();
+  return state;
+}
+
+/** All of a snapshot in one piece. */
+function whole(state: TreeState): Piece {
+  const bytes = joined([...encodeSnapshot(state)]);
+  const meta = metaOf(state);
+  const { index, term: inTerm } = meta;
+  const place = { index, term: inTerm, position: 0, size: bytes.length };
+  return { kind: 'snapshotPiece', ...place, meta, bytes };
+}
+
+test('lost and repeated pieces and acknowledgements delay a snapshot, which arrives whole and durable', async () => {
+  const state = big(60);
+  const stage = await Stage.of(state);
+  const receiver = stage.join('B');
+  let n = 0;
+  stage.copies = () => [1, 2, 0, 1, 1][n++ % 5] ?? 1;
+  stage.send('B', state);
+  await stage.clock.advance(20_000);
+  expect(stage.ended).toEqual(['B delivered']);
+  expect(stage.arrived).toEqual(['B']);
+  expect(stage.stores.get('B')?.snapshotsWritten).toBe(1);
+  // Until the core took it or did not want it, no other may take its place.
+  expect(receiver.active).toBe(true);
+  expect(installed(receiver)?.filesDigest).toEqual(state.filesDigest);
+  expect(receiver.active).toBe(false);
+});
+
+test('no more than a window is on its way unacknowledged', async () => {
+  const state = big(60);
+  const stage = await Stage.of(state);
+  stage.join('B');
+  stage.copies = ({ kind }) => (kind === 'snapshotAck' ? 0 : 1);
+  stage.send('B', state);
+  await stage.clock.advance(500);
+  expect(stage.pieces.length).toBe(8);
+  const sent = stage.pieces.reduce((sum, { bytes }) => sum + bytes.length, 0);
+  expect(sent).toBeLessThanOrEqual(8 * limits.snapshotPieceBytesMax);
+});
+
+test('over a slow link each piece is sent once', async () => {
+  const state = big(60);
+  const stage = await Stage.of(state);
+  stage.join('B');
+  stage.bytesPerMs = 100;
+  stage.send('B', state);
+  await stage.clock.advance(90_000);
+  expect(stage.ended).toEqual(['B delivered']);
+  const places = stage.pieces.map(({ position }) => position);
+  expect(places).toEqual([...new Set(places)]);
+});
+
+test('a leader that lost its office and has it again goes on with what it was sending', async () => {
+  const state = big(60);
+  const stage = await Stage.of(state);
+  const receiver = stage.join('B');
+  stage.bytesPerMs = 1000;
+  stage.send('B', state);
+  await stage.clock.advance(3000);
+  const inTerm = 4;
+  stage.send('B', state, inTerm);
+  await stage.clock.advance(10_000);
+  expect(stage.ended).toEqual(['B delivered']);
+  expect(stage.pieces.filter(({ position }) => position === 0).length).toBe(1);
+  // B takes nothing of an earlier term.
+  expect(receiver.take()).toMatchObject({ message: { kind: 'snapshot', term: inTerm } });
+});
+
+test('a receiver that never answers has its stream ended, and may be sent to again', async () => {
+  const state = big(3);
+  const stage = await Stage.of(state);
+  stage.send('B', state);
+  await stage.clock.advance(4900);
+  expect(stage.ended).toEqual([]);
+  await stage.clock.advance(2000);
+  expect(stage.ended).toEqual(['B given up']);
+  stage.join('B');
+  stage.send('B', state);
+  await stage.clock.advance(100);
+  expect(stage.ended[1]).toBe('B delivered');
+});
+
+test('bytes that are no snapshot, or one of another place, are not acknowledged', async () => {
+  const state = big(3);
+  const stage = await Stage.of(state, true);
+  const receiver = stage.join('B');
+  stage.send('B', state);
+  await stage.clock.advance(10_000);
+  expect(stage.ended).toEqual(['B given up']);
+  const piece = whole(treeOf(3));
+  const meta = { ...metaOf(treeOf(3)), index: logIndex(4) };
+  receiver.piece(leader, { ...piece, index: logIndex(4), meta });
+  await stage.clock.quiet();
+  expect([stage.arrived, receiver.active]).toEqual([[], false]);
+  expect(stage.stores.get('B')?.snapshotsWritten).toBe(0);
+});
+
+test('what this node has already is acknowledged whole at once, and nothing is written', async () => {
+  const state = big(30);
+  const stage = await Stage.of(state);
+  stage.join('B');
+  stage.commitIndex = 30;
+  stage.send('B', state);
+  await stage.clock.advance(100);
+  expect(stage.ended).toEqual(['B delivered']);
+  expect(stage.stores.get('B')?.snapshotsWritten).toBe(0);
+});
+
+test('while a snapshot of its own is being written none is begun; the sender tries again', async () => {
+  const state = big(3);
+  const stage = await Stage.of(state);
+  stage.join('B');
+  stage.isWriting = true;
+  stage.send('B', state);
+  await stage.clock.advance(1500);
+  expect(stage.arrived).toEqual([]);
+  stage.isWriting = false;
+  await stage.clock.advance(2000);
+  expect(stage.arrived).toEqual(['B']);
+});
+
+/** A stage on which B was sent a part of a snapshot, and its acknowledgements are lost. */
+async function underWay(state: TreeState) {
+  const stage = await Stage.of(state);
+  const receiver = stage.join('B');
+  stage.copies = ({ kind }) => (kind === 'snapshotAck' ? 0 : 1);
+  stage.send('B', state);
+  await stage.clock.advance(100);
+  expect(receiver.active).toBe(true);
+  return { stage, receiver };
+}
+
+test('a transfer whose sender is gone ends, and its place is free', async () => {
+  const { stage, receiver } = await underWay(big(60));
+  void stage.sender.stop();
+  await stage.clock.advance(9000);
+  receiver.expire(stage.clock.now());
+  expect(receiver.active).toBe(true);
+  await stage.clock.advance(2000);
+  receiver.expire(stage.clock.now());
+  await stage.clock.quiet();
+  expect(receiver.active).toBe(false);
+});
+
+test('another snapshot takes the place of one that is under way, and none of one that waits for its turn', async () => {
+  const { stage, receiver } = await underWay(big(60));
+  const feed = async (state: TreeState): Promise<void> => {
+    receiver.piece(idOf('C'), whole(state));
+    const message = { kind: 'snapshot', term: term(2), meta: metaOf(state) } as const;
+    void receiver.arrived(idOf('C'), bootNumber(1), message);
+    await stage.clock.quiet();
+  };
+  await feed(treeOf(3));
+  await feed(treeOf(5));
+  expect(installed(receiver)?.appliedIndex).toBe(3);
+  // It is not lost: its sender sends it again.
+  await feed(treeOf(5));
+  expect(installed(receiver)?.appliedIndex).toBe(5);
+});
+
+test('stop ends transfers on both sides', async () => {
+  const { stage, receiver } = await underWay(big(60));
+  const stopped = Promise.all([stage.sender.stop(), receiver.stop()]);
+  await stage.clock.quiet();
+  await stopped;
+  expect(receiver.active).toBe(false);
+  const sent = stage.pieces.length;
+  await stage.clock.advance(10_000);
+  expect(stage.pieces.length).toBe(sent);
+});
+
+test('a first piece that comes again late does not begin it anew', async () => {
+  const state = big(60);
+  const stage = await Stage.of(state);
+  const receiver = stage.join('B');
+  let acks = 0;
+  stage.copies = ({ kind }) => (kind === 'snapshotAck' && ++acks > 4 ? 0 : 1);
+  stage.send('B', state);
+  await stage.clock.quiet();
+  const [first] = stage.pieces;
+  receiver.piece(leader, first);
+  await stage.clock.quiet();
+  const sent = stage.pieces.length;
+  stage.copies = () => 1;
+  await stage.clock.advance(3000);
+  expect(stage.ended).toEqual(['B delivered']);
+  // What was acknowledged before is not sent again.
+  expect(stage.pieces.slice(sent).every(({ position }) => position > 0)).toBe(true);
+});

@@ -1,0 +1,112 @@
+// When a node writes a snapshot, how far it lets go of the log behind it, and what it does on a full disk.
+import { expect, test } from 'vitest';
+import { ClusterError, limits } from '../../../src/base/index.ts';
+import { emptyTree } from '../../../src/core/tree/index.ts';
+import { encodedEntryLength } from '../../../src/protocol/index.ts';
+import { SnapshotWriter } from '../../../src/server/node/snapshot-writer.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+import { KeptStore } from '../../support/kept-store.ts';
+import { noting } from '../../support/noting.ts';
+import { entry, metaAt } from '../wal/support.ts';
+import { componentsWith } from './support.ts';
+
+const bytesEach = encodedEntryLength(entry(100, 1));
+
+/** A node that has applied 100 of 200 committed entries; its disk has no room for the first `failures` drafts. */
+function writerOf({
+  pin = null as number | null,
+  fedEntries = 0,
+  entriesKept = 0,
+  failures = 0,
+  reserve = 0,
+} = {}) {
+  const clock = new FakeClock();
+  const store = new KeptStore(clock);
+  const lines: string[] = [];
+  const compacted: number[] = [];
+  const snapshotReceiver = { active: false };
+  let left = failures;
+  const begin = async (meta) => {
+    const sink = await store.snapshots.begin(meta);
+    const write = async (bytes) => {
+      await sink.write(bytes);
+      if (left-- <= 0) return;
+      const cause = Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
+      throw new ClusterError('ERR_DISK_FAILED', 'Cannot write', { cause });
+    };
+    return { ...sink, write };
+  };
+  const writer = new SnapshotWriter(
+    componentsWith({
+      clock,
+      logger: noting(lines),
+      core: { progress: [] },
+      log: { compact: async () => {}, upkeep: { spendReserve: async () => reserve-- > 0 } },
+      applier: {
+        state: emptyTree(),
+        meta: () => metaAt(100, 2),
+        applied: { index: 100 },
+        isFrozen: false,
+      },
+      snapshotStore: { begin },
+      snapshotSender: { pin: () => pin && { index: pin, bytes: fedEntries * bytesEach } },
+      snapshotReceiver,
+      options: { snapshotEveryBytes: 26 * bytesEach, logKeptBytes: entriesKept * bytesEach },
+      owner: { offer: ({ compactThrough }) => compacted.push(compactThrough) },
+    }),
+  );
+  writer.committed(Array.from({ length: 200 }, (_, i) => entry(i + 1, 1)));
+  const written = async () => {
+    writer.write();
+    await clock.quiet();
+    return compacted[0];
+  };
+  return { clock, writer, written, lines, snapshotReceiver };
+}
+
+test('what was committed after a snapshot counts for the next one', async () => {
+  const { writer, written } = writerOf();
+  expect(writer.due).toBe(true);
+  await written();
+  expect(Math.round(writer.tailBytes / bytesEach)).toBe(100);
+});
+
+test('none is due for entries that are committed and not applied', async () => {
+  const { writer, written } = writerOf();
+  await written();
+  expect(writer.due).toBe(false);
+});
+
+test('none is due while one of the leader is on its way, or waits to be installed', () => {
+  const { writer, snapshotReceiver } = writerOf();
+  snapshotReceiver.active = true;
+  expect(writer.due).toBe(false);
+});
+
+test('a snapshot lets go of the log that it covers, but for what lagging followers may need', async () => {
+  expect(await writerOf().written()).toBe(100);
+  expect(await writerOf({ entriesKept: 150 }).written()).toBe(50);
+});
+
+test('a follower that is being fed pins the log, within four snapshots of it and what it is fed', async () => {
+  expect(await writerOf({ pin: 99 }).written()).toBe(99);
+  // What is further behind than four snapshots of 26 entries goes all the same.
+  expect(await writerOf({ pin: 10 }).written()).toBe(96);
+  expect(await writerOf({ pin: 10, fedEntries: 20 }).written()).toBe(76);
+});
+
+test('a snapshot without room is begun anew in the room of the reserve', async () => {
+  const { written, lines } = writerOf({ failures: 1, reserve: 1 });
+  expect(await written()).toBe(100);
+  expect(lines).toEqual([expect.stringContaining('snapshot written')]);
+});
+
+test('a snapshot that finds no room at all waits, and the node goes on', async () => {
+  const { clock, writer, written, lines } = writerOf({ failures: 2, reserve: 1 });
+  expect(await written()).toBe(undefined);
+  expect(lines).toEqual([expect.stringContaining('disk is full: no room for a snapshot')]);
+  expect(writer.due).toBe(false);
+  await clock.advance(limits.diskRetryMs);
+  expect(writer.due).toBe(true);
+  expect(await written()).toBe(100);
+});

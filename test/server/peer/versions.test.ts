@@ -1,0 +1,67 @@
+import { expect, test } from 'vitest';
+import { noBytes } from '../../../src/base/index.ts';
+import { encodePeerHello, type PeerHello } from '../../../src/protocol/index.ts';
+import { refusalOf } from '../../../src/server/peer/greeting.ts';
+import { helloOf, PeerLink } from '../../../src/server/peer/index.ts';
+import { idOf } from '../../core/tree/driver.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
+
+const helloAt = (behaviourVersion: number): PeerHello => {
+  const [nodeId, boot] = [idOf('A'), 1 as never];
+  const of = { nodeId, boot, address: 'a:1', clusterName: 'test', lineage: () => null };
+  return helloOf({ ...of, behaviourVersion: () => behaviourVersion }, noBytes);
+};
+/** As nodes of f57724b say it. */
+const released: PeerHello = {
+  ...helloAt(2),
+  ...{ nodeId: idOf('B'), address: 'b:1', version: 3, oldestVersion: 2 },
+};
+
+test('a release that does not know the rules of a cluster is no peer there, and both say so', () => {
+  expect(refusalOf(helloAt(2), released)).toBeNull();
+  const why = 'version: peer speaks 2 to 3, this node 4 to 5; the older one needs the release';
+  expect(refusalOf(helloAt(3), released)).toContain(why);
+  expect(refusalOf(released, helloAt(3))).toContain('peer speaks 4 to 5, this node 2 to 3');
+});
+
+test('a node of 0.2.0 is a peer until behaviour version 4', () => {
+  const previous = { ...released, version: 4, oldestVersion: 4 };
+  expect(refusalOf(helloAt(3), previous)).toBeNull();
+  expect(refusalOf(helloAt(4), previous)).toContain('peer speaks 4 to 4, this node 5 to 5');
+});
+
+test('a link with such a peer ends when the rules are raised', () => {
+  const closed: string[] = [];
+  let rules = 2;
+  const link = new PeerLink({
+    clock: new FakeClock(),
+    hello: () => helloAt(rules),
+    proofs: [],
+    wrongProof: () => 0,
+    dialled: false,
+    expect: () => null,
+    wire: {
+      isOpen: true,
+      unsentBytes: 0,
+      send: () => {},
+      ping: () => {},
+      close: (_, reason) => closed.push(reason),
+      cut: () => {},
+    },
+    events: {
+      report: () => noBytes,
+      reported: () => null,
+      up: () => {},
+      frame: () => {},
+      down: () => {},
+    },
+  });
+  link.received(encodePeerHello(released));
+  link.received(noBytes);
+  expect(link.isUp).toBe(true);
+  link.beat();
+  expect(closed).toEqual([]);
+  rules = 3;
+  link.beat();
+  expect(closed).toEqual([expect.stringContaining('the older one needs the release')]);
+});

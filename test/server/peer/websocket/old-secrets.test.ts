@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest';
+import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
+import { until } from '../../../support/until.ts';
+import { nodeA, nodeB, peersOf, Station } from './support.ts';
+
+type Secrets = Pick<PeerTransportOptions, 'secret' | 'oldSecret'>;
+
+const before: Secrets = { secret: 'old' };
+const both: Secrets = { secret: 'new', oldSecret: 'old' };
+const after: Secrets = { secret: 'new' };
+
+const cases: [string, Secrets, Secrets, isOld: boolean][] = [
+  ['one that knows both dials one that knows the old one', both, before, true],
+  ['one that knows the old one dials one that knows both', before, both, true],
+  ['two that know both', both, both, false],
+  ['one that knows both dials one that knows the new one', both, after, false],
+  ['one that knows the new one dials one that knows both', after, both, false],
+];
+
+test.each(cases)('%s: they are linked', async (_, dialling, dialled, isOld) => {
+  const a = await new Station(nodeA, dialling).start();
+  const b = await new Station(nodeB, dialled).start();
+  a.links.setPeers(peersOf(b));
+  await until(() => a.links.linked().includes(nodeB) && b.links.linked().includes(nodeA));
+  // Only who knows both can tell, and tells it of the other.
+  const told = [a, b].flatMap(({ links }) => links.oldSecretPeers().map(({ id }) => id));
+  expect(told).toEqual(isOld ? [dialling === both ? nodeB : nodeA] : []);
+  expect(a.log.filter((line) => line.includes('link down'))).toEqual([]);
+});
+
+test('a peer that was started again with the new secret is not counted any more', async () => {
+  const a = await new Station(nodeA, both).start();
+  const b = await new Station(nodeB, before).start();
+  a.links.setPeers(peersOf(b));
+  // It has refused the new one: at its next try `a` shows the old one, whoever is there by then.
+  await until(() => b.log.some((line) => line.includes('secret: peer has another')));
+  await b.stop();
+  const again = await new Station(nodeB, both).start(b.port);
+  again.links.setPeers(peersOf(a));
+  await until(() => again.links.linked().includes(nodeA) && a.links.linked().includes(nodeB));
+  await until(() => [a, again].every(({ links }) => links.oldSecretPeers().length === 0));
+});
+
+test('one that knows neither is refused, and hears why', async () => {
+  const a = await new Station(nodeA, { secret: 'other', oldSecret: 'another' }).start();
+  const b = await new Station(nodeB, both).start();
+  a.links.setPeers(peersOf(b));
+  await until(() => a.log.some((line) => line.includes('secret: peer has another')));
+  expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
+  expect(a.links.troubleWith(nodeB)).toContain('secret: peer has another');
+});

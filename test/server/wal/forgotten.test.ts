@@ -1,0 +1,39 @@
+// D4: recovery must also detect data loss that involves no corrupt record.
+import { expect, test } from 'vitest';
+import { must, utf8 } from '../../../src/base/index.ts';
+import type { Disk } from '../../../src/io/interfaces/index.ts';
+import { memoryDisk } from '../../support/memory-disk.ts';
+import { at, begun, entry, fresh, hard, metaAt, open, persist, writeSnapshot } from './support.ts';
+
+async function put(disk: Disk, path: string, how: 'create' | 'write', bytes: Uint8Array) {
+  const file = must(await disk.open(path, how), 'the file exists');
+  await file.write(0, [bytes]);
+  await file.sync();
+  await file.close();
+}
+
+test('marks the node as suspect if its log contradicts its snapshot', async () => {
+  const other = memoryDisk();
+  const before = await fresh(other);
+  const old = [entry(1, 1, 'a'), entry(2, 1, 'b'), entry(3, 1, 'c')];
+  await before.log.save(persist({ hardState: hard(1), entries: old }));
+  await writeSnapshot(before.snapshots, metaAt(3, 1), utf8('state'));
+  await before.stop();
+
+  const { disk, wal } = await begun();
+  const others = [1, 2, 3, 4, 5].map((index) => entry(index, 2, 'x'));
+  await wal.log.save(persist({ hardState: hard(2), entries: others }));
+  await wal.stop();
+  const [snapshot = ''] = await other.list('snapshots');
+  await put(disk, `snapshots/${snapshot}`, 'create', other.peek(`snapshots/${snapshot}`));
+  await disk.syncFolder('snapshots');
+
+  for (let i = 0; i < 2; i++) {
+    const again = await open(disk);
+    const found = await again.recover();
+    expect(found.snapshot.index).toBe(3);
+    expect(found.entries).toEqual([]);
+    expect(found.suspect).toEqual(at(5, 2));
+    await again.stop();
+  }
+});

@@ -1,0 +1,90 @@
+// Files with correct checksums and malformed contents.
+import { describe, expect, test } from 'vitest';
+import { checkFolder } from '../../../src/server/wal/index.ts';
+import { truncateKind } from '../../../src/server/wal/record.ts';
+import { Replay } from '../../../src/server/wal/replay.ts';
+import { regionsOf, reseal } from '../../../tools/fuzz/data-directory.mjs';
+import { lineage } from '../../../tools/fuzz/history.mjs';
+import { memoryDisk } from '../../../tools/fuzz/memory-disk.mjs';
+import { entry, fresh, hard, me, metaAt, open, persist, writeSnapshot } from './support.ts';
+
+const segment = 'log/00000001.seg';
+const snapshot = 'snapshots/0000000000000001-0000000000000001.snap';
+
+/** Returns a disk on which one byte of a region is 0xff. */
+async function damaged(path: string, kind: string, index: number, offset: number) {
+  const disk = memoryDisk();
+  const wal = await fresh(disk);
+  await wal.begin(1, 'A'.repeat(16));
+  await wal.log.save(
+    persist({ hardState: hard(1), entries: [entry(1, 1, 'a'), entry(2, 1, 'b')] }),
+  );
+  await writeSnapshot(wal.snapshots, metaAt(1, 1), Uint8Array.of(1));
+  await wal.writeRejoinNote({ lineage, clusterName: 'test', addresses: [], nodeId: me });
+  await wal.stop();
+  const files = disk.contents();
+  const regions = regionsOf(path, files.get(path));
+  files.get(path)[regions.filter((it) => it.kind === kind)[index].at + offset] = 0xff;
+  reseal(files, new Map([[path, regions]]));
+  return memoryDisk(files);
+}
+
+async function start(disk) {
+  const wal = await open(disk);
+  try {
+    await wal.readRejoinNote();
+    const recovered = await wal.recover();
+    await wal.begin(recovered.boot, 'B'.repeat(16));
+    return recovered;
+  } finally {
+    await wal.stop();
+  }
+}
+
+describe('startup names the file and moves nothing aside', () => {
+  test.each([
+    ['a node id', 'node', 'envelope', 0, 26],
+    ['a cluster id', 'rejoin', 'envelope', 0, 27],
+    ['a generation', 'state', 'envelope', 0, 31],
+    ['a count of starts', 'starts', 'envelope', 0, 41],
+    ['a node id', segment, 'envelope', 0, 26],
+    ['a length', snapshot, 'envelope', 1, 31],
+    ['the format of an entry', segment, 'record', 1, 40],
+    ['the index of an entry', segment, 'record', 1, 48],
+    ['the term of an entry', segment, 'record', 1, 56],
+  ])('if %s in %s is malformed', async (_, path, kind, index, offset) => {
+    const disk = await damaged(path, kind, index, offset);
+    const file = kind === 'record' ? 'log' : path;
+    if (path !== 'starts') {
+      expect(await checkFolder(disk)).toMatchObject({ verdict: 'unusable', problems: [{ file }] });
+    }
+    await expect(start(disk)).rejects.toMatchObject({
+      code: 'ERR_DISK_CORRUPT',
+      damage: { file },
+      isLost: false,
+    });
+    expect(await disk.exists('damaged')).toBe(false);
+  });
+});
+
+test('a truncation from index 0 is reported as corruption', () => {
+  const start = { index: 0, term: 0 };
+  const record = { kind: truncateKind, index: 0, term: 0, at: 64 };
+  expect(() => new Replay(start, start, 0).take(record, segment)).toThrow(
+    expect.objectContaining({ code: 'ERR_DISK_CORRUPT' }),
+  );
+});
+
+test('a ring slot with an impossible index is ignored', async () => {
+  const { entries } = await start(await damaged(segment, 'slot', 0, 15));
+  expect(entries).toEqual([entry(2, 1, 'b')]);
+});
+
+test('a check reports a malformed segment in a directory without an identity', async () => {
+  const disk = await damaged(segment, 'envelope', 0, 26);
+  for (const name of ['node', 'rejoin', 'state', 'snapshots']) await disk.remove(name);
+  expect(await checkFolder(disk)).toMatchObject({
+    verdict: 'unusable',
+    problems: [{ file: segment }],
+  });
+});

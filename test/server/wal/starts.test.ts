@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest';
+import { bootNumber, term } from '../../../src/base/index.ts';
+import { allKept } from '../../support/memory-disk.ts';
+import { begun, open } from './support.ts';
+
+const later = { boot: bootNumber(7), nonce: 'L'.repeat(16), beats: 3 };
+
+/**
+ * Resumes on an older copy of a directory, crashes before the given disk operation, and restarts.
+ */
+async function killedBefore(change) {
+  const { disk, wal } = await begun();
+  let left = change;
+  disk.watch = () => {
+    if (left-- === 0) throw new Error('killed');
+  };
+  await wal.resumeAfter(term(4), { own: [later], peers: new Map() }).catch(() => {});
+  const isOver = left >= 0;
+  disk.watch = () => {};
+  disk.crash(allKept);
+  const again = await open(disk);
+  const { boot, suspect } = await again.recover();
+  const { found } = await again.begin(boot, 'N'.repeat(16));
+  await again.stop();
+  return {
+    isOver,
+    isInDoubt: suspect !== null,
+    knows: found.own.some(({ nonce }) => nonce === later.nonce),
+  };
+}
+
+test('records later starts in an older copy only after marking its log as suspect, at every crash point', async () => {
+  for (let change = 0; ; change++) {
+    const { isOver, isInDoubt, knows } = await killedBefore(change);
+    if (knows) expect(isInDoubt).toBe(true);
+    if (!isOver) continue;
+    expect(knows).toBe(true);
+    break;
+  }
+});
