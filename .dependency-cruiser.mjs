@@ -1,5 +1,5 @@
 // Import rules derived from tools/architecture.mjs. Each rule's comment is printed with its violations.
-// docs/architecture.md explains the layers.
+// docs/internals/architecture.md explains the layers.
 import {
   entryPoints,
   modules,

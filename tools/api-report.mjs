@@ -1,6 +1,6 @@
-// The public surface of the package, written out: docs/client-api.md shows every name that
+// The public surface of the package, written out: docs/reference/client-api.md shows every name that
 // `import ... from 'doozer'` offers, with its declaration as it was built, and every type of ours that
-// those name without offering it; docs/node-api.md the same of 'doozer/node', but for what stands on the
+// those name without offering it; docs/reference/node-api.md the same of 'doozer/node', but for what stands on the
 // first page. A change of either is a change of that page, and so part of its review.
 //
 // `npm run api` writes the pages; `npm run check:package` fails when they are not what was built.
@@ -167,22 +167,22 @@ function wrap(text, width) {
 
 const pages = [
   {
-    name: 'docs/client-api.md',
+    name: 'docs/reference/client-api.md',
     entry: 'dist/src/client/connect/index.d.ts',
     head: `# The client library, name by name
 
-Written by \`npm run api\` from what was built; do not edit. [client.md](client.md) tells how to use it. Of each comment
+Written by \`npm run api\` from what was built; do not edit. [client.md](../guides/client.md) tells how to use it. Of each comment
 the first paragraph stands here, and what may be thrown.
 
 ## What \`doozer\` offers
 `,
   },
   {
-    name: 'docs/node-api.md',
+    name: 'docs/reference/node-api.md',
     entry: 'dist/src/server/embed/index.d.ts',
     head: `# A node inside a program, name by name
 
-Written by \`npm run api\` from what was built; do not edit. [embedding.md](embedding.md) tells how to use it. What
+Written by \`npm run api\` from what was built; do not edit. [embedding.md](../guides/embedding.md) tells how to use it. What
 \`doozer\` offers too is in [client-api.md](client-api.md).
 
 ## What \`doozer/node\` offers

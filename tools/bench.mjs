@@ -1,5 +1,5 @@
 // `npm run bench`: what this system does in a second and how long it takes, beside its peers or another build.
-// docs/performance.md says what each case is.
+// docs/operations/performance.md says what each case is.
 import { writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';

@@ -55,7 +55,9 @@ function checkLinks() {
 
 /** Where the code refers to a page, and perhaps to a heading of it: `docs/x.md, "Heading"`. */
 function checkReferences() {
-  for (const [file, text] of source) {
+  for (const [file, whole] of source) {
+    // Text that is stored in the tree cannot change when a page moves.
+    const text = whole.replace(/utf8\('docs\/.*/, '');
     for (const [, page, heading] of text.matchAll(/\b(docs\/[\w/-]+\.md)(?:, "([^"]+)")?/g)) {
       if (!existsSync(join(top, page))) fault(file, `${page} does not exist`);
       else if (heading !== undefined && !read(page).includes(`# ${heading}\n`))
@@ -67,7 +69,7 @@ function checkReferences() {
 /** Files, scripts, commands, options and variables that pages name as code. */
 function checkNames() {
   const { scripts } = JSON.parse(read('package.json'));
-  const manual = (page) => read(`docs/man/${page}`).replaceAll(/\\f[BIR]|\\/g, '');
+  const manual = (page) => read(`docs/reference/man/${page}`).replaceAll(/\\f[BIR]|\\/g, '');
   const [doozer, doozerd] = [manual('doozer.1'), manual('doozerd.8')];
   const isOption = (page, name) => new RegExp(`^--?${name}\\b`, 'm').test(page);
   for (const page of pages.filter((file) => file !== 'CHANGELOG.md')) {
@@ -125,7 +127,7 @@ function checkNumbers() {
 
 /** The page for trouble begins rows and items with what a node prints, and has every alarm. */
 function checkMessages() {
-  const page = 'docs/troubleshooting.md';
+  const page = 'docs/operations/troubleshooting.md';
   const text = read(page);
   const [, alarms = '', lines = ''] = /^## Alarms(.*?)^## Log lines(.*?)^## /ms.exec(text) ?? [];
   const first = (part) =>
@@ -141,7 +143,7 @@ function checkMessages() {
 
 /** Why each package is there. */
 function checkPackages() {
-  const page = 'docs/adr/0012-few-dependencies.md';
+  const page = 'docs/internals/adr/0012-few-dependencies.md';
   const { dependencies, devDependencies } = JSON.parse(read('package.json'));
   const rows = read(page)
     .split('\n')
@@ -242,9 +244,9 @@ function membersOf(statement) {
   return parts.filter(ts.isTypeLiteralNode).flatMap(({ members }) => [...members]);
 }
 
-/** docs/architecture.md says what each folder of src/ does. */
+/** docs/internals/architecture.md says what each folder of src/ does. */
 function checkModules() {
-  const page = 'docs/architecture.md';
+  const page = 'docs/internals/architecture.md';
   const [, table = ''] = /^\| Module \| Does \|\n(.*?)\n\n/ms.exec(read(page)) ?? [];
   const rows = allMatches(table, /^\| `([\w/-]+)` \|/gm);
   const folders = Object.keys(modules);
@@ -252,9 +254,9 @@ function checkModules() {
   for (const name of rows) if (!folders.includes(name)) fault(page, `there is no src/${name}`);
 }
 
-/** docs/errors.md has one section for each row of the table in src/base/errors.ts, and no other. */
+/** docs/reference/errors.md has one section for each row of the table in src/base/errors.ts, and no other. */
 function checkErrors() {
-  const [page, table] = ['docs/errors.md', 'src/base/errors.ts'];
+  const [page, table] = ['docs/reference/errors.md', 'src/base/errors.ts'];
   if (!existsSync(join(top, table))) return;
   if (!existsSync(join(top, page))) {
     fault(page, 'is missing');
@@ -272,11 +274,11 @@ function checkErrors() {
 }
 
 /**
- * docs/invariants.md has a row for every id that an assertion begins with (`'R1: applied <= ...'`). A row without one
+ * docs/internals/invariants.md has a row for every id that an assertion begins with (`'R1: applied <= ...'`). A row without one
  * names its tests.
  */
 function checkInvariants() {
-  const page = 'docs/invariants.md';
+  const page = 'docs/internals/invariants.md';
   const asserted = new Set(allMatches(sourceText, /['"`]([A-Z]\d{1,2}): /g));
   const rows = read(page)
     .split('\n')

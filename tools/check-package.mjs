@@ -1,4 +1,4 @@
-// The package as others get it. Builds it, compares docs/client-api.md and docs/node-api.md with its public surface, packs it
+// The package as others get it. Builds it, compares docs/reference/client-api.md and docs/reference/node-api.md with its public surface, packs it
 // as `npm publish` would, and has publint and attw look at the archive: every path of package.json is
 // there, and its types are found and true. ESM only is what it is, so attw looks at nothing else.
 import { spawnSync } from 'node:child_process';

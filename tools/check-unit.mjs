@@ -1,4 +1,4 @@
-// Has systemd read the units in docs/deploy, and judge how much it lets the service do. Left out, and said so, where
+// Has systemd read the units in docs/operations/deploy, and judge how much it lets the service do. Left out, and said so, where
 // there is no systemd-analyze.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ try {
 function check(name) {
   // Only the path of the program is another one here.
   const copy = join(folder, name);
-  const text = readFileSync(join(top, 'docs', 'deploy', name), 'utf8');
+  const text = readFileSync(join(top, 'docs/operations/deploy', name), 'utf8');
   writeFileSync(copy, text.replace(/\/usr\/bin\/doozerd?\b/, process.execPath));
   const verified = analyze('verify', '--man=no', copy);
   const words = `${verified.stdout}${verified.stderr}`

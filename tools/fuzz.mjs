@@ -1,4 +1,4 @@
-// `npm run fuzz`: feeds mutated input to every hand-written parser. See docs/fuzzing.md.
+// `npm run fuzz`: feeds mutated input to every hand-written parser. See docs/internals/fuzzing.md.
 import { parseArgs } from 'node:util';
 import { ensureBuilt } from './ensure.mjs';
 import { fuzz, targetNames, targetUrl } from './fuzz/supervisor.mjs';

@@ -1,4 +1,4 @@
-// `npm run sim`: a made-up cluster from one number; docs/simulator.md tells what its lines mean.
+// `npm run sim`: a made-up cluster from one number; docs/internals/simulator.md tells what its lines mean.
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';

@@ -8,7 +8,7 @@ import { answers, connectTo, freePort, pause, startNode } from './bench/nodes.mj
 import { endAll, endOnSignals, scratchFolder } from './bench/processes.mjs';
 import { top } from './files.mjs';
 
-const folder = process.argv[2] ?? join(top, 'docs', 'web-view');
+const folder = process.argv[2] ?? join(top, 'docs/operations/web-view');
 const wide = { width: 1040, height: 640 };
 const narrow = { width: 400, height: 760 };
 /** How long the charts of the pictures reach back. */

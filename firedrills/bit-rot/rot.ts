@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Prng } from '../../src/base/index.ts';
 
-/** What docs/wal-format.md says of a segment and of the state file. */
+/** What docs/internals/wal-format.md says of a segment and of the state file. */
 const ringFrom = 4096;
 const ringSlotBytes = 512;
 const ringEnds = 12_288;

@@ -11,7 +11,7 @@ export function needOpenssl(): void {
   if (spawnSync('openssl', ['version']).status !== 0) throw new CannotRun('needs openssl');
 }
 
-/** A CA of a drill, made by the commands that docs/tls-and-secrets.md shows. */
+/** A CA of a drill, made by the commands that docs/operations/tls-and-secrets.md shows. */
 export class Authority {
   readonly file: string;
   readonly #key: string;

@@ -7,7 +7,7 @@ import type { FromProgram, ToProgram } from './messages.ts';
 
 const [data = '', listen = '', ...others] = process.argv.slice(2);
 const atOnce = 4;
-/** Three times the longest block, as docs/embedding.md advises. */
+/** Three times the longest block, as docs/guides/embedding.md advises. */
 const leaseMs = 15_000;
 
 const tell = (message: FromProgram): void => {

@@ -43,7 +43,7 @@ async function upgradeFrom(
   });
 }
 
-/** One node after the other, the leader last, as docs/upgrade.md says; one of them goes back in between. */
+/** One node after the other, the leader last, as docs/operations/upgrade.md says; one of them goes back in between. */
 async function roll(campaign: Campaign, released: string): Promise<void> {
   await restart(campaign, 1, null);
   await restart(campaign, 2, null);

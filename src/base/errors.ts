@@ -16,7 +16,7 @@ type ErrorTraits = {
   readonly retry: 'same' | 'leader' | 'session' | 'never';
 };
 
-/** All error codes. docs/errors.md has a section for each, and a test keeps the two in sync. */
+/** All error codes. docs/reference/errors.md has a section for each, and a test keeps the two in sync. */
 export const errorCodes = {
   ERR_NOT_LEADER: { effect: 'none', retry: 'leader' },
   ERR_NO_LEADER: { effect: 'none', retry: 'same' },
@@ -61,7 +61,7 @@ export const errorCodes = {
   ERR_BACKUP_CORRUPT: { effect: 'none', retry: 'never' },
 } as const satisfies Record<`ERR_${string}`, ErrorTraits>;
 
-/** Identifies an error. docs/errors.md describes each code. */
+/** Identifies an error. docs/reference/errors.md describes each code. */
 export type ErrorCode = keyof typeof errorCodes;
 /**
  * `none` means that the request was not applied. `unknown` means that it may have been, or may

@@ -28,7 +28,7 @@ export type InternalErrorsParts = {
 
 type Tally = { count: number; suppressed: number; nextLogMs: number };
 
-/** Ids of the invariants of Raft, the disk and the replicated state in docs/invariants.md. */
+/** Ids of the invariants of Raft, the disk and the replicated state in docs/internals/invariants.md. */
 const replicatedInvariant = /^[RDTSCK][0-9]+: /;
 
 /**

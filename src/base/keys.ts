@@ -1,5 +1,5 @@
 /**
- * The format of the keys in a key space, which cannot be changed later. docs/keys.md explains how
+ * The format of the keys in a key space, which cannot be changed later. docs/guides/keys.md explains how
  * to choose.
  */
 export type KeyForm = 'uuid' | 'number' | 'short';

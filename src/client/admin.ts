@@ -154,7 +154,7 @@ export class Admin {
 
   /**
    * What follows `after` in the log of the node this client is connected to: committed entries, as many as fit, or
-   * the next ones when there are some. For copies of the log outside the cluster; see docs/log-feed.md.
+   * the next ones when there are some. For copies of the log outside the cluster; see docs/reference/log-feed.md.
    *
    * @throws ERR_ACCESS_DENIED without the secret that lets write; ERR_CONDEMNED; ERR_UNKNOWN_VERB: an older node.
    */

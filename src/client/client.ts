@@ -102,7 +102,7 @@ const closeMs = 250;
  * so that however often one is sent, it takes effect once. A write is done, or certainly not done, or, rarely,
  * unknown: the error's `effect` tells. Every wait has an end: a time, or a signal.
  *
- * Methods throw `ClusterError`, whose `code` docs/errors.md explains; a wrong argument is a `TypeError` or
+ * Methods throw `ClusterError`, whose `code` docs/reference/errors.md explains; a wrong argument is a `TypeError` or
  * `RangeError` at once.
  *
  * @example

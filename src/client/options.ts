@@ -1,4 +1,4 @@
-// Validates and copies the options of a call. docs/client.md, "Arguments and options", states the rule.
+// Validates and copies the options of a call. docs/guides/client.md, "Arguments and options", states the rule.
 import { intendedOption, isAbortSignal, optionHint, shown } from '../base/index.ts';
 
 /** The options of one kind of method. */

@@ -32,7 +32,7 @@ const groups = [
   { lastHolder: 3 },
 ] as const;
 
-/** What can be done to a cluster. docs/simulator.md tells each. */
+/** What can be done to a cluster. docs/internals/simulator.md tells each. */
 export type StepKind =
   | NamesOf<(typeof groups)[number]>
   | 'move'

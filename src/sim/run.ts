@@ -361,7 +361,7 @@ export class Run {
     return new Set(this.#cluster.machines.filter((machine) => !core.includes(machine)));
   }
 
-  /** Nobody could go on: see docs/simulator.md. */
+  /** Nobody could go on: see docs/internals/simulator.md. */
   #isExcused(core: readonly Machine[]): boolean {
     const haveForgotten = this.#cluster.happened.oldCopies > 0;
     const isLost = this.#cluster.isLost(this.#away(core)) || isBlocked(core, haveForgotten);

@@ -2,16 +2,16 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { errorCodes } from '../../src/base/index.ts';
 
-const page = readFileSync(new URL('../../docs/errors.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../docs/reference/errors.md', import.meta.url), 'utf8');
 
-test('docs/errors.md lists the correct effect and retry for each code', () => {
+test('docs/reference/errors.md lists the correct effect and retry for each code', () => {
   const told = [...page.matchAll(/^### (ERR_\w+)\n\neffect `(\w+)`, retry `(\w+)`$/gm)].map(
     ([, code, effect, retry]) => [code, { effect, retry }],
   );
   expect(Object.fromEntries(told)).toEqual(errorCodes);
 });
 
-test('docs/errors.md gives the cause, the remedy and the legacy error for each code', () => {
+test('docs/reference/errors.md gives the cause, the remedy and the legacy error for each code', () => {
   for (const section of page.split(/^### /m).slice(1)) {
     const [code = ''] = section.split('\n');
     for (const part of ['When', 'What to do', "Doozer's clients see"]) {

@@ -1,4 +1,4 @@
-// The HTTP interface from a page in a real browser: see docs/http.md, "Browsers".
+// The HTTP interface from a page in a real browser: see docs/guides/http.md, "Browsers".
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -10,7 +10,10 @@ import { Served, until } from '../server/api/listeners/support/served.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 
 const chromium = new Chromium();
-const docs = readFileSync(fileURLToPath(new URL('../../docs/http.md', import.meta.url)), 'utf8');
+const docs = readFileSync(
+  fileURLToPath(new URL('../../docs/guides/http.md', import.meta.url)),
+  'utf8',
+);
 
 /** A page of another server, and where it is from. */
 async function otherPage(): Promise<{ page: Page; origin: string }> {

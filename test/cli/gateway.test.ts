@@ -30,7 +30,8 @@ it.each([
 });
 
 it('has an example whose ports are free beside the nodes of "npm start"', () => {
-  const [, example = ''] = /```sh\n(.*?)```/s.exec(readFileSync('docs/services.md', 'utf8')) ?? [];
+  const [, example = ''] =
+    /```sh\n(.*?)```/s.exec(readFileSync('docs/guides/services.md', 'utf8')) ?? [];
   const portsIn = (text: string) => text.match(/(?<=:)[0-9]{4}\b/g) ?? [];
   const taken = portsIn(readFileSync('tools/start.mjs', 'utf8'));
   expect(taken).toContain('8047');

@@ -1,5 +1,5 @@
 // The package as somebody else gets it: packed, installed into an empty project, imported, type-checked; and
-// every example of docs/client.md, run there against a cluster of its own, and those of docs/embedding.md.
+// every example of docs/guides/client.md, run there against a cluster of its own, and those of docs/guides/embedding.md.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
@@ -13,9 +13,9 @@ import { Project } from './support/project.ts';
 /** The address that stands in the examples. */
 const writtenAddress = '127.0.0.1:8046';
 
-const examples = examplesOf('docs/client.md').map((example, i) => ({ ...example, i }));
+const examples = examplesOf('docs/guides/client.md').map((example, i) => ({ ...example, i }));
 /** They start what they need. */
-const embedded = examplesOf('docs/embedding.md').map(({ code }, i) => ({
+const embedded = examplesOf('docs/guides/embedding.md').map(({ code }, i) => ({
   code,
   file: `embedded/example-${i}.ts`,
 }));
@@ -98,7 +98,7 @@ describe('the package, installed into an empty project', () => {
   });
 });
 
-test('docs/embedding.md holds: a node runs inside a program of the project', async () => {
+test('docs/guides/embedding.md holds: a node runs inside a program of the project', async () => {
   expect(embedded).toHaveLength(3);
   const programs = embedded.map(({ code, file }) => {
     const program = file.replace('.ts', '.mjs');
@@ -108,7 +108,7 @@ test('docs/embedding.md holds: a node runs inside a program of the project', asy
   expect(await Promise.all(programs)).toEqual([fine, fine, fine]);
 });
 
-describe('docs/client.md', () => {
+describe('docs/guides/client.md', () => {
   it('has examples', () => {
     expect(examples.length).toBeGreaterThan(10);
   });

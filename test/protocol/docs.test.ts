@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { doozerErrors, doozerVerbs } from '../../src/protocol/legacy/index.ts';
 
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
-const page = read('docs/protocol.md');
+const page = read('docs/reference/protocol.md');
 const story = (name: string) => read(`test/scenarios/protocol/${name}.txt`);
 
 /** Every `kind` that stands in a golden scenario. */
@@ -12,7 +12,7 @@ const kindsIn = (name: string) => [
 ];
 
 test.each(['native-replies', 'peer', 'entries', 'commands'])(
-  'docs/protocol.md has a row for every kind in the golden bytes of %s',
+  'docs/reference/protocol.md has a row for every kind in the golden bytes of %s',
   (name) => {
     // Changes and events are named in the rows of the messages that carry them.
     const carried = ['set', 'delete', 'nop', 'file', 'written', 'read'];
@@ -22,7 +22,7 @@ test.each(['native-replies', 'peer', 'entries', 'commands'])(
   },
 );
 
-test('docs/protocol.md numbers every request as the golden bytes do', () => {
+test('docs/reference/protocol.md numbers every request as the golden bytes do', () => {
   // [[verb, ...: a list of one list, then the verb in one byte.
   const seen = story('native-requests').matchAll(/^\[\{"kind":"(\w+)".*\}\]\n----\n91\w\w(\w\w)/gm);
   const rows = new Set<string>();
@@ -31,7 +31,7 @@ test('docs/protocol.md numbers every request as the golden bytes do', () => {
   for (const row of rows) expect(page).toContain(row);
 });
 
-test("docs/protocol.md has doozer's verbs and errors with their numbers", () => {
+test("docs/reference/protocol.md has doozer's verbs and errors with their numbers", () => {
   for (const [verb, number] of Object.entries(doozerVerbs)) {
     expect(page).toContain(`| ${verb} ${number} |`);
   }

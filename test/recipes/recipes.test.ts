@@ -1,4 +1,4 @@
-// The programs of docs/recipes, in real processes.
+// The programs of docs/guides/recipes, in real processes.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';

@@ -3,7 +3,7 @@ import { onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/connect/index.ts';
 import { until } from '../support/until.ts';
 
-export const folder = new URL('../../docs/recipes/', import.meta.url);
+export const folder = new URL('../../docs/guides/recipes/', import.meta.url);
 
 /** Starts a recipe, which is killed when the test ends. `ended` resolves with its output and exit status. */
 export function startRecipe(address: string, name: string, ...args: string[]) {

@@ -1,4 +1,4 @@
-// A rolling upgrade from each release, as docs/upgrade.md describes it. firedrills/upgrade adds a checked load.
+// A rolling upgrade from each release, as docs/operations/upgrade.md describes it. firedrills/upgrade adds a checked load.
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';

@@ -1,4 +1,4 @@
-// Finds the checksummed regions of a data directory, and recomputes their checksums. See docs/wal-format.md.
+// Finds the checksummed regions of a data directory, and recomputes their checksums. See docs/internals/wal-format.md.
 import { crc32 } from 'node:zlib';
 import { load } from './load.mjs';
 

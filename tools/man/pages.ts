@@ -3,7 +3,7 @@ import { protocolPage } from './protocol.ts';
 import { uriPage } from './uri.ts';
 
 /** Where the pages are kept. */
-export const folder = 'docs/man';
+export const folder = 'docs/reference/man';
 
 /** Every page by its file's name, as it should be in `version`. */
 export const pages = (version: string): Readonly<Record<string, string>> => ({

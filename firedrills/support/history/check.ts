@@ -36,7 +36,7 @@ export type Recorded = {
 };
 
 /**
- * Judges a recorded run with the rules of the simulator (docs/simulator.md). Nobody has the log here: what happened is
+ * Judges a recorded run with the rules of the simulator (docs/internals/simulator.md). Nobody has the log here: what happened is
  * what nodes and watches tell, who must all tell the same.
  *
  * @throws Violation  the first rule that does not hold.

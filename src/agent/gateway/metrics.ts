@@ -2,7 +2,7 @@ import { Counter, Gauge, Registry } from 'prom-client';
 
 type Values = readonly (readonly [labels: { readonly [label: string]: string }, value: number])[];
 
-/** A metric as docs/metrics.md lists it. `read` is called at each scrape. */
+/** A metric as docs/operations/metrics.md lists it. `read` is called at each scrape. */
 export type Metric = {
   readonly name: string;
   readonly kind: 'gauge' | 'counter';
@@ -34,7 +34,7 @@ export function registryOf(metrics: readonly Metric[]): Registry {
   return registry;
 }
 
-/** As a row of docs/metrics.md. */
+/** As a row of docs/operations/metrics.md. */
 export function rowOf({ help, kind, labels = [], name }: Metric): string {
   const shown = labels.map((label) => `\`${label}\``).join(', ');
   return `| \`${name}\` | ${kind} | ${shown} | ${help} |`.replaceAll(' |  | ', ' | | ');

@@ -175,7 +175,7 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
     cause: `nobody leads: ${cause}`,
     next:
       count < needed
-        ? `${moved}${next}; if their data directories are permanently lost, see docs/troubleshooting.md, "Loss of the quorum"`
+        ? `${moved}${next}; if their data directories are permanently lost, see docs/operations/troubleshooting.md, "Loss of the quorum"`
         : 'an election takes about a second; check again: `doozer status`',
     forMs: null,
   };

@@ -153,6 +153,7 @@ export function beginKeysOf(epoch: number, draft: Draft, others: readonly KeysKn
  * part of the digest and must not change.
  */
 export const hold = (draft: Draft): void =>
+  // This text is replicated state, so it keeps the page's path of release 0.2.0.
   draft.set(heldKeysFile, utf8('docs/keys.md tells what this is\n'));
 
 function furthest(known: KeySpace, other: KeySpace): KeySpace {

@@ -16,7 +16,7 @@ import {
 import { memberAddress } from './values.ts';
 
 /**
- * The native protocol: what our own clients and nodes say to each other. docs/protocol.md has the
+ * The native protocol: what our own clients and nodes say to each other. docs/reference/protocol.md has the
  * table. The first message of either side is its hello; after that every message is a list of one
  * or more requests, or of replies. Replies come in any order and are paired by `tag`, which the
  * client chooses: a whole number, unused among its requests that are not finished yet.

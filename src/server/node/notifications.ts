@@ -54,7 +54,7 @@ export class Notifications {
       case 'aloneInDoubt':
         return logger.error(
           { suspectIndex: notice.suspect.index, suspectTerm: notice.suspect.term },
-          'not serving: this node is the only voter it knows, and its log is damaged. Start the other voters, if there are any; else give up what is lost with `doozerd new-epoch` (docs/troubleshooting.md, "Loss of the quorum")',
+          'not serving: this node is the only voter it knows, and its log is damaged. Start the other voters, if there are any; else give up what is lost with `doozerd new-epoch` (docs/operations/troubleshooting.md, "Loss of the quorum")',
         );
     }
   }

@@ -7,11 +7,11 @@ import { strictErrors } from '../../support/internal-errors.ts';
 import { noting } from '../../support/noting.ts';
 import { tableOf } from './support/tables.ts';
 
-test('docs/metrics.md lists every metric of a gateway, and no other', async () => {
+test('docs/operations/metrics.md lists every metric of a gateway, and no other', async () => {
   const { table } = tableOf({});
   const dns = new DnsServer({ directory: table, domain: 'doozer', logger: noting([]) });
   const metrics = gatewayMetrics(table, dns, strictErrors);
-  const rows = readFileSync('docs/metrics.md', 'utf8')
+  const rows = readFileSync('docs/operations/metrics.md', 'utf8')
     .split('\n')
     .filter((line) => line.startsWith('| `doozer_gateway_'));
   expect(rows).toEqual(metrics.map(rowOf));

@@ -1,4 +1,4 @@
-// Reads the conformance suite: cases in plain text, as docs/protocol.md describes the form.
+// Reads the conformance suite: cases in plain text, as docs/reference/protocol.md describes the form.
 import { readdirSync, readFileSync } from 'node:fs';
 
 /** One line of a case. */

@@ -1,5 +1,5 @@
 // The memory and CPU time that HTTP watches cost a node: while idle, and while a file that all of them watch changes
-// once a second. See docs/performance.md.
+// once a second. See docs/operations/performance.md.
 import { join } from 'node:path';
 import { lastWordsOf, startHelper } from '../helpers.mjs';
 import { coresSince, memoryOf } from '../kernel.mjs';

@@ -1,4 +1,4 @@
-// The cost and the latency of the web view. See docs/performance.md.
+// The cost and the latency of the web view. See docs/operations/performance.md.
 import { join } from 'node:path';
 import { makeFolder, pathOf } from '../folder.mjs';
 import { lastWordsOf, startHelper } from '../helpers.mjs';

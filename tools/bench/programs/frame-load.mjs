@@ -1,4 +1,4 @@
-// peerload without Go: a closed loop of doozer's frames (docs/protocol.md) from one Node process, with its words and its
+// peerload without Go: a closed loop of doozer's frames (docs/reference/protocol.md) from one Node process, with its words and its
 // lines: `node frame-load.mjs addrs=HOST:PORT,... op=put clients=64 ...`. Frames are written and read by hand: what was
 // answered together is asked again together, in one write.
 import { connect } from 'node:net';

@@ -1,4 +1,4 @@
-// The closed loop over HTTP (docs/http.md) from one Node process, with the words and the lines of peerload: each client has a
+// The closed loop over HTTP (docs/guides/http.md) from one Node process, with the words and the lines of peerload: each client has a
 // connection of its own, and a request on it at a time. Requests are written and read by hand, so that little of the machine goes
 // to the load.
 import { connect } from 'node:net';

@@ -1,4 +1,4 @@
-// A bare connection of the native protocol (docs/protocol.md): WebSocket frames by hand, messages through the encoders of
+// A bare connection of the native protocol (docs/reference/protocol.md): WebSocket frames by hand, messages through the encoders of
 // the build that is measured. For loads that would be slower than what they measure if each event became an object.
 import { connect } from 'node:net';
 import { room } from '../dist.mjs';

@@ -72,7 +72,7 @@ const keys: Methods = {
   },
 };
 
-/** Everything below `/v1`: for whoever has `curl` and no library. docs/http.md tells what there is. */
+/** Everything below `/v1`: for whoever has `curl` and no library. docs/guides/http.md tells what there is. */
 export class HttpInterface {
   readonly #parts: HttpInterfaceParts;
   readonly #texts = new Texts();

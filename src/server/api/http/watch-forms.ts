@@ -5,7 +5,7 @@ import { openEventJson } from './fields.ts';
 import type { Problem } from './problem.ts';
 import type { Session } from './session.ts';
 
-/** What a watch says besides changes: see docs/http.md, "Watch". */
+/** What a watch says besides changes: see docs/guides/http.md, "Watch". */
 export type Mark = {
   readonly event: 'forgotten' | 'current' | 'end';
   readonly [field: string]: string | number;

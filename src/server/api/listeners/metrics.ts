@@ -266,7 +266,7 @@ function peerBytes({ links }: MetricsParts): Values {
   ];
 }
 
-/** Every metric of doozer's own, as a row of docs/metrics.md. */
+/** Every metric of doozer's own, as a row of docs/operations/metrics.md. */
 export const metricRows: readonly string[] = [
   ...gauges.map((metric) => rowOf(metric, 'gauge')),
   ...counters.map((metric) => rowOf(metric, 'counter')),

@@ -53,7 +53,7 @@ const ticketPath = '/$ticket';
 
 /**
  * The web listener: a live, read-only view of the tree and the cluster, as this node knows them, and with `?plain` a
- * page without scripts for each directory. docs/web-view.md tells what it shows.
+ * page without scripts for each directory. docs/operations/web-view.md tells what it shows.
  *
  * Departs from doozerd: everything comes from this node, every name is text, and where a secret is set it
  * asks for one (RFC 7617, any user name), where doozerd hung.

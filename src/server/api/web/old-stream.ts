@@ -29,7 +29,7 @@ export const oldGlob = (directory: string): Glob | null => compileGlob(`${direct
 
 /**
  * doozerd's stream of events: the files that are there, then each change, a JSON object a frame. What its
- * dashboards rely on is kept (docs/compatibility.md tells what is not). One that does not read is cut off: it
+ * dashboards rely on is kept (docs/reference/compatibility.md tells what is not). One that does not read is cut off: it
  * connects again and begins anew.
  */
 export class OldStream {

@@ -4,14 +4,14 @@ import { registryOf, rowOf } from '../../../../src/agent/gateway/metrics.ts';
 import { proxyMetrics } from '../../../../src/agent/gateway/proxy/metrics.ts';
 import { ask, instance, proxied, until } from './support/proxied.ts';
 
-it('tells what docs/metrics.md lists', async () => {
+it('tells what docs/operations/metrics.md lists', async () => {
   const { directory, port, proxy } = await proxied();
   const { port: own } = await instance((_, response) => response.writeHead(503).end());
   directory.serve('web', [own]);
   await ask(port, 'web.localhost');
   await until(() => expect(proxy.figures().open).toBe(0));
   const metrics = proxyMetrics(proxy);
-  const rows = readFileSync('docs/metrics.md', 'utf8').split('\n');
+  const rows = readFileSync('docs/operations/metrics.md', 'utf8').split('\n');
   expect(rows.filter((line) => line.startsWith('| `doozer_proxy_'))).toEqual(metrics.map(rowOf));
   const page = await registryOf(metrics).metrics();
   expect(page).toContain('doozer_proxy_requests_total{service="web",status="5xx"} 1\n');

@@ -1,4 +1,4 @@
-// Every example of docs/http.md that a shell or Python can run, one after the other, against a real node.
+// Every example of docs/guides/http.md that a shell or Python can run, one after the other, against a real node.
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Town } from '../../daemon/support/town.ts';
 
 const page = readFileSync(
-  fileURLToPath(new URL('../../../../docs/http.md', import.meta.url)),
+  fileURLToPath(new URL('../../../../docs/guides/http.md', import.meta.url)),
   'utf8',
 );
 /** The address that stands in the examples. */
@@ -55,7 +55,7 @@ function outputOf(command: readonly string[], folder: string, wanted: string): P
   });
 }
 
-test('the examples of docs/http.md print what they say', { timeout: 60_000 }, async () => {
+test('the examples of docs/guides/http.md print what they say', { timeout: 60_000 }, async () => {
   expect(examples.length).toBeGreaterThan(8);
   const town = new Town();
   onTestFinished(() => town.end());

@@ -149,25 +149,26 @@ test('/readyz says why not, in its body', async () => {
   expect(await ask()).toBe('503 condemned\n');
 });
 
-test('docs/metrics.md lists every metric as the node describes it, and no other', async () => {
+test('docs/operations/metrics.md lists every metric as the node describes it, and no other', async () => {
   const of = await open();
   const own = namesIn((await page(of)).text).filter((name) => name.startsWith('doozer_'));
-  const rows = read('docs/metrics.md')
+  const rows = read('docs/operations/metrics.md')
     .split('\n')
     .filter((line) => /^\| `doozer_(?!gateway_|proxy_)/.test(line));
   expect(rows).toEqual(metricRows);
   expect(rows.map((row) => row.split('`')[1])).toEqual(own);
 });
 
-test.each(['docs/grafana/doozer.json', 'docs/grafana/alerts.yml', 'docs/metrics.md'])(
-  '%s asks for nothing that does not exist',
-  async (path) => {
-    const known = new Set(namesIn((await page(await open())).text));
-    const asked = namesAsked(read(path));
-    expect(asked.length).toBeGreaterThan(5);
-    expect(asked.filter((name) => !known.has(name))).toEqual([]);
-  },
-);
+test.each([
+  'docs/operations/grafana/doozer.json',
+  'docs/operations/grafana/alerts.yml',
+  'docs/operations/metrics.md',
+])('%s asks for nothing that does not exist', async (path) => {
+  const known = new Set(namesIn((await page(await open())).text));
+  const asked = namesAsked(read(path));
+  expect(asked.length).toBeGreaterThan(5);
+  expect(asked.filter((name) => !known.has(name))).toEqual([]);
+});
 
 const promtool = (...words: string[]) =>
   execFileSync('promtool', words, { encoding: 'utf8', stdio: 'pipe' });

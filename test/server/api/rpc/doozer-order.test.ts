@@ -96,8 +96,11 @@ test('does not repeat a detail prefix that the message already has', () => {
   expect(talk.ask('NOP')).toBe('OTHER "no quorum: nobody leads"');
 });
 
-test('docs/errors.md documents the legacy error of each code', () => {
-  const page = readFileSync(new URL('../../../../docs/errors.md', import.meta.url), 'utf8');
+test('docs/reference/errors.md documents the legacy error of each code', () => {
+  const page = readFileSync(
+    new URL('../../../../docs/reference/errors.md', import.meta.url),
+    'utf8',
+  );
   for (const section of page.split(/^### /m).slice(1)) {
     const code = section.split('\n', 1)[0] as ErrorCode;
     const told = section.split("**Doozer's clients see**: ")[1] ?? '';

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The doozer protocol of 2011, as docs/protocol.md has it: four bytes of big-endian length, then a message of
+// The doozer protocol of 2011, as docs/reference/protocol.md has it: four bytes of big-endian length, then a message of
 // protobuf fields. Request: 1 tag, 2 verb, 4 path, 5 value, 9 rev. Response: 1 tag, 100 error code, 101 detail.
 const (
 	verbGet    = 1

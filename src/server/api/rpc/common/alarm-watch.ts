@@ -133,7 +133,7 @@ function digestConcerns({ digests }: NodeStatus): readonly Concern[] {
       : concern(
           'state-dispute',
           `voters differ at index ${dispute.index} and no majority agrees: ${[...dispute.groups].map(([digest, ids]) => `${ids.join(' ')} hold ${digest.slice(0, 8)}`).join(', ')}`,
-          'start the voters that are missing; else docs/troubleshooting.md, "Nodes that differ"',
+          'start the voters that are missing; else docs/operations/troubleshooting.md, "Nodes that differ"',
         )),
   ];
 }
@@ -199,7 +199,7 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
       ? concern(
           'older-copy',
           'the data folder of this node is an older copy of itself: it takes no part until it has a new id',
-          'nothing, if it ends within a minute; else start the voters that are missing, and see docs/troubleshooting.md, "A data folder that is an older copy"',
+          'nothing, if it ends within a minute; else start the voters that are missing, and see docs/operations/troubleshooting.md, "A data folder that is an older copy"',
         )
       : []),
     ...(waitsFor !== null && !isOlderCopy
@@ -226,7 +226,7 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
       ? concern(
           'no-leader',
           `this node knows of no leader: there is no majority of voters, or it is cut off${troublesText(status)}`,
-          `${startVoters}. If their folders are lost: docs/troubleshooting.md, "Loss of the quorum"`,
+          `${startVoters}. If their folders are lost: docs/operations/troubleshooting.md, "Loss of the quorum"`,
           leaderlessMs,
         )
       : []),

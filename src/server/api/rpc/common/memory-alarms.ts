@@ -44,7 +44,7 @@ export function memoryAlarms({
   const address = members.addresses.get(memory.limitedBy) ?? memory.limitedBy;
   const quota = `the memory quota of ${size}, set by the node at ${address}`;
   const next =
-    'delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger -quota (docs/memory.md)';
+    'delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger -quota (docs/operations/memory.md)';
   return percent >= fullPercent
     ? alarm('memory-full', `the data has reached ${quota}: writes that add data are rejected`, next)
     : alarm('memory-low', `${over} ${quota}`, next);

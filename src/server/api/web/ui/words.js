@@ -1,4 +1,4 @@
-// What the files below /ctl and /service mean, where one looks at them. docs/data-model.md tells more.
+// What the files below /ctl and /service mean, where one looks at them. docs/guides/data-model.md tells more.
 
 /** @type {readonly (readonly [RegExp, string, string])[]} */
 const words = [
