@@ -7,7 +7,7 @@ import { get, inSession, NativeConversation, request } from './support/native.ts
 const keys = (space: string, fields: object = {}) => request('keys', { space, ...fields });
 const secrets = { rw: 'w', ro: 'r' };
 
-/** A node that knows `app`, which may take keys of `orders` and write to /config. */
+/** Connects as the account `app`, which may take keys of `orders` and write below /config. */
 function appTalk() {
   const { node } = new NativeConversation(secrets);
   node.found(3);
@@ -16,7 +16,7 @@ function appTalk() {
   return new NativeConversation({ ...secrets, node, secret: 'app.one' });
 }
 
-test('a request takes a set, and repeated in its session the same one', () => {
+test('returns a set of keys, and the same set for a retry in the same session', () => {
   const talk = new NativeConversation();
   talk.node.found(3);
   const take = { form: 'number', count: 5 };
@@ -32,7 +32,7 @@ test('a request takes a set, and repeated in its session the same one', () => {
   expect(third?.random).toBeLessThan(2 ** 49);
 });
 
-test('what is no request for keys is refused before it takes a revision', () => {
+test('rejects an invalid keys request without consuming a revision', () => {
   const talk = new NativeConversation();
   talk.node.found(3);
   const { revision } = talk.node.state;
@@ -47,7 +47,7 @@ test('what is no request for keys is refused before it takes a revision', () => 
   expect(talk.node.state.revision).toBe(revision);
 });
 
-test('who may write the file of a space may take its keys, and nothing else', () => {
+test("write permission on a space's file allows taking its keys, but no other change", () => {
   const talk = appTalk();
   expect(talk.ask(keys('orders'))).toMatch(/^1 keys uuid 1 from/);
   expect(talk.ask(get('/ctl/keys/orders'))).toMatch(/"sets\\":1/);
@@ -62,14 +62,14 @@ test('who may write the file of a space may take its keys, and nothing else', ()
   }
 });
 
-test('a read-only secret takes no keys, and hears what is needed', () => {
+test('rejects a keys request from a read-only client and names the missing permission', () => {
   const { node } = appTalk();
   const talk = new NativeConversation({ ...secrets, node, secret: 'r' });
   expect(talk.ask(keys('orders'))).toBe('1 ERR_ACCESS_DENIED');
   expect(talk.detail).toContain('this needs a right to write "/ctl/keys/orders"');
 });
 
-test('the log tells who said where a space begins, and not of each set', () => {
+test('audits setting the counter of a space, but not taking keys', () => {
   const lines: string[] = [];
   const talk = new NativeConversation({ logger: noting(lines) });
   talk.node.found(3);

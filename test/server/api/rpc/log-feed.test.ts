@@ -1,4 +1,5 @@
-// The log as readers outside the cluster get it: a real node, the real server and client, made-up time.
+// The log feed as external readers see it, using a real node, server and client with simulated
+// time.
 import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import type { Client, LogEntries } from '../../../../src/client/index.ts';
@@ -11,7 +12,9 @@ import { Readable } from './support/reader.ts';
 const beginning = { epochId: '', index: 0, term: 0 };
 const indexes = (entries: readonly Uint8Array[]) => entries.map((it) => decodeEntry(it).index);
 
-/** All that is committed after `after`, and the answers in which it came. */
+/**
+ * Reads all committed entries after `after`, and returns them with the responses that carried them.
+ */
 async function readAll(node: Readable, client: Client, after = beginning) {
   const [found, answers]: [Entry[], LogEntries[]] = [[], []];
   for (let place = after; ; ) {
@@ -31,7 +34,7 @@ async function begun(writes = 3) {
   return { cluster, node, client: node.client() };
 }
 
-test('committed entries come from the first on, without a gap, and then nothing', async () => {
+test('returns all committed entries from the first without gaps, then an empty response', async () => {
   const { cluster, node, client } = await begun();
   const last = cluster.status('A').appliedIndex;
   const { found, answers } = await readAll(node, client);
@@ -42,7 +45,7 @@ test('committed entries come from the first on, without a gap, and then nothing'
   expect(none).toMatchObject({ outcome: 'entries', entries: [], committed });
 });
 
-test('who waits gets the next entry when it is committed, and nothing when the time is up', async () => {
+test('completes a long poll with the next committed entry, or with none on timeout', async () => {
   const { cluster, node, client } = await begun();
   const { committed } = await node.settle(client.admin.entries(beginning));
   const after = { epochId: '', ...committed };
@@ -57,13 +60,13 @@ test('who waits gets the next entry when it is committed, and nothing when the t
   expect(cluster.clock.now() - beganMs).toBeGreaterThanOrEqual(700);
 });
 
-test('an answer holds so many bytes, or a single larger entry', async () => {
+test('limits a response to bytesMax but always returns at least one entry', async () => {
   const { node, client } = await begun(0);
   const { entries } = await node.settle(client.admin.entries(beginning, { bytesMax: 1 }));
   expect(indexes(entries)).toEqual([1]);
 });
 
-test('a position of another history is told, one that is not committed here is not judged', async () => {
+test('reports a position from another history as diverged, but not one beyond the commit index', async () => {
   const { node, client } = await begun();
   const ask = async (place: object) => {
     const { outcome, entries } = await node.settle(
@@ -76,7 +79,7 @@ test('a position of another history is told, one that is not committed here is n
   expect(await ask({ index: 1000, term: 9 })).toBe('entries 0');
 });
 
-test('the log begins later once a snapshot took the place of its beginning', async () => {
+test('reports compacted once a snapshot has replaced the start of the log', async () => {
   const options = { snapshotEveryBytes: 2000, logKeptBytes: 100 };
   const cluster = await Cluster.found({ node: options });
   Reflect.deleteProperty(cluster.store('A').log, 'read');
@@ -87,7 +90,7 @@ test('the log begins later once a snapshot took the place of its beginning', asy
   expect(outcome).toBe('compacted');
 });
 
-test('what the core has forgotten comes from the disk, and joins what it has', async () => {
+test('reads entries evicted from memory from disk, without a gap to those in memory', async () => {
   const options = { snapshotEveryBytes: 2000, logKeptBytes: 100 };
   const cluster = await Cluster.found({ node: options });
   const node = new Readable(cluster);
@@ -101,7 +104,7 @@ test('what the core has forgotten comes from the disk, and joins what it has', a
   expect(other.outcome).toBe('diverged');
 });
 
-test('digests are those on which a majority of the voters agrees', async () => {
+test('returns only digests that a majority of voters agree on', async () => {
   const cluster = await Cluster.of('ABC');
   await cluster.run(3 * limits.digestEveryMs);
   const node = new Readable(cluster, 'B');
@@ -109,13 +112,13 @@ test('digests are those on which a majority of the voters agrees', async () => {
   expect(digests[0]?.index).toBe(committed.index);
   expect(ageMs).toBeLessThan(1000);
   cluster.isolate('B');
-  // What B alone has is nobody's word.
+  // A digest that only B has computed is unconfirmed.
   await cluster.write(await cluster.newLeader('B'), '/more', 'x');
   const alone = await node.settle(node.client().admin.entries(beginning));
   expect(alone.digests).toEqual(digests);
 });
 
-test('only the secret that lets write reads the log', async () => {
+test('requires the read-write secret to read the log', async () => {
   const cluster = await Cluster.found();
   const node = new Readable(cluster, 'A', { rw: 'change', ro: 'look' });
   await expect(node.settle(node.client('look').admin.entries(beginning))).rejects.toMatchObject({
@@ -126,7 +129,7 @@ test('only the secret that lets write reads the log', async () => {
   );
 });
 
-test('who does not read his answers costs no further ones', async () => {
+test('defers responses to a client that is not reading', async () => {
   const { cluster, node } = await begun(20);
   const client = node.client('', 500);
   await node.settle(client.open());
@@ -141,7 +144,7 @@ test('who does not read his answers costs no further ones', async () => {
     expect((await node.settle(answer)).entries.length).toBeGreaterThan(20);
 });
 
-test('the clock tells when an entry was committed, after an idle time and one without a leader too', async () => {
+test('reports the commit time of entries, even after idle or leaderless periods', async () => {
   const cluster = await Cluster.of('ABC', { controller: null });
   const node = new Readable(cluster, 'B');
   const client = node.client();
@@ -155,7 +158,7 @@ test('the clock tells when an entry was committed, after an idle time and one wi
   await write('/before');
   await cluster.run(idleMs);
   await write('/later');
-  // Nobody leads for a while.
+  // The cluster has no leader for a while.
   for (const letter of 'AC') await cluster.kill(letter);
   await cluster.run(idleMs);
   for (const letter of 'AC') cluster.start(letter);
@@ -175,9 +178,9 @@ test('the clock tells when an entry was committed, after an idle time and one wi
   expect(toldOf).toEqual([...committedAt.keys()]);
 });
 
-test('the newest snapshot comes whole, and the log goes on behind it', async () => {
+test('streams the complete latest snapshot, after which the log continues', async () => {
   const { cluster, node, client } = await begun(30);
-  // A young cluster has none: it is written for this.
+  // A new cluster has no snapshot yet, so this request creates one.
   const state = await node.settle(client.admin.state());
   const decoder = snapshotDecoder();
   await node.settle(
@@ -194,7 +197,7 @@ test('the newest snapshot comes whole, and the log goes on behind it', async () 
   expect(indexes(entries)).toEqual([meta.index + 1]);
 });
 
-test('a reader that takes no piece is ended, and its place is free again', async () => {
+test('times out a stalled snapshot reader and frees its slot', async () => {
   const { cluster, node } = await begun();
   const body = 'x'.repeat(500_000);
   for (let i = 0; i < 6; i++) await cluster.write('A', `/large/${i}`, body);
@@ -213,7 +216,7 @@ test('a reader that takes no piece is ended, and its place is free again', async
   expect(again.bytes).toBeGreaterThan(6 * body.length);
 });
 
-test('a snapshot that is not wanted any more is let go', async () => {
+test('releases a snapshot that the reader abandons', async () => {
   const { cluster, node, client } = await begun();
   await cluster.write('A', '/large', 'x'.repeat(900_000));
   for (let i = 0; i < 2 * limits.feedStatesMax; i++) {

@@ -19,7 +19,7 @@ test.each([
   ['is too long for a log entry', 'a'.repeat(70_000)],
   ['followers would decode without its byte order mark', '\ufeffnode:8046'],
   ['has a control character', 'node\u001b:8046'],
-])('rejects the address of a member that %s', async (_, address) => {
+])('rejects a member address that %s', async (_, address) => {
   for (const asked of requestsWith(address)) {
     const talk = new NativeConversation();
     talk.ask(asked);

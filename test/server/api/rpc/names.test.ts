@@ -10,7 +10,7 @@ import { del, get, NativeConversation, request, set } from './support/native.ts'
 
 const nodeSecrets = { rw: 'w', ro: 'r' };
 
-/** A node that knows `app`, and a connection on which its secret was shown. */
+/** Creates the account `app` and returns a connection authenticated with its secret. */
 function talkOfApp(rights: Patterns, files: Readonly<Record<string, string>> = {}) {
   const node = new NativeConversation(nodeSecrets).node;
   node.found(3);
@@ -30,7 +30,7 @@ const files = {
   '/svc/web/1/key': 'secret',
 };
 
-test('a name sees what its patterns match, and nothing else is there', () => {
+test('shows an account only the paths that its globs match', () => {
   const talk = talkOfApp({ read: ['/config/**', '/svc/*/*/addr'] }, files);
   expect(talk.ask(get('/config/a'))).toMatch(/^9 value .* "1"/);
   expect(talk.ask(get('/private/x'))).toBe('9 ERR_ACCESS_DENIED');
@@ -48,7 +48,7 @@ test('a name sees what its patterns match, and nothing else is there', () => {
   expect(talk.detail).toContain('the read-write secret of the nodes');
 });
 
-test('a name writes where it may, and /ctl never', () => {
+test('lets an account write where its globs match, but never below /ctl', () => {
   const talk = talkOfApp({ read: ['/**'], write: ['/config/**', '/queue/*', '/one', '/ctl/**'] });
   expect(talk.ask(set(1, '/config/x', ''))).toMatch(/^1 revision/);
   expect(talk.ask(del(1, '/config/x'))).toMatch(/^1 revision/);
@@ -72,7 +72,7 @@ test('a name writes where it may, and /ctl never', () => {
   expect(talk.ask(request('state', { credits: 1 }))).toBe('1 ERR_ACCESS_DENIED');
 });
 
-test('a write that fails does not tell what stands in its way, unless that may be read', () => {
+test('does not reveal the conflicting path of a failed write unless it is readable', () => {
   const talk = talkOfApp(
     { write: ['/a', '/b/c/*', '/d/**'] },
     { '/a/hidden': '', '/b/c': '', '/d/e': '' },
@@ -84,7 +84,7 @@ test('a write that fails does not tell what stands in its way, unless that may b
   expect(talk.ask(set(1, '/d/e/f', ''))).toMatch(/^1 ERR_NOT_DIRECTORY/);
 });
 
-test('a watch hears of what may be read, of a change of rights too', () => {
+test('sends a watch only readable events and follows permission changes', () => {
   const talk = talkOfApp({ read: ['/config/**'] });
   const { node } = talk;
   const from = node.state.revision + 1;
@@ -99,7 +99,7 @@ test('a watch hears of what may be read, of a change of rights too', () => {
   expect(talk.ask(get('/config/x'))).toBe('9 ERR_ACCESS_DENIED');
 });
 
-test('a name that is removed, or has another secret, loses its waits, and every request is refused', () => {
+test('ends the waits of a revoked secret and rejects its further requests', () => {
   const talk = talkOfApp({ read: ['/**'] });
   talk.ask(request('watch', { tag: 1, glob: '/**', from: 1000 }));
   talk.ask(request('wait', { tag: 2, glob: '/x', rev: 1000 }));
@@ -115,7 +115,7 @@ test('a name that is removed, or has another secret, loses its waits, and every 
   ).toThrow('permission denied');
 });
 
-test('with the first name, who shows no secret has no right any more', () => {
+test('revokes anonymous access once the first account exists', () => {
   const talk = new NativeConversation({ rw: 'w' });
   talk.node.found(3);
   talk.node.set('/x', '1');
@@ -134,7 +134,7 @@ test('with the first name, who shows no secret has no right any more', () => {
   expect(talk.news()).toEqual(['1 ERR_ACCESS_DENIED']);
 });
 
-test('a node that heard of no leader for long takes no secret with a name', () => {
+test('rejects account secrets after a long time without a leader', () => {
   const talk = talkOfApp({ read: ['/**'] });
   talk.ask(request('watch', { glob: '/**', from: 1000 }));
   talk.node.age = null;
@@ -155,7 +155,7 @@ test('a node that heard of no leader for long takes no secret with a name', () =
   expect(talk.ask(get('/x'))).toMatch(/^9 value/);
 });
 
-test('a client of 2011 has the rights of its secret', () => {
+test('applies account permissions to a legacy client', () => {
   const talk = new Conversation(nodeSecrets);
   talk.node.found(3);
   talk.node.set('/config/a', '1');
@@ -176,7 +176,7 @@ test('a client of 2011 has the rights of its secret', () => {
   expect(talk.answers.at(-1)).toMatch(/^dropped: permission denied/);
 });
 
-test('the read-only secret reads all but who has access', () => {
+test('lets the read-only secret read everything except the account files', () => {
   const { node } = talkOfApp({}, files);
   node.set('/ctl/seen/app', '{}');
   node.set('/ctl/x', '');
@@ -192,7 +192,7 @@ test('the read-only secret reads all but who has access', () => {
   expect(talk.ask(list('/'))).toMatch(/ config,private,svc$/);
 });
 
-test('it is noted when and from where a name was seen last, every ten minutes at most', () => {
+test('records when and from where an account was last seen, at most every ten minutes', () => {
   const startMs = Date.UTC(2026, 11, 23, 14, 5, 7);
   const clock = new FakeClock();
   const host = { clockMs: () => startMs + clock.now() } as Host;
@@ -217,7 +217,7 @@ test('it is noted when and from where a name was seen last, every ten minutes at
   expect(seen()).toBeUndefined();
 });
 
-test('once a secret is renewed, it is noted who shows the old one: at once, and every minute at most', () => {
+test('records the use of an old secret immediately, and then at most every minute', () => {
   const startMs = Date.UTC(2026, 11, 23, 14, 5, 7);
   const clock = new FakeClock();
   const host = { clockMs: () => startMs + clock.now() } as Host;
@@ -242,7 +242,7 @@ test('once a secret is renewed, it is noted who shows the old one: at once, and 
   stays.session.close();
 });
 
-test('the log tells who changes /ctl and members, from where, and what came of it', () => {
+test('audits changes below /ctl and of the log level with client, address and outcome', () => {
   const lines: string[] = [];
   const options = { ...nodeSecrets, secret: 'w', address: '10.0.0.7', logger: noting(lines) };
   const talk = new NativeConversation(options);
@@ -269,7 +269,7 @@ test('the log tells who changes /ctl and members, from where, and what came of i
   ]);
 });
 
-test('with -audit it tells who changes the files that match, and never what is in them', () => {
+test('with -audit, logs changes to matching files without their values', () => {
   const lines: string[] = [];
   const options = { logger: noting(lines), address: '10.0.0.7', audit: ['/config/**', '/a'] };
   const talk = new NativeConversation(options);
@@ -289,7 +289,7 @@ test('with -audit it tells who changes the files that match, and never what is i
   ]);
 });
 
-test('where the nodes have no secret nobody can have one', () => {
+test('rejects creating an account when the nodes have no secret', () => {
   const lines: string[] = [];
   const talk = new NativeConversation({ logger: noting(lines) });
   talk.node.found(3);
@@ -298,7 +298,7 @@ test('where the nodes have no secret nobody can have one', () => {
   );
   expect(talk.detail).toBe('permission denied: this needs DOOZER_RWSECRET, set on all nodes');
   expect(lines).toEqual([]);
-  // It was set once.
+  // An account left over from when the nodes had a secret.
   talk.node.set('/ctl/access/app', accessFile({}, 'app.one'));
   expect(talk.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
   expect(talk.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
@@ -306,14 +306,14 @@ test('where the nodes have no secret nobody can have one', () => {
   expect(lines[0]).toContain('nobody can operate it');
 });
 
-test('by the rules of earlier releases nobody has a secret of his own', () => {
+test('disables accounts before behaviour version 3', () => {
   const talk = new NativeConversation({ rw: 'w', secret: 'w' });
   talk.node.found(2);
   expect(talk.ask(set(1, '/ctl/access/app', accessFile({}, 'app.one')))).toBe(
     '1 ERR_ACCESS_DENIED',
   );
   expect(talk.detail).toContain('`doozer finish-upgrade` first');
-  // Written before, for whatever reason.
+  // A file that already exists at this path has no effect.
   talk.node.set('/ctl/access/app', accessFile({}, 'app.one'));
   const { node } = talk;
   expect(new NativeConversation({ rw: 'w', node }).ask(get('/x'))).toMatch(/^9 value/);
@@ -322,7 +322,7 @@ test('by the rules of earlier releases nobody has a secret of his own', () => {
   );
 });
 
-test('a file that cannot be relied on gives no right', () => {
+test('grants no permissions for an invalid account file', () => {
   const talk = talkOfApp({ read: ['/**'] });
   const many = Array.from({ length: limits.accessPatternsMax + 1 }, (_, i) => `/${i}`);
   for (const text of ['', '{"read":["x"]}', accessFile({ read: many }, 'app.one')]) {

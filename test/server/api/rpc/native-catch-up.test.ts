@@ -1,4 +1,4 @@
-// The past is read beside what is applied, a slice at a time, however many watches ask for it at once.
+// Watches read history in slices, interleaved with apply, no matter how many catch up at once.
 import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { NativeConversation, request } from './support/native.ts';
@@ -8,7 +8,7 @@ const { catchUpEvents, catchUpRevisions, scanSlices: catchUpSlices } = limits;
 const watch = (tag: number, glob: string, credits = 1_000_000) =>
   request('watch', { tag, glob, credits });
 
-/** How many events each watch was given, by its tag. */
+/** Returns the revisions that each watch received, by tag. */
 function given(talk: NativeConversation): Map<number, number[]> {
   const all = new Map<number, number[]>();
   for (const reply of talk.replies) {
@@ -21,7 +21,7 @@ function given(talk: NativeConversation): Map<number, number[]> {
 
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
 
-test('a look at a long past that matches nothing is cut into slices, too', () => {
+test('scans a long history in slices even if nothing matches', () => {
   const talk = new NativeConversation();
   const turns = 3;
   for (let i = 0; i < catchUpRevisions * catchUpSlices * turns; i++) talk.node.set('/busy', 'x');
@@ -35,7 +35,7 @@ test('a look at a long past that matches nothing is cut into slices, too', () =>
   expect(talk.node.watches.size).toBe(1);
 });
 
-test('a hundred watches that ask at once read a few slices a turn, and each gets everything', () => {
+test('limits the slices per iteration when a hundred watches catch up, and delivers all events', () => {
   const talk = new NativeConversation();
   const events = catchUpEvents * 2;
   for (let i = 0; i < events; i++) talk.node.set('/a', 'x');
@@ -57,13 +57,13 @@ test('a hundred watches that ask at once read a few slices a turn, and each gets
   for (const tag of upTo(100)) expect(given(talk).get(tag)).toEqual(upTo(events));
 });
 
-test('watches that stood still for want of room do not all come back in the turn that brings it', () => {
+test('does not resume all paused watches in the iteration in which the buffer drains', () => {
   const talk = new NativeConversation();
   for (const tag of upTo(50)) talk.ask(watch(tag, '/a'));
   talk.clock.runAll();
   talk.hasRoom = false;
   for (let i = 0; i < catchUpEvents; i++) talk.node.set('/a', 'x');
-  // All of them left the node's hub: to apply costs nothing more because of them.
+  // The paused watches have unsubscribed, so they add no cost to apply.
   expect(talk.node.watches.size).toBe(0);
   talk.hasRoom = true;
   talk.session.roomAgain();
@@ -75,7 +75,7 @@ test('watches that stood still for want of room do not all come back in the turn
   expect(talk.node.watches.size).toBe(50);
 });
 
-test('a watch that is taken back while it waits for its slice reads nothing more', () => {
+test('reads no more history for a watch that is cancelled while it waits for its slice', () => {
   const talk = new NativeConversation();
   for (let i = 0; i < 10; i++) talk.node.set('/a', 'x');
   for (const tag of upTo(catchUpSlices + 2)) talk.session.handle(watch(tag, '/a'));
@@ -87,7 +87,7 @@ test('a watch that is taken back while it waits for its slice reads nothing more
   expect(talk.node.watches.size).toBe(0);
 });
 
-test('sessions take turns: a client with many watches does not keep another one waiting for all of them', () => {
+test('schedules sessions fairly, so that a client with many watches does not starve another', () => {
   const talk = new NativeConversation();
   for (let i = 0; i < catchUpEvents * 4; i++) talk.node.set('/a', 'x');
   const other: number[] = [];
@@ -103,7 +103,7 @@ test('sessions take turns: a client with many watches does not keep another one 
   );
   for (const tag of upTo(40)) talk.session.handle(watch(tag, '/a'));
   opened.session?.handle(watch(1, '/a'));
-  // Its first slice is due before anybody's second one.
+  // Its first slice runs before any watch gets a second one.
   let turns = 0;
   for (; other.length === 0; turns++) talk.clock.turn();
   expect(turns).toBeLessThanOrEqual(40 / catchUpSlices + 1);

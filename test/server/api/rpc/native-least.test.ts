@@ -1,11 +1,11 @@
-// Reads that take what a node has, but nothing older than the client has seen.
+// Local reads, which may be stale but are never older than a revision that the client has seen.
 import { expect, test } from 'vitest';
 import { limits, revision } from '../../../../src/base/index.ts';
 import type { NativeRequest } from '../../../../src/protocol/native/index.ts';
 import { noQuorum } from './support/fake-node.ts';
 import { get, NativeConversation, request } from './support/native.ts';
 
-test('a read of what is there asks nobody, and says how old it may be', () => {
+test('serves a local read without a quorum and reports its maximum age', () => {
   const talk = new NativeConversation();
   talk.node.set('/a', 'x');
   talk.node.failsWith = noQuorum;
@@ -19,12 +19,12 @@ test('a read of what is there asks nobody, and says how old it may be', () => {
     [request('walk', { tag: 9, glob: 'a[', least: 1 }), '9 ERR_BAD_GLOB'],
   ];
   for (const [request, answer] of more) expect(talk.ask(request)).toBe(answer);
-  // It knows of no leader: of no age that anybody could name.
+  // Without a leader the age is unknown.
   talk.node.age = null;
   expect(talk.ask(get('/a', 0))).toBe('9 value @1 rev=1 "x"');
 });
 
-test('a read behind a barrier, or at a revision, tells no age', () => {
+test('reports no age for a linearizable read or a read at a fixed revision', () => {
   const talk = new NativeConversation();
   talk.node.set('/a', 'x');
   talk.node.age = 5;
@@ -32,13 +32,13 @@ test('a read behind a barrier, or at a revision, tells no age', () => {
   expect(talk.ask(request('get', { tag: 9, path: '/a', rev: 1 }))).toBe('9 value @1 rev=1 "x"');
 });
 
-test('a read of a later revision waits for it, and is answered from the newest state', () => {
+test('waits for the minimum revision and then responds from the latest state', () => {
   const talk = new NativeConversation();
   talk.node.set('/a', '1');
   expect(talk.ask(get('/a', 3))).toBe('nothing');
   talk.node.set('/a', '2');
   expect(talk.news()).toEqual([]);
-  // Two revisions at once: what answers is not the state of revision 3.
+  // Apply two revisions at once, so that the latest state is past revision 3.
   const { futures } = talk.node;
   const [waiting] = futures;
   futures.clear();
@@ -50,7 +50,7 @@ test('a read of a later revision waits for it, and is answered from the newest s
   expect(talk.clock.timers).toBe(0);
 });
 
-test('a revision that does not come ends as a timeout, and leaves nothing behind', () => {
+test('times out and cleans up if the revision is never reached', () => {
   const talk = new NativeConversation();
   talk.node.set('/a', '1');
   talk.ask(get('/a', 3));
@@ -67,7 +67,7 @@ test('a revision that does not come ends as a timeout, and leaves nothing behind
   );
 });
 
-test('a snapshot that jumps over the revision answers it: what is here now is newer', () => {
+test('responds if a snapshot skips over the minimum revision', () => {
   const talk = new NativeConversation();
   talk.ask(get('/a', 2));
   const [waiting] = talk.node.futures;
@@ -78,7 +78,7 @@ test('a snapshot that jumps over the revision answers it: what is here now is ne
   expect(talk.news()).toEqual(['9 value @3 rev=3 "3" age=0']);
 });
 
-test('it can be cancelled, ends with its connection, and with the state that is diverged', () => {
+test('ends a waiting read on cancellation, disconnection or divergence', () => {
   const cancelled = new NativeConversation();
   cancelled.ask(get('/a', 2));
   expect(cancelled.ask(request('cancel', { tag: 9 }))).toBe('9 ERR_CANCELLED');
@@ -96,13 +96,13 @@ test('it can be cancelled, ends with its connection, and with the state that is 
   }
 });
 
-test('more waits than a connection may have are refused', () => {
+test("rejects a waiting read beyond the connection's limit on waits", () => {
   const talk = new NativeConversation({ limits: { watchersPerConnectionMax: 1 } });
   talk.ask(get('/a', 2));
   expect(talk.ask({ ...get('/a', 2), tag: 10 })).toBe('10 ERR_OVERLOADED');
 });
 
-test('both a revision and a least one is refused', () => {
+test('rejects a read with both a fixed and a minimum revision', () => {
   const talk = new NativeConversation();
   expect(talk.ask(request('get', { tag: 9, path: '/a', rev: 1, least: 1 }))).toBe(
     '9 ERR_BAD_ARGUMENT',
@@ -111,7 +111,7 @@ test('both a revision and a least one is refused', () => {
   expect(talk.node.state.revision).toBe(revision(0));
 });
 
-test('without the right to read there is nothing to read, however old', () => {
+test('requires read permission for a local read', () => {
   const talk = new NativeConversation({ rw: 'w', ro: 'r' });
   expect(talk.ask(get('/a', 0))).toBe('9 ERR_ACCESS_DENIED');
 });

@@ -1,4 +1,4 @@
-// A watch on quiet files in a busy tree is told how far it has come; what was there before goes with events.
+// Progress notifications for idle watches in a busy tree, and previous values in events.
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { NativeConversation, request } from './support/native.ts';
@@ -13,14 +13,14 @@ function busy(talk: NativeConversation, count: number): void {
 }
 
 describe('a progress notification', () => {
-  test('comes at once when a watch has read the past', () => {
+  test('is sent as soon as a watch has caught up with the history', () => {
     const talk = new NativeConversation();
     busy(talk, 7);
     talk.ask(watch(1, '/quiet', 1));
     expect(talk.news()).toEqual(['1 events  progress=7']);
   });
 
-  test('comes when many revisions have passed a quiet watch, and its client goes on from there', () => {
+  test('is sent to an idle watch after many revisions, and events continue from there', () => {
     const talk = new NativeConversation();
     talk.ask(watch(1, '/quiet', 1));
     busy(talk, progressMarkRevisions - 1);
@@ -47,7 +47,7 @@ describe('a progress notification', () => {
     expect(talk.news()).toEqual([`1 events  progress=${progressMarkRevisions}`]);
   });
 
-  test('comes sooner or later in a tree where little happens, and never where nothing does', () => {
+  test('is eventually sent after a few revisions, but never if nothing changes', () => {
     const talk = new NativeConversation();
     talk.ask(watch(1, '/quiet', 1));
     busy(talk, 1);
@@ -57,7 +57,7 @@ describe('a progress notification', () => {
     expect(talk.news()).toEqual([]);
   });
 
-  test('stands in one queue with the events, and is no event: it takes no credit', () => {
+  test('is ordered with the events and consumes no credit', () => {
     const talk = new NativeConversation();
     talk.ask(watch(1, '/quiet', 1, 1));
     busy(talk, progressMarkRevisions);
@@ -72,14 +72,14 @@ describe('a progress notification', () => {
     ]);
   });
 
-  test('says nothing beyond an event that is not sent yet', () => {
+  test('never skips past an unsent event', () => {
     const talk = new NativeConversation();
     talk.ask(watch(1, '/quiet', 1, 1));
     talk.node.set('/quiet', '1');
     talk.node.set('/quiet', '2');
     talk.news();
     busy(talk, progressMarkRevisions * 2);
-    // It stands still at revision 2, for want of a credit.
+    // The watch is paused at revision 2, because it has no credit.
     talk.clock.pass(progressMarkMs * progressMarkLooks);
     expect(talk.news()).toEqual([]);
     talk.ask(request('credit', { more: 1 }));
@@ -88,7 +88,7 @@ describe('a progress notification', () => {
     expect(talk.news()).toEqual(['1 events set /quiet@2 progress=2', '1 events  progress=1002']);
   });
 
-  test('waits for room in the connection', () => {
+  test('waits for space in the send buffer', () => {
     const talk = new NativeConversation();
     talk.ask(watch(1, '/quiet', 1));
     busy(talk, progressMarkRevisions);
@@ -100,7 +100,7 @@ describe('a progress notification', () => {
     expect(talk.news()).toEqual(['1 events  progress=500']);
   });
 
-  test('has nothing to say to a watch that begins in the future', () => {
+  test('is not sent to a watch that starts at a future revision', () => {
     const talk = new NativeConversation();
     talk.ask(watch(1, '/quiet', 5000));
     busy(talk, progressMarkRevisions);
@@ -108,7 +108,7 @@ describe('a progress notification', () => {
     expect(talk.news()).toEqual([]);
   });
 
-  test('is looked for only while there are watches', () => {
+  test('uses a timer only while there are watches', () => {
     const talk = new NativeConversation();
     expect(talk.clock.timers).toBe(0);
     talk.ask(watch(1, '/quiet', 1));
@@ -124,8 +124,8 @@ describe('a progress notification', () => {
   });
 });
 
-describe('what was there before', () => {
-  test('goes with each event, past or present, if it was asked for', () => {
+describe('the previous value', () => {
+  test('is included in past and live events if requested', () => {
     const talk = new NativeConversation();
     talk.node.set('/a', '1');
     talk.node.set('/a', '2');
@@ -142,14 +142,14 @@ describe('what was there before', () => {
     ]);
   });
 
-  test('does not go with the event of a wait', () => {
+  test('is not included in the event of a wait', () => {
     const talk = new NativeConversation();
     talk.node.set('/a', '1');
     talk.node.set('/a', '2');
     expect(talk.ask(request('wait', { glob: '/a', rev: 2 }))).toBe('1 event set /a@2');
   });
 
-  test('counts among the bytes of a slice', () => {
+  test('counts towards the byte limit of a slice', () => {
     const talk = new NativeConversation();
     for (let i = 0; i < 4; i++) talk.node.set('/a', 'x'.repeat(100_000));
     talk.session.handle({ ...watch(1, '/a', 1), previous: true });

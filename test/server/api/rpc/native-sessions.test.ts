@@ -1,4 +1,4 @@
-// Sessions, leases, sequence names and counters, as a client of the native protocol meets them.
+// Sessions, leases, sequential files and counters in the native protocol.
 import { describe, expect, test } from 'vitest';
 import { leaseId, limits, must, noLease, utf8 } from '../../../../src/base/index.ts';
 import type { TreeLimits } from '../../../../src/core/tree/index.ts';
@@ -6,7 +6,7 @@ import type { NativeRequest } from '../../../../src/protocol/native/index.ts';
 import { noQuorum } from './support/fake-node.ts';
 import { inSession, NativeConversation, request, set } from './support/native.ts';
 
-/** A conversation with a cluster that keeps sessions. */
+/** Connects to a cluster whose behaviour version supports sessions. */
 function founded(
   bounds: Partial<TreeLimits> = {},
   options: ConstructorParameters<typeof NativeConversation>[0] = {},
@@ -18,7 +18,7 @@ function founded(
 
 const grantOf = (lengthMs: number, window: number) => request('grant', { lengthMs, window });
 
-/** @returns the id of a new lease; with a window it is a session. */
+/** Grants a lease and returns its id. With a window, the lease is a session. */
 function grant(talk: NativeConversation, window = 0): number {
   talk.session.handle(grantOf(10_000, window));
   const reply = must(talk.replies.pop(), 'a grant is answered');
@@ -45,7 +45,7 @@ const within = (
 ): NativeRequest => ({ ...request, ...inSession(session, seq, acked) });
 
 describe('a request in a session', () => {
-  test('hands its numbers to the node as they are, and without a session none', () => {
+  test('passes its numbers to the node unchanged, and zeros without a session', () => {
     const talk = founded();
     talk.node.holdsWrites = true;
     talk.ask(within(set(1, '/a', 'x'), 77, 5, 3));
@@ -56,7 +56,7 @@ describe('a request in a session', () => {
     ]);
   });
 
-  test('under a number that another request had is told so, and does nothing', () => {
+  test('is rejected without effect if it reuses the number of a different request', () => {
     const talk = founded();
     const session = grant(talk, 9);
     const others: [NativeRequest, string][] = [
@@ -77,7 +77,7 @@ describe('a request in a session', () => {
 });
 
 describe('a lease', () => {
-  test('is granted, kept alive, asked for and revoked; its files go with it', () => {
+  test('can be granted, kept alive, listed and revoked, which deletes its files', () => {
     const talk = founded();
     expect(talk.ask(grantOf(10_000, 0))).toBe('1 lease 2 10000 ms, left 10000');
     expect(talk.ask(leased('/b', 2))).toBe('1 revision 1');
@@ -97,7 +97,7 @@ describe('a lease', () => {
     expect(talk.ask(keepAlive([2]))).toBe('1 leases 0');
   });
 
-  test('of a length or window beyond the bounds of the cluster takes no place in the log', () => {
+  test("is rejected before it is proposed if its length or window exceeds the cluster's limits", () => {
     const bounds = { leaseLengthMsMin: 2000, leaseLengthMsMax: 60_000, sessionWindowMax: 8 };
     const talk = founded(bounds);
     for (const [lengthMs, window, words] of [
@@ -115,7 +115,7 @@ describe('a lease', () => {
     expect(talk.ask(grantOf(60_000, 0))).toContain('1 lease');
   });
 
-  test('is asked for page by page, in walk order', () => {
+  test('lists its files in pages, in walk order', () => {
     const talk = founded();
     const lease = grant(talk);
     for (const name of ['c', 'a', 'b', 'd']) talk.ask(leased(`/${name}`, lease));
@@ -129,7 +129,7 @@ describe('a lease', () => {
     expect(talk.ask(filesOf(0))).toBe('1 ERR_NO_LEASE');
   });
 
-  test('of more files than a page has ends at the bound of entries', () => {
+  test('caps a page of its files at the entry limit', () => {
     const talk = founded();
     const lease = grant(talk);
     for (let i = 0; i < 1001; i++) talk.ask(leased(`/${i}`, lease));
@@ -140,18 +140,18 @@ describe('a lease', () => {
     expect(reply.more).toBe(true);
   });
 
-  test('more leases at once than a node takes are refused whole', () => {
+  test('keep-alive is rejected entirely if it names too many leases', () => {
     const talk = founded();
     const many = Array.from({ length: limits.keepAliveLeasesMax + 1 }, (_, i) => i + 1);
     expect(talk.ask(keepAlive(many))).toBe('1 ERR_TOO_LARGE');
     expect(talk.detail).toBe('Cannot keep 1025 leases alive at once: at most 1024');
     expect(talk.node.kept).toEqual([]);
     expect(talk.ask(keepAlive(many.slice(1)))).toContain('1 leases 0,0');
-    // Nothing to keep alive needs nobody.
+    // An empty keep-alive succeeds without reaching the node.
     expect(talk.ask(keepAlive([]))).toBe('1 leases ');
   });
 
-  test('without a leader its sign of life fails, and was none', () => {
+  test('cannot be kept alive or listed without a leader', () => {
     const talk = founded();
     talk.node.failsWith = noQuorum;
     expect(talk.ask(keepAlive([2]))).toBe('1 ERR_NO_LEADER');
@@ -159,22 +159,22 @@ describe('a lease', () => {
     expect(talk.session.client.requests).toBe(0);
   });
 
-  test('a time that is no whole number is rounded down, so that nobody relies on too much', () => {
+  test('has its remaining time rounded down to whole milliseconds', () => {
     const talk = founded();
     talk.node.keepAlive = (_leases, _renew, waiter) => waiter.left([1999.9, -3, 0.2]);
     expect(talk.ask(keepAlive([1, 2, 3]))).toBe('1 leases 1999,0,0');
   });
 });
 
-describe('a sequence name', () => {
-  test('is the prefix and the revision that made it, and rises', () => {
+describe('a sequential file', () => {
+  test('is named after its prefix and creation revision, in increasing order', () => {
     const talk = founded();
     expect(talk.ask(create('/q/'))).toBe('1 created /q/0000000000000001 @1');
     expect(talk.ask(create('/q/'))).toBe('1 created /q/0000000000000002 @2');
     expect(talk.ask(create('/q/job-'))).toBe('1 created /q/job-0000000000000003 @3');
   });
 
-  test('in a session, a repeat is told the same name', () => {
+  test('gets the same name on a retry in the same session', () => {
     const talk = founded();
     const session = grant(talk, 4);
     const first = talk.ask(within(create('/q/'), session, 1));
@@ -182,14 +182,17 @@ describe('a sequence name', () => {
     expect(talk.ask(within(create('/q/'), session, 1))).toBe(first);
   });
 
-  test.each(['', 'q', 'q/', '//', '/a//', '/ä', '/a b'])('has no prefix "%s"', (prefix) => {
-    const talk = founded();
-    expect(talk.ask(create(prefix))).toBe('1 ERR_BAD_PATH');
-    expect(talk.detail).toContain(`Cannot create "${prefix}"`);
-    expect(talk.node.proposed).toEqual([]);
-  });
+  test.each(['', 'q', 'q/', '//', '/a//', '/ä', '/a b'])(
+    'is rejected for the invalid prefix "%s"',
+    (prefix) => {
+      const talk = founded();
+      expect(talk.ask(create(prefix))).toBe('1 ERR_BAD_PATH');
+      expect(talk.detail).toContain(`Cannot create "${prefix}"`);
+      expect(talk.node.proposed).toEqual([]);
+    },
+  );
 
-  test('counts with its digits against the bound on paths, and its body against that on values', () => {
+  test('is subject to the path limit, including its digits, and to the value limit', () => {
     const talk = founded({}, { limits: { pathBytesMax: 30, valueBytesMax: 10 } });
     expect(talk.ask(create(`/${'a'.repeat(13)}`))).toContain('1 created');
     expect(talk.ask(create(`/${'a'.repeat(14)}`))).toBe('1 ERR_TOO_LARGE');
@@ -200,7 +203,7 @@ describe('a sequence name', () => {
 });
 
 describe('a counter', () => {
-  test('begins at nothing, goes up and down, and has a guard', () => {
+  test('starts at zero, increments, decrements and honours a revision guard', () => {
     const talk = founded();
     expect(talk.ask(count('/n', 5))).toBe('1 counted 5 @1');
     expect(talk.ask(count('/n', -8))).toBe('1 counted -3 @2');
@@ -215,7 +218,7 @@ describe('a counter', () => {
   });
 });
 
-test('everything that changes something needs the right to write; looking needs the right to read', () => {
+test('requires write permission for changes and read permission for queries', () => {
   const asked: { [needed: string]: NativeRequest[] } = {
     write: [
       create('/q/'),
@@ -240,7 +243,7 @@ test('everything that changes something needs the right to write; looking needs 
   expect(reader.node.kept).toEqual([]);
 });
 
-test('a node whose state is diverged answers none of it', () => {
+test('rejects lease, counter and create requests on a diverged node', () => {
   const talk = founded();
   talk.node.diverge();
   for (const request of [

@@ -1,4 +1,4 @@
-// Transactions as a client of the native protocol meets them: what is checked before, what comes back.
+// Transactions in the native protocol: validation and results.
 import { describe, expect, test } from 'vitest';
 import { leaseId, noLease, utf8 } from '../../../../src/base/index.ts';
 import type { TreeLimits } from '../../../../src/core/tree/index.ts';
@@ -35,7 +35,7 @@ const read = (path: string): NativeOperation => ({ kind: 'get', path });
 const exists = (path: string, it = true): NativeCompare => ({ kind: 'exists', path, exists: it });
 
 describe('a transaction', () => {
-  test('does one branch whole, and says what each operation came to', () => {
+  test('executes one whole branch and returns the result of each operation', () => {
     const talk = founded();
     talk.node.set('/a', 'old');
     const asked = transact(
@@ -56,7 +56,7 @@ describe('a transaction', () => {
     expect(talk.ask(asked)).toBe('1 decided false @5 "7"@4 of 4 lease=0');
   });
 
-  test('that only looks takes no revision', () => {
+  test('consumes no revision if it only reads', () => {
     const talk = founded();
     talk.node.set('/a', 'x');
     expect(talk.ask(transact([], [read('/a')]))).toBe('1 decided true @1 "x"@1 of 1 lease=0');
@@ -64,7 +64,7 @@ describe('a transaction', () => {
     expect(talk.ask(transact([], []))).toBe('1 decided true @1 ');
   });
 
-  test('is refused whole when one of its writes is, and the operation is named', () => {
+  test('is rejected entirely if one write fails, naming the operation', () => {
     const talk = founded();
     talk.node.set('/a', 'x');
     expect(talk.ask(transact([], [set('/b'), set('/a', 'y', 0)]))).toBe('1 ERR_REV_MISMATCH rev=2');
@@ -73,7 +73,7 @@ describe('a transaction', () => {
     expect(talk.ask(transact([], [tied]))).toBe('1 ERR_NO_LEASE rev=3');
   });
 
-  test('in a session is done once', () => {
+  test('is applied only once when retried in a session', () => {
     const talk = founded();
     talk.ask(request('grant', { lengthMs: 10_000, window: 4 }));
     const add: NativeOperation = { kind: 'count', path: '/n', delta: 1, rev: -1 };
@@ -84,14 +84,14 @@ describe('a transaction', () => {
   });
 });
 
-describe('before anything is proposed', () => {
+describe('validation before the proposal', () => {
   const refusedWith = (talk: NativeConversation, asked: NativeRequest, code: string) => {
     expect(talk.ask(asked)).toBe(`1 ${code}`);
     expect(talk.node.proposed).toEqual([]);
     return talk.detail;
   };
 
-  test("compares and operations of both branches count against the cluster's own bound", () => {
+  test("counts compares and the operations of both branches against the cluster's limit", () => {
     const talk = founded({ transactionOperationsMax: 3 });
     const three = transact([exists('/a')], [set('/a')], [set('/b')]);
     expect(talk.ask(three)).toContain('1 decided');
@@ -102,7 +102,7 @@ describe('before anything is proposed', () => {
     );
   });
 
-  test('so do the bytes of paths and values, compared ones too', () => {
+  test('counts the bytes of paths and values, including those of compares', () => {
     const talk = founded({ transactionBytesMax: 20 });
     const compare: NativeCompare = {
       kind: 'value',
@@ -118,7 +118,7 @@ describe('before anything is proposed', () => {
     );
   });
 
-  test('each path, prefix and value is checked, and the place in the transaction is named', () => {
+  test('checks each path, prefix and value, and names its position in the transaction', () => {
     const talk = founded({}, { limits: { valueBytesMax: 10, pathBytesMax: 40 } });
     const wrong: [NativeRequest, string, string][] = [
       [

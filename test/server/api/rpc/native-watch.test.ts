@@ -4,7 +4,7 @@ import { NativeConversation, request, set } from './support/native.ts';
 const watch = (tag: number, glob: string, from: number, credits: number) =>
   request('watch', { tag, glob, from, credits });
 
-test('a watch gives the past, then what happens, each event once and in order', () => {
+test('delivers past and then live events, each once and in order', () => {
   const talk = new NativeConversation();
   talk.node.set('/a', '1');
   talk.node.set('/b', '2');
@@ -17,14 +17,14 @@ test('a watch gives the past, then what happens, each event once and in order', 
   expect(talk.node.watches.size).toBe(1);
 });
 
-test('a watch from a future revision sees nothing older', () => {
+test('delivers no earlier events to a watch that starts at a future revision', () => {
   const talk = new NativeConversation();
   talk.ask(watch(1, '/a', 3, 100));
   for (const body of ['1', '2', '3']) talk.node.set('/a', body);
   expect(talk.news()).toEqual(['1 events set /a@3 progress=3']);
 });
 
-test('no more events are sent than there are credits; more credits go on without gap or repeat', () => {
+test('pauses when credits run out and resumes without gaps or duplicates', () => {
   const talk = new NativeConversation();
   for (let i = 1; i <= 5; i++) talk.node.set('/a', `${i}`);
   talk.ask(watch(1, '/a', 1, 2));
@@ -38,7 +38,7 @@ test('no more events are sent than there are credits; more credits go on without
   expect(talk.news()).toEqual(['1 events set /a@7 progress=7']);
 });
 
-test('a live watch without credit keeps a revision, not events, and is no watcher of the node', () => {
+test('unsubscribes a live watch that has no credit, and resumes it from the history', () => {
   const talk = new NativeConversation();
   talk.ask(watch(1, '/a', 1, 1));
   for (let i = 1; i <= 4; i++) talk.node.set('/a', `${i}`);
@@ -49,7 +49,7 @@ test('a live watch without credit keeps a revision, not events, and is no watche
   expect(talk.node.watches.size).toBe(1);
 });
 
-test('a watch that is idle without credit misses nothing, however far history moves', () => {
+test('loses no events for an idle watch without credit when the history is compacted', () => {
   const talk = new NativeConversation();
   talk.ask(watch(1, '/a', 1, 1));
   talk.node.set('/a', '1');
@@ -61,7 +61,7 @@ test('a watch that is idle without credit misses nothing, however far history mo
   expect(talk.news()).toEqual(['1 events set /a@11 progress=11']);
 });
 
-test('history that moves past a slow watch ends it with the oldest revision, never with a gap', () => {
+test('ends a slow watch with ERR_COMPACTED instead of skipping events', () => {
   const talk = new NativeConversation();
   talk.ask(watch(1, '/a', 1, 1));
   for (let i = 1; i <= 6; i++) talk.node.set('/a', `${i}`);
@@ -75,7 +75,7 @@ test('history that moves past a slow watch ends it with the oldest revision, nev
   expect(talk.session.client.waits).toBe(0);
 });
 
-test('a watch below history is refused with the oldest revision', () => {
+test('rejects a watch from a compacted revision and reports the oldest one', () => {
   const talk = new NativeConversation();
   for (let i = 1; i <= 6; i++) talk.node.set('/a', `${i}`);
   talk.node.forget(4);
@@ -84,7 +84,7 @@ test('a watch below history is refused with the oldest revision', () => {
   expect(talk.ask(watch(1, '/a', 6, 9))).toBe('1 events set /a@6 progress=6');
 });
 
-test('without room in the connection a watch stands still, and goes on when there is room', () => {
+test('pauses a watch while the send buffer is full and resumes it after a drain', () => {
   const talk = new NativeConversation();
   talk.ask(watch(1, '/a', 1, 100));
   talk.hasRoom = false;
@@ -98,7 +98,7 @@ test('without room in the connection a watch stands still, and goes on when ther
   expect(talk.news()).toEqual(['1 events set /a@1,set /a@2 progress=2']);
 });
 
-test('long history is read in slices, with turns of the loop between them', () => {
+test('reads a long history in slices and yields between them', () => {
   const talk = new NativeConversation();
   for (let i = 1; i <= 1000; i++) talk.node.set('/a', `${i}`);
   talk.ask(watch(1, '/a', 1, 10_000));
@@ -112,7 +112,7 @@ test('long history is read in slices, with turns of the loop between them', () =
   expect(revisions).toEqual(Array.from({ length: 1001 }, (_, i) => i + 1));
 });
 
-test('a slice of large events ends by bytes, so that it fits a message', () => {
+test('limits a slice of large events by bytes, so that it fits a message', () => {
   const talk = new NativeConversation();
   for (let i = 1; i <= 6; i++) talk.node.set('/a', 'x'.repeat(100_000));
   talk.ask(watch(1, '/a', 1, 100));
@@ -123,7 +123,7 @@ test('a slice of large events ends by bytes, so that it fits a message', () => {
   ]);
 });
 
-test('a wait is answered with the first event that matches, of the past or not, and with no other', () => {
+test('responds to a wait with only the first matching event, past or future', () => {
   const talk = new NativeConversation();
   for (const body of ['1', '2', '3']) talk.node.set('/a', body);
   const wait = (tag: number, rev: number) => talk.ask({ kind: 'wait', tag, glob: '/a', rev });
@@ -133,12 +133,12 @@ test('a wait is answered with the first event that matches, of the past or not, 
   for (const body of ['4', '5', '6']) talk.node.set('/a', body);
   expect(talk.news()).toEqual(['2 event set /a@5']);
   expect([talk.session.client.waits, talk.node.watches.size]).toEqual([0, 0]);
-  // As in 2011 it reaches as far back as a read does.
+  // As in the legacy protocol, a wait reaches only as far back as a read.
   talk.node.forget(3);
   expect(wait(3, 2)).toContain('ERR_COMPACTED');
 });
 
-test('cancel ends a watch, a wait and a read that waits; their tags are free again', () => {
+test('cancels a watch, a wait and a waiting read, and frees their tags', () => {
   const talk = new NativeConversation();
   talk.ask(watch(1, '/a', 1, 9));
   talk.ask(request('wait', { tag: 2, glob: '/a', rev: 1 }));
@@ -152,7 +152,7 @@ test('cancel ends a watch, a wait and a read that waits; their tags are free aga
   expect(talk.ask(request('wait', { tag: 2, glob: '/a', rev: 1 }))).toBe('2 event set /a@1');
 });
 
-test('a tag that a wait is using is refused for another; the first one goes on', () => {
+test('rejects a tag that another wait uses, without affecting that wait', () => {
   const talk = new NativeConversation();
   talk.ask(request('wait', { glob: '/a', rev: 1 }));
   expect(talk.ask(watch(1, '/b', 1, 9))).toBe('1 ERR_BAD_ARGUMENT');
@@ -166,7 +166,7 @@ test('a tag that a wait is using is refused for another; the first one goes on',
   expect(talk.ask(request('cancel'))).toBe('1 ERR_CANCELLED');
 });
 
-test('a closed connection takes its watches with it, also one that reads history', () => {
+test('ends all watches when the connection closes, including one that is reading history', () => {
   const talk = new NativeConversation();
   for (let i = 1; i <= 300; i++) talk.node.set('/a', `${i}`);
   talk.ask(watch(1, '/a', 1, 1000));
@@ -180,7 +180,7 @@ test('a closed connection takes its watches with it, also one that reads history
   expect(talk.node.watches.size).toBe(0);
 });
 
-test('watches are bounded together with waits', () => {
+test('counts watches and waits against the same limit', () => {
   const talk = new NativeConversation({ limits: { watchersPerConnectionMax: 1 } });
   talk.ask(watch(1, '/a', 1, 1));
   expect(talk.ask(watch(2, '/a', 1, 1))).toBe('2 ERR_OVERLOADED');

@@ -56,19 +56,19 @@ const rows: readonly (readonly [NativeRequest, string])[] = [
   [request('cancel'), 'nothing'],
 ];
 
-test('each request has its reply', () => {
+test('returns the expected reply for each kind of request', () => {
   for (const [request, expected] of rows) {
     const asked = JSON.stringify(request);
     expect(`${asked} ${fixture().ask(request)}`).toBe(`${asked} ${expected}`);
   }
 });
 
-test('members are told unasked, with tag 0, when others were applied', () => {
+test('pushes the member list with tag 0 when the membership changes', () => {
   const talk = fixture();
   const before = talk.answers.length;
   talk.node.tellMembers();
   expect(talk.answers.slice(before)).toEqual(['0 members 127.0.0.1:8046,127.0.0.1:8047']);
-  // Not by a node whose state is wrong, nor to a client that is gone.
+  // A diverged node pushes nothing, and neither does a closed session.
   talk.node.diverge();
   talk.node.tellMembers();
   talk.node.isDiverged = false;
@@ -78,21 +78,21 @@ test('members are told unasked, with tag 0, when others were applied', () => {
   expect(talk.node.membersListeners.size).toBe(0);
 });
 
-test('members are answered behind a barrier, with what the tree has taken in', () => {
+test('returns the applied membership after a read barrier', () => {
   const talk = new NativeConversation();
   talk.node.holdsReads = true;
-  // Its log says more, which nobody has committed yet.
+  // The log has a different, uncommitted membership.
   talk.node.logMembers = ['127.0.0.1:8046'];
   expect(talk.ask(request('members'))).toBe('nothing');
   talk.node.releaseReads();
   expect(talk.answers).toEqual(['1 members 127.0.0.1:8046,127.0.0.1:8047']);
-  // Without a quorum nobody can vouch for them: a node must not be told that it is none of them.
+  // Without a quorum the list may be stale, and could wrongly tell a node that it was removed.
   talk.session.handle(request('members', { tag: 2 }));
   talk.node.failReads(noQuorum);
   expect(talk.answers.slice(1)).toEqual(['2 ERR_NO_LEADER']);
 });
 
-test('a page ends at its bound of entries, whatever the client asks for', () => {
+test('caps a page at the entry limit regardless of the requested limit', () => {
   const talk = new NativeConversation();
   for (let i = 0; i < 1001; i++) talk.node.set(`/n/${i}`, '');
   const page = { after: null, tag: 1, offset: 0, limit: 1_000_000, rev: null, least: null };
@@ -106,7 +106,7 @@ test('a page ends at its bound of entries, whatever the client asks for', () => 
   }
 });
 
-test('a page of large files ends by bytes, with one file at least', () => {
+test('limits a page of large files by bytes, with at least one file', () => {
   const talk = new NativeConversation();
   for (let i = 0; i < 4; i++) talk.node.set(`/big/${i}`, 'x'.repeat(200_000));
   const page = { after: null, tag: 1, offset: 0, limit: 9, rev: null, least: null };
@@ -115,7 +115,7 @@ test('a page of large files ends by bytes, with one file at least', () => {
   );
 });
 
-test('without a quorum every newest read fails, also rev, and a write says what is certain', () => {
+test('fails reads of the latest state without a quorum, and reports the effect of a failed write', () => {
   const talk = fixture();
   talk.node.failsWith = noQuorum;
   expect(talk.ask(request('rev'))).toBe('1 ERR_NO_LEADER');
@@ -125,14 +125,14 @@ test('without a quorum every newest read fails, also rev, and a write says what 
   expect(talk.ask(set(1, '/a', 'x'))).toBe('1 ERR_OUTCOME_UNKNOWN effect=unknown');
 });
 
-test('a read below history says how far back it reaches', () => {
+test('reports the oldest revision when a read is compacted', () => {
   const talk = fixture();
   talk.node.forget(3);
   expect(talk.ask(request('get', { path: '/a', rev: 2 }))).toBe('1 ERR_COMPACTED oldest=3');
   expect(talk.ask(request('wait', { glob: '/a', rev: 2 }))).toBe('1 ERR_COMPACTED oldest=3');
 });
 
-test('in a cluster of behaviour version 1 the tree refuses a session, and nothing runs as if it had none', () => {
+test('rejects a write in a session at behaviour version 1 instead of running it without one', () => {
   const talk = fixture();
   talk.node.found(1);
   const revision = talk.node.state.revision;
@@ -141,7 +141,7 @@ test('in a cluster of behaviour version 1 the tree refuses a session, and nothin
   expect(talk.detail).toContain('behaviour version 1');
 });
 
-test('rights: reading, writing and changing members', () => {
+test('checks permissions for reads, writes and membership changes', () => {
   const talk = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r' });
   expect(talk.ask(request('get', { path: '/a' }))).toBe('1 value @0 rev=0 ""');
   expect(talk.ask(set(1, '/a', 'x'))).toBe('1 ERR_ACCESS_DENIED');
@@ -152,7 +152,7 @@ test('rights: reading, writing and changing members', () => {
   expect(stranger.ask(request('rev'))).toBe('1 revision 0');
 });
 
-test('hello: version, cluster name and secret are checked, and the refusal says why', () => {
+test('checks the version, cluster name and secret of a hello and reports the reason for a rejection', () => {
   const { server } = new NativeConversation({ rw: 'w', ro: '' });
   const hello = { version: 6, clusterName: 'test', secret: 'w', client: 'x' };
   const sink = { answer: () => {}, room: () => true };
@@ -160,7 +160,7 @@ test('hello: version, cluster name and secret are checked, and the refusal says 
     server.openNative({ ...hello, ...changed }, sink, () => {}).hello;
   expect(say({})).toMatchObject({ kind: 'welcome', version: 6, leaderAddress: '127.0.0.1:8046' });
   expect(say({ clusterName: null, version: 12 })).toMatchObject({ kind: 'welcome', version: 11 });
-  // The older of both.
+  // The lower of the two versions is used.
   expect(say({ version: 4 })).toMatchObject({ kind: 'welcome', version: 4 });
   expect(say({ clusterName: 'other' })).toMatchObject({
     kind: 'refused',
@@ -183,10 +183,10 @@ const joining = (changed: Partial<Join> = {}): Join =>
     ...changed,
   });
 
-/** Lets what was promised settle. */
+/** Waits for pending promises to settle. */
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-test('join adds the asker and answers who the members are', async () => {
+test('adds a joining node and responds with the member list', async () => {
   const talk = fixture();
   talk.ask(joining());
   expect(talk.session.client.requests).toBe(1);
@@ -198,7 +198,7 @@ test('join adds the asker and answers who the members are', async () => {
   expect(talk.session.client.requests).toBe(0);
 });
 
-test('join is refused for another cluster, a stale view of the members, and by a node that follows', async () => {
+test('rejects a join for another cluster, with a stale membership, or on a follower', async () => {
   const talk = fixture();
   const otherLife = { ...talk.node.status().lineage, epoch: 2, epochId: 'x' } as Join['lineage'];
   const cases: readonly (readonly [Partial<Join>, string])[] = [
@@ -228,7 +228,7 @@ test('join is refused for another cluster, a stale view of the members, and by a
   expect(talk.node.changes).toEqual([]);
 });
 
-test('a join that names the membership it saw is bound to it; a failure is told; a closed one is not', async () => {
+test('makes a join conditional on the membership it saw, and reports failures unless the session is closed', async () => {
   const talk = fixture();
   talk.session.handle(joining({ membershipIndexSeen: logIndex(1) }));
   await settled();

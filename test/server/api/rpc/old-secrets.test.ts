@@ -22,24 +22,24 @@ function accessWith(secrets: Secrets) {
 
 const both = { rw: 'w', ro: 'r', oldRw: 'old-w', oldRo: 'old-r' };
 
-test('old secrets give the same rights as those that replace them, and no more', () => {
+test('grants an old secret the same permissions as its replacement', () => {
   const { rightOf } = accessWith(both);
   expect(['w', 'old-w', 'r', 'old-r', 'old', ''].map(rightOf)).toEqual([
     ...['write', 'write', 'read', 'read'],
     ...[null, null],
   ]);
-  // Whoever may only read must not come to write by way of a secret that was another's.
+  // A current secret takes precedence, so a reader cannot gain write access through an old secret.
   expect(accessWith({ ...both, oldRw: 'r' }).rightOf('r')).toBe('read');
   expect(accessWith({ ...both, oldRo: 'w' }).rightOf('w')).toBe('write');
 });
 
-test('a secret that replaces itself is not old', () => {
+test('ignores an old secret that equals the current one', () => {
   const { access, rightOf } = accessWith({ rw: 'w', ro: '', oldRw: 'w' });
   expect(rightOf('w')).toBe('write');
   expect(access.oldSecrets).toEqual([]);
 });
 
-test('who shows an old secret is remembered: now, and for how long no more', () => {
+test('tracks the users of an old secret with their connections and last use', () => {
   const { access, clock, rightsWith } = accessWith(both);
   rightsWith('w', 'new one');
   const rights = rightsWith('old-w', 'deploy 1.2');
@@ -55,7 +55,7 @@ test('who shows an old secret is remembered: now, and for how long no more', () 
   expect(access.oldSecrets[0]?.users).toEqual([{ ...deploy, connections: 0, agoMs: 5000 }]);
 });
 
-test('beyond the bound one is forgotten that is gone, not one that is there', () => {
+test('evicts disconnected users before connected ones at the limit', () => {
   const { access, rightsWith } = accessWith(both);
   const rights = rightsWith('old-r', 'stays');
   if (rights === null) throw new Error('refused');
@@ -66,7 +66,7 @@ test('beyond the bound one is forgotten that is gone, not one that is there', ()
   expect(users[0]).toMatchObject({ program: 'stays', connections: 1 });
 });
 
-test('health tells it to operators, and to nobody else', () => {
+test('reports the users of old secrets in health only to operators', () => {
   const told = (secret: string, secrets: Secrets = both) => {
     const talk = new NativeConversation({ ...secrets, secret });
     talk.ask({ kind: 'health', tag: 1 });

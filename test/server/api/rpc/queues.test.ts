@@ -5,7 +5,7 @@ import { RequestQueue, ResponseQueue, Unsent } from '../../../../src/server/api/
 
 const frameBytes = 10;
 
-/** A socket that takes what is written only when the test says so, and a queue into it. */
+/** Creates a response queue whose socket completes a write only when the test calls `take`. */
 function slowQueue(unsentBytesMax: number, all = new Unsent()) {
   const takes: (() => void)[] = [];
   const writes: string[] = [];
@@ -58,7 +58,7 @@ function slowQueue(unsentBytesMax: number, all = new Unsent()) {
   return { queue, socket, writes, seen, turn, take };
 }
 
-test('what one turn puts leaves in one write; the next turn in the next', async () => {
+test('sends the responses of each iteration in one write', async () => {
   const { queue, writes, turn, take } = slowQueue(1000);
   queue.put('a', 0);
   queue.put('b', 0);
@@ -71,10 +71,10 @@ test('what one turn puts leaves in one write; the next turn in the next', async 
   expect(writes.at(-1)).toBe('c'.padEnd(10, '.'));
 });
 
-test('answers become bytes only as far as there is room, and all of them leave in order', async () => {
+test('encodes responses only as buffer space allows, and sends all of them in order', async () => {
   const { queue, writes, seen, turn, take } = slowQueue(40);
   for (const letter of 'abcdefghijkl') queue.put(letter, 0);
-  // Before the turn ends a client has had no chance to read: that is no reason to stop.
+  // The client cannot have read anything before the iteration ends, so it is not behind yet.
   expect(queue.room).toBe(true);
   await turn();
   expect(seen.encoded).toBe(4);
@@ -87,7 +87,7 @@ test('answers become bytes only as far as there is room, and all of them leave i
   expect(seen.overrun).toBe(0);
 });
 
-test('answers that only repeat what the tree holds never overrun; events that pin memory do', async () => {
+test("overruns on events that pin memory, but never on responses that share the tree's data", async () => {
   const reads = slowQueue(40);
   for (let i = 0; i < 10_000; i++) reads.queue.put('r', 0);
   await reads.turn();
@@ -96,7 +96,7 @@ test('answers that only repeat what the tree holds never overrun; events that pi
   const events = slowQueue(40);
   for (let i = 0; i < 7; i++) events.queue.put('e', 10);
   await events.turn();
-  // 40 bytes encoded and 30 pinned: within twice the bound.
+  // 40 bytes are encoded and 30 pinned, which is within twice the limit.
   expect(events.seen.overrun).toBe(0);
   events.queue.put('e', 10);
   expect(events.seen.overrun).toBe(0);
@@ -106,7 +106,7 @@ test('answers that only repeat what the tree holds never overrun; events that pi
   expect(events.seen.overrun).toBe(1);
 });
 
-test('one turn of many events is written as far as it goes, and then judged', async () => {
+test('writes as many events of an iteration as fit before it checks for an overrun', async () => {
   const { queue, seen, turn } = slowQueue(40);
   for (let i = 0; i < 9; i++) queue.put('e', 10);
   await turn();
@@ -114,7 +114,7 @@ test('one turn of many events is written as far as it goes, and then judged', as
   expect(seen.overrun).toBe(1);
 });
 
-test('together they hold what their bound says, and each still gets on, an answer at a time', async () => {
+test('respects the shared budget while each connection progresses by at least one response', async () => {
   const all = new Unsent(60);
   const [greedy, modest] = [slowQueue(1000, all), slowQueue(1000, all)];
   for (let i = 0; i < 20; i++) greedy.queue.put('g', 0);
@@ -129,7 +129,7 @@ test('together they hold what their bound says, and each still gets on, an answe
   expect([greedy.seen.encoded, greedy.seen.overrun, all.bytes]).toEqual([20, 0, 0]);
 });
 
-test('who does not read while all hold twice their bound is closed once he is owed more', async () => {
+test('closes clients that are not reading once the shared budget is exceeded twice over', async () => {
   const all = new Unsent(50);
   const crowd = Array.from({ length: 9 }, () => slowQueue(1000, all));
   for (const { queue } of crowd) for (let i = 0; i < 3; i++) queue.put('x', 10);
@@ -162,7 +162,7 @@ function requests(capacity: number) {
   return { way, handled, state };
 }
 
-test('requests are taken while there is room, the rest waits, and reading stops', async () => {
+test('handles requests while there is capacity, then queues the rest and pauses reading', async () => {
   const { way, handled, state } = requests(2);
   way.offer([1, 2, 3, 4, 5]);
   expect(handled).toEqual([1, 2]);
@@ -170,12 +170,12 @@ test('requests are taken while there is room, the rest waits, and reading stops'
   state.free = 2;
   way.goOn();
   way.goOn();
-  // Whoever made room is in the middle of something: it goes on in a turn of its own.
+  // The caller is in the middle of a response, so the queue continues in a microtask.
   expect(handled).toEqual([1, 2]);
   await Promise.resolve();
   expect(handled).toEqual([1, 2, 3, 4]);
   expect(state.reading).toBe(false);
-  // A WebSocket may still give what it had read.
+  // A paused WebSocket may still deliver messages that it has already read.
   way.offer([6]);
   state.free = 9;
   way.goOn();
@@ -184,7 +184,7 @@ test('requests are taken while there is room, the rest waits, and reading stops'
   expect(state.reading).toBe(true);
 });
 
-test('a closed intake handles nothing more, also in the middle of a chunk', () => {
+test('handles no more requests after closing, even in the middle of a chunk', () => {
   const { way, handled, state } = requests(9);
   const stopping = new RequestQueue<number>({
     clock: { now: () => 0 },
@@ -228,7 +228,7 @@ test('a batch of slow requests is handled in slices, in order, while the connect
   expect(tasks).toEqual([]);
 });
 
-test('events of one iteration use up the room before they can overrun the client', async () => {
+test('reports no room before the events of one iteration can overrun the client', async () => {
   const { queue, seen } = slowQueue(100);
   let count = 0;
   for (; queue.room && count < 100; count++) queue.put('e', 50);

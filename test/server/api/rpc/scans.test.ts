@@ -9,7 +9,7 @@ import { NativeConversation, request, describe as text } from './support/native.
 
 const tiny = { scanSliceSteps: 20 };
 const files = 400;
-/** The iterations that one scan over all files takes at least. */
+/** The minimum number of iterations that a scan over all files takes. */
 const turnsMin = files / (tiny.scanSliceSteps * limits.scanSlices);
 
 function fill(node) {
@@ -72,7 +72,7 @@ describe('a long scan', () => {
     expect(replies[0].files.map(({ path }) => path)).toEqual(['/z/public/a']);
   });
 
-  test('restarts at the latest state if it named no revision and loses its own', () => {
+  test('restarts at the latest state if it specified no revision and its view is compacted', () => {
     const { clock, connect, node } = serve();
     const [latest, fixed] = [connect(), connect()];
     latest.send('walk', { glob: '/**/public/*' });
@@ -118,7 +118,7 @@ describe('a long scan', () => {
     expect(session.client.requests).toBe(0);
   });
 
-  test('returns nothing that the client lost the permission for meanwhile', () => {
+  test('omits files that the client lost permission for during the scan', () => {
     const { clock, connect, node } = serve();
     node.set('/a/public/first', '');
     const { replies, send } = connect('app.one');
@@ -155,7 +155,7 @@ describe('a page that takes too long', () => {
     expect(paths).toEqual(['/app/1000/x', '/app/1100/x', '/app/1200/x', '/app/1300/x']);
   });
 
-  test('is short but never empty for a released client, which would take that for the end', () => {
+  test('is short but never empty for a released client, which would treat that as the end', () => {
     const { ask } = serve({ pageMs: 0 }).connect('w', 10);
     const pages = [0, 1, 2, 3, 4].map((offset) => ask('walk', { glob: '/**/1?00/x', offset }));
     expect(pages.map(({ files }) => files.length)).toEqual([1, 1, 1, 1, 0]);
@@ -204,7 +204,7 @@ test('a listing pins its revision from its first page to its last', () => {
   const steps = [];
   node.pin = (revision, step) => steps.push(`${step} ${revision}`);
   const { ask } = connect();
-  // Neither a complete listing nor a look at the first few entries needs a pin.
+  // Neither a complete listing nor a request for the first few entries needs a pin.
   ask('list', { path: '/z', limit: 1000 });
   ask('list', { path: '/app', limit: 10 });
   const { at } = ask('list', { path: '/app', limit: 1000 });
@@ -212,8 +212,8 @@ test('a listing pins its revision from its first page to its last', () => {
   expect(steps).toEqual([`begin ${at}`, `continue ${at}`, `end ${at}`]);
 });
 
-describe('in the protocol of 2011', () => {
-  test('reads at a distant offset yield, and are answered in the order of their requests', () => {
+describe('in the legacy protocol', () => {
+  test('reads at a distant offset yield, and respond in request order', () => {
     const talk = new Conversation({ limits: tiny });
     fill(talk.node);
     talk.ask('WALK', { tag: 1, path: '/app/**', offset: files - 1 });

@@ -35,7 +35,7 @@ export const request = (verb: keyof typeof doozerVerbs | null, asked: Asked): Do
   rev: asked.rev ?? null,
 });
 
-/** The fields that are there, in the order of the wire: `tag=1 rev=3 value="x"`. */
+/** Formats the present fields in wire order: `tag=1 rev=3 value="x"`. */
 export function describe(response: DoozerResponse): string {
   const { tag, flags, rev, path, value, len, errCode, errDetail } = response;
   const name = Object.entries(doozerErrors).find(([, code]) => code === errCode)?.[0];
@@ -52,7 +52,7 @@ export function describe(response: DoozerResponse): string {
   return fields.filter((field) => field !== false).join(' ') || 'empty';
 }
 
-/** A session over a fake node, and what it answered. */
+/** A legacy session on a fake node that records its responses. */
 export class Conversation {
   readonly node = new FakeNode();
   readonly clock = new FakeClock();
@@ -83,7 +83,7 @@ export class Conversation {
     );
   }
 
-  /** Sends one request; the answers it has brought so far. */
+  /** Sends one request and returns the responses that it produced synchronously. */
   ask(verb: keyof typeof doozerVerbs | null, asked: Asked = {}): string {
     const before = this.answers.length;
     this.session.handle(request(verb, asked));

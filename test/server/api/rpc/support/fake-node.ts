@@ -59,13 +59,13 @@ type Watch = {
 type Future = { readonly at: Revision; readonly waiter: ViewWaiter };
 
 /**
- * A node of one: a real tree, no log. What is proposed is applied at once, unless a test holds it
- * back; reads pass their barrier at once, unless a test holds them back.
+ * A single-node cluster with a real tree and no log. Proposals are applied and read barriers pass
+ * immediately, unless a test holds them back.
  */
 export class FakeNode implements NodeHandle {
   readonly id = fakeId;
   state: TreeState = emptyTree();
-  /** The states after each revision, and their events; index 0 is revision 0. */
+  /** The state and event of each revision, indexed by revision. */
   readonly states: TreeState[] = [this.state];
   readonly events: (Event | null)[] = [null];
   oldest = revision(1);
@@ -78,7 +78,7 @@ export class FakeNode implements NodeHandle {
   readonly heldWrites: Parameters<typeof this.propose>[] = [];
   readonly heldReads: ViewWaiter[] = [];
   readonly proposed: Command[] = [];
-  /** What every proposal and read fails with, at once. */
+  /** If set, every proposal and read fails immediately with this error. */
   failsWith: ClusterError | null = null;
   readonly changes: { change: MembershipChange; at: Position | null }[] = [];
   changeFails: ClusterError | null = null;
@@ -88,10 +88,10 @@ export class FakeNode implements NodeHandle {
   readonly membersListeners = new Set<() => void>();
   leader: NodeId | null = fakeId;
   peers: NodeStatus['peers'] = [];
-  /** Addresses of the members that the log names, if they are not those that the tree has. */
+  /** The member addresses in the log, if they differ from the applied membership. */
   logMembers: readonly string[] | null = null;
 
-  /** Tests of the feed have real nodes. */
+  /** A stub: the log feed tests use real nodes. */
   readonly openStates = {
     open: () => Promise.reject(new ClusterError('ERR_TIMEOUT', 'there is none')),
   };
@@ -102,7 +102,7 @@ export class FakeNode implements NodeHandle {
     whenAfter: () => () => {},
   };
 
-  /** How many revisions each look into the past was allowed. */
+  /** The `revisionsMax` of each call to `pastEvent`. */
   readonly looks: number[] = [];
   /** Leases that were kept alive. */
   readonly kept: LeaseId[] = [];
@@ -120,7 +120,7 @@ export class FakeNode implements NodeHandle {
     else waiter.applied(this.apply(command, inSession, author));
   }
 
-  /** What is left of a lease after a sign of life: all of it, unless it is of an earlier epoch. */
+  /** Returns a lease's remaining time after a keep-alive. By default this is its full length. */
   leftMs = (lengthMs: number): number => lengthMs;
 
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
@@ -130,7 +130,7 @@ export class FakeNode implements NodeHandle {
     waiter.left(leases.map((id) => this.leftMs(lengthOf(id))));
   }
 
-  /** Members of an older release, or that are not there. */
+  /** The members that run an older release or are unreachable. */
   behind: { id: NodeId; isThere: boolean }[] = [];
 
   behindRelease() {
@@ -235,12 +235,12 @@ export class FakeNode implements NodeHandle {
     return () => this.membersListeners.delete(listener);
   }
 
-  /** Another membership is applied. */
+  /** Notifies listeners that a new membership was applied. */
   tellMembers(): void {
     for (const listener of [...this.membersListeners]) listener();
   }
 
-  /** A majority holds another state from now on. */
+  /** Marks the state as diverged from the majority's. */
   diverge(): void {
     this.isDiverged = true;
     for (const listener of [...this.divergedListeners]) listener();
@@ -330,7 +330,7 @@ export class FakeNode implements NodeHandle {
     return applied.reply as Reply;
   }
 
-  /** The cluster's first command: by the rules of this behaviour version, within these limits. */
+  /** Applies the bootstrap command with this behaviour version and these limits. */
   found(behaviourVersion: number, bounds: Partial<TreeLimits> = {}): void {
     this.apply({
       kind: 'found',
@@ -346,7 +346,7 @@ export class FakeNode implements NodeHandle {
     return this.apply({ kind: 'set', path: path(file), body: utf8(body), guard: -1 }).revision;
   }
 
-  /** History before `at` is forgotten. */
+  /** Compacts the history before revision `at`. */
   forget(at: number): void {
     this.oldest = revision(at);
   }

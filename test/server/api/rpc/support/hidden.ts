@@ -14,11 +14,14 @@ const parts = [...names, '*', '?', 'a*', '*b', '**'];
 export const someGlob = (chance: Prng): string =>
   Array.from({ length: 1 + chance.below(3) }, () => `/${oneOf(chance, parts)}`).join('');
 
-/** Whether a file may be written there as far as others are concerned. */
+/** Returns true if no other file or directory conflicts with a file at this path. */
 export const hasRoomAt = ({ state }: FakeNode, at: Path): boolean =>
   !isDirectory(state, at) && !ancestorsOf(at).some((above) => state.files.has(above));
 
-/** One change that a client may not see: of one revision, or of none. */
+/**
+ * Applies one change that the client may not see. A lease change consumes no revision, and any
+ * other consumes one.
+ */
 export function changeHidden(
   node: FakeNode,
   chance: Prng,

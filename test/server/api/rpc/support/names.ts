@@ -5,7 +5,7 @@ export const sha256 = (text: string): string => createHash('sha256').update(text
 
 export type Patterns = { readonly read?: readonly string[]; readonly write?: readonly string[] };
 
-/** What `/ctl/access/NAME` holds for who shows one of `secrets`. */
+/** Returns the contents of `/ctl/access/NAME` for an account with these globs and secrets. */
 export const accessFile = ({ read = [], write = [] }: Patterns, ...secrets: string[]): string =>
   formatAccess({
     read,

@@ -17,7 +17,7 @@ import { FakeNode } from './fake-node.ts';
 import { sha256 } from './names.ts';
 import { silentLogger } from './silent.ts';
 
-/** A reply on one line: `2 value @5 rev=3 "x"`. */
+/** Formats a reply on one line: `2 value @5 rev=3 "x"`. */
 export function describe(reply: NativeReply): string {
   const { tag } = reply;
   switch (reply.kind) {
@@ -102,7 +102,7 @@ function result(r: NativeResult): string {
 const noSession = { session: sessionId(0), seq: 0, ackedBelow: 0 };
 const newest = { rev: null, least: null };
 const page = { offset: 0, limit: 9, after: null, ...newest };
-/** What a request has unless a test says otherwise. */
+/** The default fields of each kind of request. */
 const usual: Readonly<Record<string, object>> = {
   get: newest,
   stat: newest,
@@ -122,7 +122,7 @@ const usual: Readonly<Record<string, object>> = {
   keys: { count: 1, form: null, start: null, skip: null, begin: null, ...noSession },
 };
 
-/** A request under tag 1, of which only what matters to a test is said. */
+/** Builds a request with tag 1 and default fields, so that a test specifies only what matters. */
 export const request = (kind: NativeRequest['kind'], fields: object = {}) =>
   ({ kind, tag: 1, ...usual[kind], ...fields }) as NativeRequest;
 export const set = (tag: number, path: string, body: string, rev = -1) =>
@@ -137,7 +137,7 @@ export const inSession = (session: number, seq: number, ackedBelow = 1) => ({
   ackedBelow,
 });
 
-/** A native session over a fake node, and what it answered. */
+/** A native session on a fake node that records its replies. */
 export class NativeConversation {
   readonly node: FakeNode;
   readonly clock: FakeClock;
@@ -160,7 +160,7 @@ export class NativeConversation {
       logger?: Logger;
       address?: string;
       audit?: readonly string[];
-      /** Default: an unexpected exception fails the test. */
+      /** Defaults to true, so that an unexpected exception fails the test. */
       rethrows?: boolean;
     } = {},
   ) {
@@ -192,7 +192,7 @@ export class NativeConversation {
     this.session = opened.session;
   }
 
-  /** What the last answer, an error, says to people. */
+  /** The message of the last reply, if it is an error. */
   get detail(): string {
     const last = this.replies.at(-1);
     return last?.kind === 'error' ? last.detail : '';
@@ -208,7 +208,7 @@ export class NativeConversation {
     return this.answers.slice(before).join(' | ') || 'nothing';
   }
 
-  /** What came since the last call. */
+  /** Returns the replies received since the last call. */
   news(): string[] {
     return this.replies.splice(0).map(describe);
   }

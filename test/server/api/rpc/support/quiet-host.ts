@@ -1,7 +1,7 @@
 import { Alarms } from '../../../../../src/core/health/index.ts';
 import type { Host } from '../../../../../src/server/api/rpc/index.ts';
 
-/** A machine on which nothing happens. */
+/** A healthy host with fixed readings. */
 export const quietHost = (): Host => ({
   alarms: new Alarms(),
   uptimeMs: () => 61_000,

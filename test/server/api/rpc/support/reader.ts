@@ -11,7 +11,10 @@ import {
 import type { Cluster } from '../../../../support/cluster.ts';
 import { silentLogger } from './silent.ts';
 
-/** What lies between a client and its node. It is full when a test says so; what was sent then leaves later. */
+/**
+ * An in-memory connection between a client and a node. While `isFull` is set, it buffers the node's
+ * output until `drain`.
+ */
 export class Line {
   isFull = false;
   readonly #held: Uint8Array[] = [];
@@ -68,7 +71,7 @@ export class Line {
     };
   }
 
-  /** What was held back leaves. */
+  /** Delivers the buffered output. */
   drain(): void {
     this.isFull = false;
     for (const bytes of this.#held.splice(0)) this.#message(Uint8Array.from(bytes));
@@ -76,7 +79,10 @@ export class Line {
   }
 }
 
-/** A node of `cluster` with a server, and clients of the library, each on a line of its own. */
+/**
+ * Runs a server on a node of `cluster`, and creates library clients that each have their own
+ * connection.
+ */
 export class Readable {
   readonly #cluster: Cluster;
   readonly server: Server;
@@ -104,7 +110,7 @@ export class Readable {
     return new Client(parts, { addresses: ['a:1'], onlyThese: true, secret });
   }
 
-  /** What comes of `asked`, while time goes on. */
+  /** Advances simulated time until the promise settles, and returns its result. */
   async settle<T>(asked: Promise<T>): Promise<T> {
     let isOver = false;
     const over = () => {
