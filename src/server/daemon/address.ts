@@ -16,32 +16,32 @@ import {
 } from '../../io/system/index.ts';
 import { freshNodeId } from '../lifecycle/index.ts';
 
-/** Without a port given, the next free one of so many is taken. */
+/** Number of ports to try for the web view if none is given. */
 const webPortsTried = 100;
 
 /**
- * The resolved, numeric addresses that `listens` stand for, all free at this moment. Asked before
- * anything is written, so that a taken port leaves no trace; port 0 becomes a free port.
+ * Resolves `listens` to numeric addresses and checks that all are free. Port 0 becomes a free port.
+ * Call this before writing anything, so that a port conflict leaves no files behind.
  *
- * @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT, naming the address.
+ * @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT, naming the address.
  */
 export async function claimAddresses(listens: readonly string[]): Promise<string[]> {
   const servers: Server[] = [];
   try {
     for (const listen of listens) {
-      // Who connects within this moment is let go as if nobody listened yet; kept, it would keep us too.
+      // Reset early connections as if nothing were listening. An open one would block `close`.
       const server = createServer((socket) => socket.resetAndDestroy());
       await listenOn(server, listen);
       servers.push(server);
     }
     return servers.map(addressOf);
   } finally {
-    // Held until all are had: one address may have been given twice.
+    // Close only after all are bound, to detect an address that was given twice.
     await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
   }
 }
 
-/** Ids and free addresses for the members of a cluster that lives in this process. */
+/** Allocates ids and free addresses for the members of an in-process cluster. */
 export async function claimFounders(count: number): Promise<ReadonlyMap<NodeId, string>> {
   const addresses = await claimAddresses(Array.from({ length: count }, () => '127.0.0.1:0'));
   const random = systemRandom();
@@ -49,11 +49,11 @@ export async function claimFounders(count: number): Promise<ReadonlyMap<NodeId, 
 }
 
 /**
- * Where others reach a node that listens on `address`. They connect to exactly this, so a wildcard
- * becomes this machine's own address, if it has one only or `members` names one of them, or the loopback address,
- * if it has none.
+ * Returns the address to advertise for a node that listens on `address`. Peers dial it literally,
+ * so a wildcard is replaced with the machine's only address, the one that `members` names, or the
+ * loopback address if the machine has no other.
  *
- * @throws ERR_BAD_ARGUMENT naming the addresses among which somebody has to choose.
+ * @throws ERR_BAD_ARGUMENT listing the candidates if the choice is ambiguous.
  */
 export function publishedAddress(
   address: string,
@@ -70,10 +70,9 @@ export function publishedAddress(
 }
 
 /**
- * Where others reach a node that listens on `listen` and was told how it is called: `told`, with the
- * port that it listens on if `told` names none.
+ * Parses the configured `advertise` address. Its port defaults to that of `listen`.
  *
- * @throws ERR_BAD_ARGUMENT naming `told`.
+ * @throws ERR_BAD_ARGUMENT naming the value.
  */
 export function advertisedAddress(told: string, listen: string): string {
   const address = parseAddress(told, portOf(listen));
@@ -85,8 +84,9 @@ export function advertisedAddress(told: string, listen: string): string {
 }
 
 /**
- * Why nodes on other machines cannot reach this one at `address`, and what to type instead; `null`: nothing is known
- * against it. `told`: what was typed for it. `members`: other nodes, as far as they were named.
+ * Explains why nodes on other machines cannot reach `address` and suggests flags to fix it. Returns
+ * `null` if there is no known problem. `configured` is the address as the user gave it, and
+ * `members` lists the other configured nodes.
  */
 export function whyUnreachable(
   address: string,
@@ -112,7 +112,9 @@ export function whyUnreachable(
   return `${why}; use ${way}, and -data with the same folder as now`;
 }
 
-/** Tries `start` on the web view's port of `host` and the ports after it, until one is free. */
+/**
+ * Calls `start` with successive ports of `host`, from the default web port on, until one is free.
+ */
 export async function onNextFreePort<T>(
   host: string,
   start: (address: string) => Promise<T>,

@@ -1,4 +1,5 @@
-// The process that copies beside a node. It has nothing to lose: what it did not store it asks of its node again.
+// Entry point of the copier process, which runs beside a node. It has no state of its own: after a
+// restart it requests from the node whatever it has not stored yet.
 import { writeFileSync } from 'node:fs';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { TlsTexts } from '../../io/interfaces/index.ts';
@@ -7,13 +8,13 @@ import { copierWorld } from './copier-parts.ts';
 import { type CopierOrders, type FromCopier, noReport, type ToCopier } from './copier-process.ts';
 import { turnElsewhere, turnHere } from './turn-process.ts';
 
-/** Copies until the node that started it is gone. */
+/** Runs the copier until its parent node exits. */
 export function runCopier(): void {
-  // A signal to the whole group, or to the unit, is the node's to answer: there may be something left to copy.
-  // SIGUSR1 would open Node's debugger.
+  // Ignore signals sent to the process group or unit. The node handles them and may still need its
+  // last writes copied. SIGUSR1 would open Node's debugger.
   const names = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
   for (const name of names) process.on(name, () => {});
-  // An orderly exit would wait for a folder that hangs.
+  // A normal exit would block on a hung backup directory.
   process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
   endFirst();
   let begun: Promise<Begun | null> | null = null;
@@ -29,7 +30,7 @@ export function runCopier(): void {
         store: '',
         keyFingerprint: null,
       });
-      // A key file may come later, as a disk does that is mounted.
+      // Retry, because the key file may appear later, for example when a disk is mounted.
       setTimeout(() => begin(orders), limits.backupRetryMsMax);
       return null;
     });
@@ -69,7 +70,7 @@ const tell = (message: FromCopier): void => {
 
 type Begun = { readonly copier: Copier; readonly upkeep: Upkeep };
 
-/** @throws ERR_BAD_ARGUMENT about the store's name or the key file. */
+/** @throws ERR_BAD_ARGUMENT if the store URL or the key file is invalid. */
 async function startCopier(orders: CopierOrders, tls: () => TlsTexts | null): Promise<Begun> {
   const { address, backup } = orders;
   const world = await copierWorld(orders, tls);
@@ -93,7 +94,10 @@ async function startCopier(orders: CopierOrders, tls: () => TlsTexts | null): Pr
   return { copier, upkeep };
 }
 
-/** When memory runs out it is this process that ends, and not the node. Where that is not allowed it goes on as it is. */
+/**
+ * Makes the OOM killer choose this process before the node. Does nothing if the system does not
+ * allow that.
+ */
 function endFirst(): void {
   try {
     writeFileSync('/proc/self/oom_score_adj', '1000');

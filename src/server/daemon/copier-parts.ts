@@ -14,7 +14,7 @@ export type CopierWorld = Vault & {
   readonly wallMs: () => number;
 };
 
-/** What every process has that works on a backup beside a node. */
+/** Creates the dependencies shared by the copier and maintenance processes. */
 export async function copierWorld(
   orders: CopierOrders,
   tls: () => TlsTexts | null,
@@ -29,12 +29,14 @@ export async function copierWorld(
   };
 }
 
-/** The node may not listen yet, and may do so again after each of its lives. */
+/**
+ * Connects lazily, because the node may not be listening yet and stops listening between instances.
+ */
 function nodeLog(
   { address, listen, clusterName, secret }: CopierOrders,
   tls: () => TlsTexts | null,
 ): NodeLog {
-  // The certificate is for where others reach the node; the copier comes to where it listens.
+  // The certificate names the advertised host, but the copier connects to the listening address.
   const certifiedHost = bareHost(hostOf(address));
   let client: Promise<Client> | null = null;
   const open = (): Promise<Client> => {

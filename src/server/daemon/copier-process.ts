@@ -13,16 +13,16 @@ import {
 } from '../backup/index.ts';
 import type { BackupOptions } from './options.ts';
 
-/** What a copier has to know of its node. */
+/** The configuration that a node passes to its copier. */
 export type CopierOrders = {
   readonly backup: BackupOptions;
-  /** Where it reaches the node, and where others do. */
+  /** The node's listening address. `address` is its advertised address. */
   readonly listen: string;
   readonly address: string;
   readonly clusterName: string;
   readonly secret: string;
   readonly logLevel: string;
-  /** `null`: plain TCP. */
+  /** `null` for plain TCP. */
   readonly tls: TlsTexts | null;
 };
 
@@ -32,20 +32,20 @@ export type ToCopier =
   | { readonly kind: 'flush' }
   | { readonly kind: 'peer'; readonly progress: BackupProgress }
   | { readonly kind: 'expedite' }
-  /** To another process, that only does this. */
+  /** Sent to a separate process that performs one maintenance run. */
   | { readonly kind: 'turn'; readonly orders: CopierOrders; readonly turn: Turn };
 export type FromCopier =
   | {
       readonly kind: 'report';
       readonly report: CopierReport;
-      /** Where copies go; empty: nowhere, the store's name or the key file cannot be read. */
+      /** The backup store's name. Empty if the store URL or the key file cannot be read. */
       readonly store: string;
       readonly keyFingerprint: string | null;
     }
   | { readonly kind: 'flushed' }
   | { readonly kind: 'turned'; readonly proof: ProofReport | null };
 
-/** What a copier tells now and then. */
+/** The copier's periodic report. */
 export type CopierNews = Extract<FromCopier, { kind: 'report' }>;
 
 export type CopierProcessParts = {
@@ -54,7 +54,7 @@ export type CopierProcessParts = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly told: (message: CopierNews) => void;
-  /** Takes the lines of its log; absent: they go to standard error. */
+  /** Receives the copier's log lines. By default they go to standard error. */
   readonly takeLine?: (line: string) => void;
 };
 
@@ -75,8 +75,8 @@ const againMsMin = 1000;
 const againMsMax = 60_000;
 
 /**
- * The copier beside this node, in a process of its own: what it computes, holds and waits for is not the node's. It is
- * started again when it ends, and ends with this process.
+ * Runs the copier in a child process, so that its CPU use, memory and blocking I/O do not affect
+ * the node. The child is restarted if it exits, and exits with this process.
  */
 export class CopierProcess {
   readonly #parts: CopierProcessParts;
@@ -107,7 +107,7 @@ export class CopierProcess {
     if (this.#watchdog === null) this.#expectReport();
     this.send({ kind: 'begin', orders: orders() });
     child.on('message', (message: FromCopier) => this.#received(message));
-    // A process that cannot be started has no exit.
+    // A process that fails to spawn emits `error` but no `exit`.
     const over = (how: unknown) => {
       if (this.#child !== child) return;
       this.#child = null;
@@ -123,9 +123,8 @@ export class CopierProcess {
     child.on('exit', (status, signal) => over(signal ?? status));
   }
 
-  /** The node's certificates were replaced. */
   send(message: ToCopier): void {
-    // One that is just ending takes nothing any more.
+    // Ignore the error from a child that is exiting.
     this.#child?.send(message, () => {});
   }
 
@@ -146,7 +145,7 @@ export class CopierProcess {
     this.#isSending = !hasRoom;
   }
 
-  /** Resolves when all that this node has committed is stored, or it takes too long. */
+  /** Resolves when everything that this node has committed is stored, or after a timeout. */
   flush(): Promise<void> {
     return new Promise((resolve) => {
       if (this.#child === null) return resolve();
@@ -165,7 +164,7 @@ export class CopierProcess {
   stop(): void {
     this.#isStopped = true;
     this.#watchdog?.cancel();
-    // It ends when nobody listens any more.
+    // The child exits when the IPC channel closes.
     if (this.#child?.connected === true) this.#child.disconnect();
   }
 

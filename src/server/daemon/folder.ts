@@ -1,4 +1,4 @@
-// A data folder without a node on it.
+// Offline operations on a data directory.
 import { existsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -8,9 +8,10 @@ import { openDisk } from '../../io/system/index.ts';
 import { checkFolder, type FolderReport } from '../wal/index.ts';
 
 /**
- * Reads the whole folder and changes nothing in it; the lock is held meanwhile, where it can be written. `read` is told of bytes as they come.
+ * Reads and checks the whole directory without modifying it. Holds the lock if the disk is
+ * writable. `read` receives byte counts as progress.
  *
- * @throws ERR_LOCKED when a node runs on it; ERR_BAD_ARGUMENT when there is no such folder.
+ * @throws ERR_LOCKED if a node is using the directory; ERR_BAD_ARGUMENT if it does not exist.
  */
 export async function checkDataFolder(
   folder: string,
@@ -18,7 +19,8 @@ export async function checkDataFolder(
 ): Promise<FolderReport> {
   const disk = await existing(folder);
   const lock = await disk.lock('lock').catch((error: unknown) => {
-    // Nobody holds it, and a disk that takes no writes any more is what people look at.
+    // Continue without the lock. No process holds it, and an unwritable disk is a typical reason
+    // for a check.
     if (error instanceof ClusterError && error.code === 'ERR_DISK_FAILED') return null;
     throw error;
   });
@@ -50,7 +52,7 @@ const counted = (disk: Disk, told: (bytes: number) => void): Disk => ({
   },
 });
 
-/** Opening a folder makes it; looking at one must not. */
+/** Opens a directory that must already exist. `openDisk` alone would create it. */
 export async function existing(folder: string): Promise<Disk> {
   const path = resolve(folder);
   const found = await stat(path).catch(() => null);
@@ -59,9 +61,10 @@ export async function existing(folder: string): Promise<Disk> {
 }
 
 /**
- * A new node in the folder above those of others, which was named by mistake, would found a second cluster.
+ * Rejects the parent of other nodes' data directories. A node started there by mistake would
+ * bootstrap a second cluster.
  *
- * @throws ERR_BAD_ARGUMENT with the names of their folders.
+ * @throws ERR_BAD_ARGUMENT listing those directories.
  */
 export async function refuseFolderOfFolders(folder: string): Promise<void> {
   const names = await readdir(folder).catch((): string[] => []);
@@ -74,7 +77,10 @@ export async function refuseFolderOfFolders(folder: string): Promise<void> {
   throw noFolder(folder, why);
 }
 
-/** Why a folder that is to be made may not be the one that was meant; `null`: it looks well. */
+/**
+ * Explains why the name of a directory that does not exist yet looks like a mistake, or returns
+ * `null`.
+ */
 export const oddName = (folder: string): string | null =>
   existsSync(folder) ? null : oddityOf(folder);
 

@@ -26,40 +26,41 @@ export type ReplicaFeedParts = {
   readonly prng: Prng;
   readonly logger: Logger;
   readonly sources: Sources;
-  /** Where others reach this replica. */
+  /** The advertised address of this replica. */
   readonly address: string;
   readonly node: () => Replica;
-  /** Which cluster this replica belongs to; `null`: any. */
+  /** The cluster that this replica belongs to, or `null` to accept any. */
   readonly cluster: () => Lineage | null;
   /** @throws ERR_UNREACHABLE, ERR_WRONG_CLUSTER, ERR_ACCESS_DENIED */
   readonly connect: (address: string, signal: AbortSignal) => Promise<Client>;
-  /** What this replica holds is not what the cluster has, or not any more. */
+  /** Called when the replica's data no longer matches the cluster and must be reloaded. */
   readonly beginAnew: (why: string) => void;
-  /** Every node that it was told refuses it, and it holds nothing yet. */
+  /** Called when the replica is still empty and every configured source has rejected it. */
   readonly refused: (why: ClusterError) => void;
   readonly failed: (error: unknown) => void;
 };
 
-/** A source that is of no use now. */
+/** The source is currently unusable. */
 class Unfit extends ClusterError {}
 
 const unfit = (why: string): Unfit => new Unfit('ERR_UNREACHABLE', why);
 
-/** Its boot number plays no part where nothing is answered. */
+/** A placeholder. The boot number is irrelevant because the feed sends no replies. */
 const anyBoot = bootNumber(1);
 const firstPauseMs = 50;
 const askWithinMs = 3000;
-/** A piece that the receiver had no room for comes again. */
+/** Interval for resending a chunk that the receiver had no capacity for. */
 const againMs = 1000;
 
 const nobody = 'no node to read from is known but this replica itself: name another one with -a';
 
 /**
- * What a replica has instead of links: it reads the log of one node at a time, and hands its core what a leader would
- * have sent. Its own core's messages go nowhere, so that nobody has to know of it.
+ * Replaces the peer links of a replica. It reads the log of one node at a time and gives the Raft
+ * core the messages that a leader would have sent. The core's outgoing messages are dropped, so the
+ * members need not know about the replica.
  *
- * All that it hands on is committed, so the core never has to take anything back. A piece is asked for while the one
- * before it is made durable; there are never more.
+ * Only committed entries are delivered, so the core never truncates its log. At most two batches
+ * are in flight: one is fetched while the previous one is synced.
  */
 export class ReplicaFeed implements PeerLinks {
   readonly #parts: ReplicaFeedParts;
@@ -67,18 +68,24 @@ export class ReplicaFeed implements PeerLinks {
   readonly #awaited: Awaited;
   #events: PeerEvents | null = null;
   #running: Promise<void> = Promise.resolve();
-  /** The core has this on its disk, and of a snapshot on its way so many bytes. */
+  /**
+   * The last index that the core has made durable. The next field counts the acknowledged bytes of
+   * an incoming snapshot.
+   */
   #held = 0;
   #pieceBytes = 0;
   #progressed: () => void = () => {};
   #term: Term = term(0);
   #claims = 0;
-  /** Nodes in a row that hold another history. */
+  /** Consecutive sources that reported a diverged history. */
   readonly #denials = new Set<string>();
-  /** How long a source may know of no leader; longer each time, since none of them may. */
+  /**
+   * How long a source may be without a leader before the feed switches. Grows each time, because
+   * the whole cluster may be leaderless.
+   */
   #leaderlessMs: number = limits.replicaAgainMsMax;
   readonly #refusals = new Map<string, ClusterError>();
-  /** Opened to be read next. */
+  /** A better source, already connected, to switch to next. */
   #better: { readonly address: string; readonly client: Client } | null = null;
   #looking: Promise<void> = Promise.resolve();
 
@@ -96,7 +103,7 @@ export class ReplicaFeed implements PeerLinks {
     this.#parts.sources.setMembers([...addresses.values()]);
   }
 
-  /** What the core answers a leader tells how far it is. */
+  /** Tracks the core's progress through its replies to the leader. */
   send(_to: NodeId, { messages, nodeMessages }: PeerFrame): void {
     for (const message of messages) {
       if (message.kind === 'appendReply') this.#held = Math.max(this.#held, message.matched);
@@ -137,7 +144,8 @@ export class ReplicaFeed implements PeerLinks {
       try {
         if (address === null) throw new ClusterError('ERR_BAD_ARGUMENT', nobody);
         client ??= await this.#open(address);
-        // Else it would look for this one node as long as a request may take.
+        // Close the client, which would otherwise keep reconnecting to this one node until the
+        // request times out.
         client.on('disconnected', (why) => {
           lost = why;
           void client?.close();
@@ -157,7 +165,8 @@ export class ReplicaFeed implements PeerLinks {
         node().sourceSaid(null);
         await client?.close();
       }
-      // Of many addresses perhaps one still leads to a node: all are tried in the time that one alone would wait.
+      // Divide the backoff among the addresses. Only one of them may still work, so all are tried
+      // within one backoff period.
       const count = Math.max(1, sources.all.length);
       const roundMs = firstPauseMs * 2 ** Math.min(Math.floor(failures++ / count), 16);
       const longestMs = Math.max(firstPauseMs, Math.min(limits.replicaAgainMsMax, roundMs) / count);
@@ -201,7 +210,10 @@ export class ReplicaFeed implements PeerLinks {
     }
   }
 
-  /** Opens a better source while `address` is read: one that is away would hold up all who wait for news. */
+  /**
+   * Connects to a better source while reading from `address` continues, so that an unreachable
+   * candidate does not delay watchers.
+   */
   async #look(address: string): Promise<void> {
     const { clock, failed, sources } = this.#parts;
     while (this.#better === null && !this.#over.signal.aborted) {
@@ -216,7 +228,10 @@ export class ReplicaFeed implements PeerLinks {
     }
   }
 
-  /** Until a better source is open. `served`: this one gave something. @throws why it is of no use. */
+  /**
+   * Reads from `address` until a better source is connected. Calls `served` after each successful
+   * response. @throws if the source becomes unusable.
+   */
   async #follow(client: Client, address: string, served: () => void): Promise<void> {
     const { clock, sources } = this.#parts;
     const { signal } = this.#over;
@@ -240,20 +255,21 @@ export class ReplicaFeed implements PeerLinks {
         ledMs = atMs;
         this.#leaderlessMs = limits.replicaAgainMsMax;
       } else if (atMs - ledMs >= this.#leaderlessMs) {
-        // It may be cut off, and others not.
+        // This source may be partitioned while others are not.
         this.#leaderlessMs = Math.min(2 * this.#leaderlessMs, limits.replicaLookMs);
         throw unfit(`${address} knows of no leader`);
       }
       await this.#until(() => this.#held >= from.index && !this.#parts.node().status().isLogFull);
       if (isReplicaFull(this.#parts.node())) throw tooLargeFor(this.#parts.node());
-      // It answers sooner than that: what comes later has waited, as while this machine slept.
+      // The source responds within `replicaAskMs`. A later response was delayed, for example by a
+      // system suspend, and is not fresh.
       const saidMs = Math.min(atMs, askedMs + limits.replicaAskMs);
       from = this.#hand(found, from, address, saidMs);
       if (sources.served(address, found, clock.now()) === 'look') {
         this.#looking = this.#looking.then(() => this.#look(address));
       }
       if (this.#better !== null) return;
-      // A busy cluster has news all the time: many are taken together.
+      // Pause between requests to batch the entries of a busy cluster.
       await pause(clock, Math.max(0, askedMs + limits.replicaPauseMs - clock.now()), signal);
       askedMs = clock.now();
       answer = this.#ask(client, from);
@@ -265,7 +281,7 @@ export class ReplicaFeed implements PeerLinks {
     const epochId = this.#parts.cluster()?.epochId ?? '';
     const options = { waitMs: limits.replicaAskMs, replica, signal: this.#over.signal };
     const answer = client.admin.entries({ epochId, ...after }, options);
-    // Somebody awaits it later.
+    // The caller awaits the promise later. Avoid an unhandled rejection until then.
     answer.catch(() => {});
     return answer;
   }
@@ -282,14 +298,16 @@ export class ReplicaFeed implements PeerLinks {
       this.#denials.clear();
       return outcome;
     }
-    // A single node may be the one that is wrong.
+    // Require two sources to agree, because a single source may itself have diverged.
     this.#denials.add(address);
     const why = `${address} holds another history than this replica`;
     if (this.#denials.size >= Math.min(2, sources.all.length)) beginAnew(why);
     throw unfit(why);
   }
 
-  /** @throws unless the node is of this replica's cluster, in no earlier epoch of it. */
+  /**
+   * @throws unless the node belongs to this replica's cluster, in the same epoch or a later one.
+   */
   #checkCluster(theirs: Lineage | null, address: string): void {
     const own = this.#parts.cluster();
     if (theirs === null) throw unfit(`${address} is in no cluster yet`);
@@ -309,7 +327,10 @@ export class ReplicaFeed implements PeerLinks {
     throw unfit(why);
   }
 
-  /** The entries, and what came with them. @returns where the next question begins. */
+  /**
+   * Delivers the entries, commit index and digests to the core. @returns the position after which
+   * to read next.
+   */
   #hand(found: LogEntries, from: Position, address: string, atMs: number): Position {
     const { committed, digests, leader } = found;
     const entries = found.entries.map(decodeEntry);
@@ -332,7 +353,9 @@ export class ReplicaFeed implements PeerLinks {
     return { index: last.index, term: last.term };
   }
 
-  /** The newest snapshot of the source takes the place of all that is here. @returns what it stands for. */
+  /**
+   * Replaces the local state with the source's latest snapshot. @returns the snapshot's position.
+   */
   async #load(client: Client): Promise<Position> {
     const { lineage, membership } = await client.members({ timeoutMs: askWithinMs });
     this.#checkCluster(lineage, 'the source');
@@ -363,14 +386,17 @@ export class ReplicaFeed implements PeerLinks {
     return { index, term: ofTerm };
   }
 
-  /** Whom the core takes for the leader where nobody knows one. */
+  /** Picks a voter to present to the core as the sender when no leader is known. */
   #anybody(voters: readonly NodeId[]): NodeId {
     const [voter] = voters;
     if (voter === undefined) throw unfit('the source knows of no members yet');
     return voter;
   }
 
-  /** Calls `send` at once, and again now and then until it `isSo`. @throws when the disk of this replica stands still. */
+  /**
+   * Calls `send` immediately and then periodically until `isDone` returns true. @throws if the
+   * replica's disk stalls.
+   */
   async #until(isSo: () => boolean, send: () => void = () => {}): Promise<void> {
     const { clock } = this.#parts;
     const endMs = clock.now() + limits.feedQuietMs;

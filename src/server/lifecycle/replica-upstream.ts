@@ -2,23 +2,26 @@ import type { Client } from '../../client/index.ts';
 import type { Upstream } from '../node/index.ts';
 
 export type ReplicaUpstreamParts = {
-  /** The node that the replica reads from; `null`: none at the moment. */
+  /** The address of the node that the replica currently reads from, or `null`. */
   readonly source: () => string | null;
-  /** A client that uses the source as long as it answers, then any member; without a source any member. */
+  /**
+   * Creates a client that prefers `source` and fails over to any member. With a `null` source it
+   * uses any member.
+   */
   readonly connect: (source: string | null) => Promise<Client>;
 };
 
 type Way = { readonly source: string | null; readonly client: Promise<Client>; asked: number };
 
 /**
- * Asks the cluster by way of the node that the replica reads from. That one does not read from this replica, so that
- * no question comes back, as it would from another one of the addresses that it was told: they may name this replica, or
- * others that were told to read from it.
+ * Forwards requests to the cluster through the replica's current source. The source never reads
+ * from this replica, so requests cannot loop. The other configured addresses give no such
+ * guarantee: they may name this replica, or replicas that read from it.
  */
 export class ReplicaUpstream implements Upstream {
   readonly #parts: ReplicaUpstreamParts;
   #way: Way | null = null;
-  /** Also those that only wait for their last answers. */
+  /** All open connections, including replaced ones that still await responses. */
   readonly #ways = new Set<Way>();
 
   constructor(parts: ReplicaUpstreamParts) {

@@ -17,8 +17,9 @@ import type { Entrance, LifeEnd, LifeParts } from './types.ts';
 const openWithinMs = 2000;
 
 /**
- * A replica, from the opening of its folder to its end. It listens once it has applied its log and holds a state of its
- * cluster. If what it holds is not the cluster's any more its folder is set aside, and the next life begins with nothing.
+ * A replica, from opening its data directory to shutdown. It starts listening once it has applied
+ * its log and has a state of its cluster. If its data no longer matches the cluster, the data is
+ * set aside and the next instance starts empty.
  */
 export class ReplicaLife {
   readonly #parts: LifeParts;
@@ -37,7 +38,7 @@ export class ReplicaLife {
   readonly #filled: Promise<void>;
   #end!: (end: LifeEnd) => void;
   #fail!: (error: unknown) => void;
-  /** See `Life.ended`. */
+  /** See `NodeInstance.ended`. */
   readonly ended: Promise<LifeEnd>;
 
   private constructor(parts: LifeParts, store: Store, state: TreeState) {
@@ -104,7 +105,10 @@ export class ReplicaLife {
     this.#watch = world.host ? new AlarmWatch({ node: this.node, clock, host: world.host }) : null;
   }
 
-  /** @throws what the folder, the address or all the nodes that it was told have against it; nothing is left running. */
+  /**
+   * @throws if the data directory or the address is unusable, or all configured sources reject the
+   * replica. Nothing is left running.
+   */
   static async begin(parts: LifeParts): Promise<ReplicaLife> {
     const store = await openStore(parts);
     let life: ReplicaLife | null = null;
@@ -121,7 +125,7 @@ export class ReplicaLife {
     }
   }
 
-  /** May be called twice. */
+  /** Idempotent. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop({ kind: 'stopped' });
     return this.#stopping;
@@ -164,7 +168,7 @@ export class ReplicaLife {
     const members = [...this.node.status().members.addresses.values()];
     const prefer = source === null ? [] : [source];
     const addresses = [...new Set([...prefer, ...members])];
-    // Members that the cluster has given up may still answer.
+    // Pass the lineage, because members of a superseded epoch may still respond.
     return this.#connect({ addresses, prefer, lineage: this.#lineage, signal: this.#over.signal });
   }
 
@@ -191,7 +195,7 @@ export class ReplicaLife {
     });
   }
 
-  /** `forNext`: what the next life is to find in the folder. */
+  /** `prepareNext` updates the data directory for the next instance. */
   async #stop(end: LifeEnd, forNext: () => Promise<void> = async () => {}): Promise<void> {
     try {
       await this.#closeButStore();
@@ -213,7 +217,7 @@ export class ReplicaLife {
     await this.#saved;
   }
 
-  /** See `Life`. */
+  /** Halts after a disk failure or a broken invariant. */
   #fatal(error: unknown): void {
     this.#watch?.stop();
     this.#fail(error);

@@ -1,4 +1,4 @@
-// A data folder made of a state that came from a backup.
+// Creates a data directory from a state restored from a backup.
 import type { NodeId } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import type { Random } from '../../io/interfaces/index.ts';
@@ -7,10 +7,12 @@ import { saveState } from './epoch.ts';
 import { freshNodeId } from './removal.ts';
 
 /**
- * Makes an empty folder that of a new node, alone in its cluster. `made` gives its first state, once the node has an id.
- * After a crash on the way it can be called again, and no node starts there.
+ * Initialises an empty directory for a new node that is the sole member of its cluster.
+ * `createState` receives the node's id and returns its first state. After a crash, no node can
+ * start from the directory, and the call can be repeated.
  *
- * @throws ERR_BAD_ARGUMENT unless the folder is empty; ERR_LOCKED, ERR_DISK_FAILED; what `made` throws.
+ * @throws ERR_BAD_ARGUMENT unless the directory is empty; ERR_LOCKED, ERR_DISK_FAILED; any error
+ * from `createState`.
  */
 export async function restoreFolder<T extends { readonly state: TreeState }>(
   parts: WalParts & { readonly random: Random },

@@ -1,4 +1,5 @@
-// A cluster that lost all its folders comes back from its backup, where it would else be founded anew.
+// Automatic restore: a cluster that lost all its data directories is restored from its backup
+// instead of being bootstrapped empty.
 
 import {
   base32Of,
@@ -31,12 +32,15 @@ import type { LifeParts, Return } from './types.ts';
 const idBytes = 10;
 const againMs = 1000;
 
-/** Looks for the cluster in the backup before a new one is founded, as often as it takes. */
+/**
+ * Searches the backup store for the cluster before a new one is bootstrapped. Can be polled
+ * repeatedly.
+ */
 export class BackupSearch {
   readonly #newcomer: Pick<Newcomer, 'life' | 'nodeId'>;
   readonly #signal: AbortSignal;
   readonly #names: NameCache = new Map();
-  /** What was restored: as long as nothing was added it stays as it is. */
+  /** The last restored state, reused as long as the backup has not grown. */
   #found: { readonly lineage: Lineage; readonly back: Return } | null = null;
 
   constructor(newcomer: Pick<Newcomer, 'life' | 'nodeId'>, signal: AbortSignal) {
@@ -45,8 +49,10 @@ export class BackupSearch {
   }
 
   /**
-   * `null`: there is no backup, or nothing of this cluster in it. Where members answer, it lives. It returns by itself only
-   * if an empty node answers at the address of every voter it had: else somebody may hold its data.
+   * Returns `null` if no backup is configured or it has no record of this cluster. If members
+   * respond, the cluster is alive and the node attaches. An automatic restore requires an empty
+   * node at the address of every former voter, because an unresponsive node may still have the
+   * data.
    */
   async look(): Promise<Return | Verdict | null> {
     const { clusterName } = this.#newcomer.life.options;
@@ -84,7 +90,8 @@ export class BackupSearch {
     if (world.backup === undefined) return null;
     const vault = await world.backup.vault();
     const { holdsClaims } = await checkStore(vault);
-    // Restored by its id alone it becomes one more cluster of that name.
+    // A cluster that is restored by its id without -replace becomes an additional cluster with this
+    // name.
     const cluster = await findCluster(vault, options.clusterName, this.#names).catch(
       withCommand('ERR_BAD_ARGUMENT', restoreCommand(vault, 'ID')),
     );
@@ -107,7 +114,10 @@ export class BackupSearch {
     return this.#found.back;
   }
 
-  /** Where voters were: `through` are members now, and of `missing` nobody knows. */
+  /**
+   * Probes the former voters' addresses. `through` lists those that are members now, and `missing`
+   * those that did not respond.
+   */
   async #voters({ restored }: Return): Promise<{ missing: string[]; through: string[] }> {
     const { address } = this.#newcomer.life;
     const { voters, addresses } = restored.state.membership;
@@ -121,7 +131,7 @@ export class BackupSearch {
   }
 }
 
-/** Tells, of errors with `code`, also how a person goes on. */
+/** Appends the recovery command to the message of errors with `code`. */
 const withCommand =
   (code: ClusterError['code'], command: string) =>
   (error: unknown): never => {
@@ -129,7 +139,10 @@ const withCommand =
     throw new ClusterError(code, `${error.message}: ${command}`);
   };
 
-/** Just now a claim was given up, as a member that lives does it. Each one lets the next wait longer: they stay in the store. */
+/**
+ * Returns true if a claim was recently abandoned, which is how a running member objects. The delay
+ * grows with each abandoned claim, because claims stay in the store.
+ */
 async function wasRefused({ vault, cluster: { epochs } }: Return): Promise<boolean> {
   const given = epochs.slice(epochs.findLastIndex(({ state }) => state === 'begun') + 1);
   const last = given.at(-1);
@@ -139,8 +152,9 @@ async function wasRefused({ vault, cluster: { epochs } }: Return): Promise<boole
 }
 
 /**
- * Makes `store` that of the cluster's next epoch. `null`, after a while: somebody else was quicker, or it lives, or the
- * backup takes nothing now. It is to be looked at again.
+ * Claims the cluster's next epoch and saves its first state in `store`. Returns `null` after a
+ * delay if another node was faster, the cluster is alive, or the backup store rejects writes. The
+ * caller then searches again.
  *
  * @throws ERR_DISK_FAILED
  */

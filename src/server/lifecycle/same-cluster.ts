@@ -1,4 +1,5 @@
-// A node that was once started without -a has founded a cluster of its own. With -a it must not go on as if nothing were.
+// A node that was once started without -a has bootstrapped its own cluster. When it is later
+// started with -a, it must not silently continue in that cluster.
 import { ClusterError, type Lineage, quoteForShell } from '../../base/index.ts';
 import type { Node } from '../node/index.ts';
 import { askOnly } from './ask.ts';
@@ -7,10 +8,12 @@ import { hintsOf, type LifeParts } from './types.ts';
 const askWithinMs = 2000;
 
 /**
- * Asks the nodes that the operator names whether they are of the folder's cluster. One that is suffices; while one does not
- * answer, or the folder's cluster has other members, the node goes on with its folder.
+ * Checks that the nodes named by the operator belong to the same cluster as the data directory. One
+ * match is enough. The node also continues if any of them is unreachable, or if its own cluster has
+ * other members.
  *
- * @throws ERR_WRONG_CLUSTER when all of them are of other clusters, and the node is alone in its own.
+ * @throws ERR_WRONG_CLUSTER if all of them belong to other clusters and this node is the only
+ * member of its own.
  */
 export async function checkSameCluster(
   life: LifeParts,
@@ -50,7 +53,8 @@ export async function checkSameCluster(
   if (other === undefined) return;
   const isAlone = node.status().raft.membership.addresses.size === 1;
   if (!isAlone || !errors.every(isOther)) {
-    // An old address may be another cluster's by now, and the others need this node.
+    // Continue anyway: another cluster may have reused an old address, and the other members need
+    // this node.
     logger.error({ error: other.message }, 'told to look for its cluster where another one is');
     return;
   }

@@ -1,4 +1,4 @@
-// Nodes that were all given one list: together they form one cluster, once.
+// Discovery through seeds: nodes that share one seed list bootstrap exactly one cluster.
 import type { NodeId } from '../../base/index.ts';
 import {
   type Answer,
@@ -11,19 +11,23 @@ import {
   wait,
 } from './discovery.ts';
 
-/** What this node knows of itself and was told. */
 type SeedPlan = {
   readonly nodeId: NodeId;
-  /** host:port where others reach it. */
+  /** The advertised address (host:port). */
   readonly address: string;
-  /** Sorted, each once. */
+  /** Sorted, without duplicates. */
   readonly seeds: readonly string[];
 };
 
-/** An answer that is older may be overtaken. A process may stand still between hearing and doing. */
+/**
+ * Responses older than this may be stale, because the process can be paused between receiving them
+ * and acting on them.
+ */
 const freshMs = 5000;
 
-/** Asks the nodes of the list until one takes this one in, or all of them let it found the cluster. */
+/**
+ * Polls the seeds until this node has joined a cluster, or all of them allow it to bootstrap one.
+ */
 export function discoverBySeeds(
   newcomer: Newcomer,
   signal: AbortSignal,
@@ -47,12 +51,12 @@ export function discoverBySeeds(
 }
 
 /**
- * What a node without data does, given what all addresses of its list answered. Pure.
+ * Decides what an empty node does, given the responses of its seeds. Pure.
  *
- * - As soon as one belongs to the cluster: attach through it.
- * - Only when every address of the list but its own answered that it is empty and was given the same list, the
- *   lowest of the list founds. So whoever holds data is heard before anybody founds, and there is one founder.
- * - Else wait, and say for whom.
+ * - If any seed belongs to the cluster, attach through it.
+ * - If every other seed is empty and has the same list, the lowest address bootstraps. Any node
+ *   with data is therefore seen first, and only one node bootstraps.
+ * - Otherwise wait, and report for which nodes.
  */
 export function judgeSeeds(
   plan: SeedPlan,
@@ -77,14 +81,17 @@ export function judgeSeeds(
     const list = seeds.join(',');
     return wait(`for a cluster to attach to: ${plan.address} is not in its own list ${list}`, true);
   }
-  // All are there, empty, and of one mind.
+  // All seeds responded, are empty and have the same list.
   return own === seeds[0] ? { kind: 'found' } : wait(`for ${seeds[0]} to found the cluster`);
 }
 
 const belongs = (answer: Answer | undefined, self: NodeId): boolean =>
   answer?.kind === 'home' && answer.belongs && answer.nodeId !== self;
 
-/** Which address of the list is this node's: the one it goes by, or where it met itself. */
+/**
+ * Returns this node's entry in the seed list: its advertised address, or an address at which it
+ * reached itself.
+ */
 function ownEntry(plan: SeedPlan, answers: ReadonlyMap<string, Answer>): string | null {
   const { seeds, address, nodeId } = plan;
   const mine = address.toLowerCase();
@@ -109,7 +116,10 @@ function whyWrong(plan: SeedPlan, address: string, answer: Answer | undefined): 
   return `the lists differ: this node was given -seed ${ours}, ${address} was given ${told}`;
 }
 
-/** Fewer nodes than addresses: nobody knows then whether all were heard. */
+/**
+ * Detects two addresses that reach the same node. Another node may then be missing from the
+ * responses.
+ */
 function whyTwice(answers: ReadonlyMap<string, Answer>): string | null {
   const at = new Map<NodeId, string>();
   for (const [address, answer] of answers) {

@@ -3,7 +3,7 @@ import { type About, Server } from '../api/rpc/index.ts';
 import type { Node } from '../node/index.ts';
 import type { LifeParts } from './types.ts';
 
-/** What answers the clients of a node. */
+/** Creates the server that handles a node's client requests. */
 export const serverOf = (
   { address, logger, options, world }: LifeParts,
   node: Node,

@@ -1,14 +1,13 @@
 import { limits, type NodeId, type Prng } from '../../base/index.ts';
 
-/** What is known of a node that a replica may read from. */
 type Known = { failedAtMs: number | null; leads: boolean };
 
-/** The lower the better: an address that was given, any member, the leader, one that failed lately. */
+/** Lower is better: a configured address, any other member, the leader, a recently failed node. */
 const ranks = { given: 0, member: 1, leader: 2, failed: 3 } as const;
 
 /**
- * From which node a replica reads: one that it was told, as long as that answers and does not lead; else any member. The
- * leader has enough to do, and feeds only who finds nobody else.
+ * Chooses the node that a replica reads from: a configured address if it responds and is not the
+ * leader, otherwise any member. The leader is a last resort because it is already the busiest node.
  */
 export class Sources {
   readonly #given: readonly string[];
@@ -29,16 +28,16 @@ export class Sources {
     return [...new Set([...this.#given, ...this.#members])].filter((at) => at !== this.#own);
   }
 
-  /** Where members are, by the log. */
+  /** Sets the members' addresses, as recorded in the log. */
   setMembers(addresses: readonly string[]): void {
-    // Before the first state a log names nobody.
+    // The log lists no members before the first state is loaded.
     if (addresses.length === 0) return;
     this.#members = addresses;
     const { all } = this;
     for (const at of this.#known.keys()) if (!all.includes(at)) this.#known.delete(at);
   }
 
-  /** `null`: it knows of none but itself. */
+  /** Returns the best source, or `null` if the replica knows no address but its own. */
   next(nowMs: number): string | null {
     this.#lookedMs = nowMs;
     const order = new Map(this.all.map((at) => [at, this.#prng.below(2 ** 30)]));
@@ -49,7 +48,7 @@ export class Sources {
     return [...order.keys()].sort(before)[0] ?? null;
   }
 
-  /** One that is to be read instead of `address`; `null`: none is better. */
+  /** Returns a better source than `address`, or `null` if there is none. */
   better(address: string, nowMs: number): string | null {
     const best = this.next(nowMs);
     return best !== null && this.#rank(best, nowMs) < this.#rank(address, nowMs) ? best : null;
@@ -59,14 +58,17 @@ export class Sources {
     this.#of(address).failedAtMs = nowMs;
   }
 
-  /** `address` serves. Whether another one is to be looked for, which is asked for now and then. */
+  /**
+   * Records a successful response from `address`. Periodically returns `look` if a better source
+   * may be available.
+   */
   served(
     address: string,
     { leader, leads }: { readonly leader: NodeId | null; readonly leads: boolean },
     nowMs: number,
   ): 'stay' | 'look' {
     if (leader !== null && leader !== this.#leader) {
-      // Whoever led before is as good as others now.
+      // The previous leader is an ordinary member again.
       for (const each of this.#known.values()) each.leads = false;
       this.#leader = leader;
     }

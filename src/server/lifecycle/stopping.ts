@@ -8,9 +8,9 @@ const withinMs = 2000;
 const lookMs = 10;
 
 /**
- * What a node does before it stops: leadership goes to another voter, and a node without data leaves the
- * cluster for good. Neither is waited for longer than `withinMs`; a failure is no reason not to stop. Where there is a
- * backup, it gets what was written last.
+ * Prepares a node for shutdown. It transfers leadership to another voter, and an in-memory node
+ * leaves the cluster permanently. Each step is limited to `stepTimeoutMs`, and a failure does not
+ * prevent the shutdown. If a backup is configured, the last writes are copied to it.
  */
 export async function handOver(node: Node, life: LifeParts): Promise<void> {
   const lastCopy = life.world.backup?.lastCopy;
@@ -18,7 +18,10 @@ export async function handOver(node: Node, life: LifeParts): Promise<void> {
   await Promise.all([giveUpLeadership(node, life), lastCopy && copied(node, life, lastCopy)]);
 }
 
-/** No write is taken any more. Once those under way are answered, all that was promised is committed here. */
+/**
+ * Waits for pending proposals and then flushes the backup. The node accepts no new writes by now,
+ * so every acknowledged write is committed locally.
+ */
 async function copied(
   node: Node,
   { world: { clock } }: LifeParts,
@@ -37,7 +40,7 @@ async function giveUpLeadership(node: Node, life: LifeParts): Promise<void> {
   const { id } = node;
   const { raft } = node.status();
   const members = node.otherAddresses();
-  // A node that has just attached may not know yet who the members are.
+  // A node that has just attached may not know the members yet.
   const addresses = members.length > 0 ? members : hintsOf(options);
   if (addresses.length === 0) return;
   if (raft.role === 'leader') await soon(world.clock, () => node.transferLeadership(null));
@@ -49,7 +52,7 @@ async function giveUpLeadership(node: Node, life: LifeParts): Promise<void> {
   );
 }
 
-/** Waits for `what` no longer than `withinMs`, and then tells it to leave off. */
+/** Runs `action` and aborts it after `stepTimeoutMs`. */
 async function soon(clock: Clock, what: (signal: AbortSignal) => Promise<unknown>): Promise<void> {
   const over = new AbortController();
   const done = what(over.signal).catch(() => {});

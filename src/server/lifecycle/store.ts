@@ -22,27 +22,30 @@ import { noteAfterLoss } from './lost.ts';
 import { freshNodeId } from './removal.ts';
 import type { LifeParts } from './types.ts';
 
-/** Where one node's life is kept: a data folder, or nowhere. */
+/** The storage of one node instance: a data directory, or memory. */
 export type Store = {
   readonly nodeId: NodeId;
-  /** Which cluster the folder belongs to, as far as is known durably. */
+  /** The cluster that the data directory belongs to, if that has been recorded. */
   readonly lineage: Lineage | null;
   readonly recovered: Recovered;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
   readonly starts: StartsStore;
-  /** While there is a note, this node may only attach to the cluster it names. */
+  /** While a rejoin note exists, the node may attach only to the cluster that it names. */
   readonly note: RejoinNote | null;
   readonly belongsTo: (lineage: Lineage, behaviourVersion: number) => Promise<void>;
   readonly attached: () => Promise<void>;
-  /** The node was removed: notes where it belongs and keeps the old data aside. Then `stop`. */
+  /** Writes the rejoin note of a removed node and sets its old data aside. Call `stop` next. */
   readonly retire: (note: RejoinNote) => Promise<void>;
-  /** The folder is an older copy, and the next life goes on with it. Then `stop`. See `Wal.resumeAfter`. */
+  /**
+   * Lets the next instance continue with a directory that is an older copy. Call `stop` next. See
+   * `Wal.resumeAfter`.
+   */
   readonly resumeAfter: (term: Term, known: KnownStarts) => Promise<void>;
   readonly stop: () => Promise<void>;
 };
 
-/** @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED, naming the folder or file. */
+/** @throws ERR_LOCKED, ERR_DISK_CORRUPT or ERR_DISK_FAILED, naming the directory or file. */
 export async function openStore(life: LifeParts): Promise<Store> {
   const { dataFolder } = life.options;
   return dataFolder === null ? memoryStore(life) : folderStore(dataFolder, life);
@@ -89,13 +92,13 @@ async function folderStore(folder: string, life: LifeParts): Promise<Store> {
   }
 }
 
-/** The log knows its files by their names in the folder; a person needs the folder too. */
+/** Adds the data directory to an error from the log, which uses relative file names. */
 const inFolder = (folder: string, place: string, cause: ClusterError): ClusterError =>
   cause.message.includes(place)
     ? cause
     : new ClusterError(cause.code, `Data folder "${folder}": ${cause.message}`, { cause });
 
-/** A folder is a member's or a replica's, from its first start on. */
+/** Checks the directory's role. Its first start fixes it as a member's or a replica's. */
 async function checkPart(wal: Wal, isReplica: boolean): Promise<void> {
   if (wal.identity === null) return wal.setReplica(isReplica);
   if (isReplica === (await wal.isReplica())) return;
@@ -113,9 +116,13 @@ function refuseOtherName(kept: string, asked: string): void {
   );
 }
 
-/** Nobody could clear the doubt, and a node that served all the same might deny what it acknowledged. */
+/**
+ * Rejects a sole voter with a suspect log. No other node could restore the missing entries, and
+ * serving without them could lose acknowledged writes.
+ */
 function refuseAlone(id: NodeId, { suspect, snapshot, entries }: Recovered): void {
-  // What it forgot as an older copy the others told it, and there are others.
+  // This marker comes from resuming an older copy. Other nodes reported that loss, so this node is
+  // not alone.
   if (suspect === null || suspect.index === anyIndex) return;
   const newest = entries.findLast(({ kind }) => kind === 'membership');
   const { voters, outgoing } =
@@ -128,7 +135,7 @@ function refuseAlone(id: NodeId, { suspect, snapshot, entries }: Recovered): voi
   );
 }
 
-/** What recovery finds; or, if that is lost for good, what a new node begins with. */
+/** Recovers the data directory. If its data is permanently lost, starts empty as a new node. */
 async function recoveredOrNew(wal: Wal, life: LifeParts): Promise<Store> {
   const { clusterName } = life.options;
   const { random } = life.world;
@@ -143,13 +150,15 @@ async function recoveredOrNew(wal: Wal, life: LifeParts): Promise<Store> {
 
 async function recovered(wal: Wal, clusterName: string, random: Random): Promise<Store> {
   let note = await wal.readRejoinNote();
-  // The node whose identity is lost may have had the id of the note: that one counts its starts no further.
+  // The lost identity may have used the id in the note. Its boot count is unknown, so that id must
+  // not be reused.
   if (note !== null && (await wal.wasUsedByUnknown())) {
     note = { ...note, nodeId: freshNodeId(random) };
   }
-  // A crash may have come between the note and the setting aside.
+  // A crash may have occurred between writing the note and setting the data aside.
   if (note !== null && wal.identity?.nodeId !== note.nodeId) {
-    // It may be known to the system alone, and rules out founding a cluster: durable before the rest goes.
+    // The note may be only in the page cache. It prevents a bootstrap, so make it durable before
+    // the other files are moved.
     await wal.writeRejoinNote(note);
     await wal.setAside();
   }

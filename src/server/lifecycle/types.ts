@@ -16,7 +16,7 @@ import type { Restored, StoredCluster, Vault } from '../backup/index.ts';
 import type { LocalCopier, NodeOptions } from '../node/index.ts';
 import type { WalOptions } from '../wal/index.ts';
 
-/** What the parts of a node take as it is given. */
+/** Options that are passed unchanged to the node's components. */
 type PassedOn = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
   Pick<ControllerOptions, 'silenceMs' | 'minVoters'> &
   Partial<
@@ -33,138 +33,159 @@ type PassedOn = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
   > &
   Partial<Pick<ControllerOptions, 'promoteAfterMs'>>;
 
-/** How a node runs, as far as its life is concerned. */
+/** The options of a node instance. */
 export type LifeOptions = PassedOn & {
-  /** host:port of nodes to attach through; empty: found, continue, or look up in the boot cluster. */
+  /**
+   * Addresses (host:port) to attach through. If empty, the node bootstraps, resumes or consults the
+   * boot cluster.
+   */
   readonly attach: readonly string[];
   /**
-   * host:port of all first nodes of the cluster, sorted; the same list on each of them. Absent or empty: none
-   * was given.
+   * Sorted addresses (host:port) of all initial nodes. The list must be the same on each of them.
+   * Optional.
    */
   readonly seeds?: readonly string[];
   /**
-   * All members of a new cluster without folders, with their addresses, this node too: each votes from the start. The
-   * first one founds it. Absent: members join one after the other.
+   * All members of a new in-memory cluster, including this node, with their addresses. Each is a
+   * voter from the start, and the first bootstraps the cluster. If absent, members join one at a
+   * time.
    */
   readonly founders?: ReadonlyMap<NodeId, string>;
-  /** Other than the defaults, in the simulator. */
+  /** Overrides for the simulator. */
   readonly serverLimits?: Partial<ServerLimits>;
-  /** No member: it reads the log from a node of `attach`, or any other, and counts in no majority. */
+  /**
+   * A replica is not a member and never counts towards a quorum. It reads the log from a node in
+   * `attach`, or from any other node.
+   */
   readonly isReplica?: boolean;
-  /** `doozer:` URI of the cluster where clusters are announced and found. */
+  /** The `doozer:` URI of the boot cluster, in which clusters are announced and discovered. */
   readonly bootUri: string | null;
-  /** Pause between two writes of this node's own state. */
+  /** Interval between writes of this node's own state to the tree. */
   readonly pulseMs: number;
-  /** Where log and snapshots live, for people; `null`: nowhere, and the node ends with the process. */
+  /**
+   * The data directory as shown to the user, or `null` for an in-memory node, whose data is lost on
+   * exit.
+   */
   readonly dataFolder: string | null;
-  /** Empty: no secret. Never logged. */
+  /** An empty string means no secret. Never logged. */
   readonly secrets: Secrets;
   readonly version: string;
-  /** Globs of files whose changes the log tells of, besides those below `/ctl`. */
+  /** Globs of the files whose changes are logged, in addition to those under `/ctl`. */
   readonly audit?: readonly string[];
-  /** Sizes of log segments other than the usual ones. */
+  /** Overrides for the log's segment sizes. */
   readonly wal?: Partial<WalOptions>;
 };
 
-/** Whom a node's links speak for. */
+/** The identity that a node's peer links present. */
 export type LinksOf = {
   readonly nodeId: NodeId;
   readonly boot: BootNumber;
-  /** host:port where others dial this node. */
+  /** The advertised address (host:port). */
   readonly address: string;
-  /** Where members may be besides the addresses of the membership. */
+  /** Addresses at which members may be found, in addition to those in the membership. */
   readonly elsewhere: () => readonly string[];
   readonly clusterName: string;
-  /** The cluster this node belongs to; `null` until a joining node has heard of it. */
+  /** The cluster that this node belongs to, or `null` until a joining node has learned it. */
   readonly lineage: () => Lineage | null;
-  /** Which rules the cluster follows, as far as this node has come. */
+  /** The cluster's behaviour version, as of this node's applied state. */
   readonly behaviourVersion: () => number;
   readonly secret: string;
   readonly oldSecret: string;
   readonly logger: Logger;
 };
 
-/** What listens for clients at the node's address. */
+/** Accepts client connections at the node's address. */
 export type Entrance = {
   /** @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT, both naming the address. */
   readonly start: () => Promise<void>;
-  /** Lets what was asked be answered, then closes. May be called twice. */
+  /** Lets pending requests finish, then closes. Idempotent. */
   readonly stop: () => Promise<void>;
 };
 
-/** How a node reaches another one as any program would. */
+/** Options for connecting to another node as an ordinary client. */
 export type ClientWanted = ClientOptions & {
-  /** Absent: as this node's own cluster has it. */
+  /** Defaults to the TLS settings of this node's cluster. */
   readonly tls?: false | TlsFiles;
-  /** How long to look for a node before giving up. */
+  /** Timeout for reaching any of the nodes. */
   readonly openTimeoutMs?: number;
   readonly signal?: AbortSignal;
 };
 
-/** Copies of what is committed, outside of the cluster. */
+/** Access to the backup of committed data. */
 export type LifeBackup = {
   readonly vault: () => Promise<Vault>;
-  /** Resolves when all that the node has committed is copied, or it takes too long. */
+  /** Resolves when everything that the node has committed is copied, or after a timeout. */
   readonly lastCopy: () => Promise<void>;
   readonly copier: LocalCopier;
 };
 
-/** A cluster that is gone, as its backup has it: instead of a new one it comes back. */
+/** A lost cluster as read from its backup, to be restored instead of bootstrapping a new one. */
 export type Return = {
   readonly vault: Vault;
-  /** Of several that restore it, one does. */
+  /** True if the store guarantees that only one of several concurrent restores succeeds. */
   readonly holdsClaims: boolean;
   readonly cluster: StoredCluster;
   readonly restored: Restored;
 };
 
-/** The world a node lives in, real or made up. */
+/** The node's environment, real or simulated. */
 export type LifeWorld = {
   readonly clock: Clock;
   readonly random: Random;
   readonly hostname: string;
-  /** Of a text, in hexadecimal digits. Absent: clients have no secrets of their own. */
+  /**
+   * Returns the SHA-256 of a string in hexadecimal. If absent, per-client secrets are not
+   * supported.
+   */
   readonly sha256?: (text: string) => string;
   /** An exception while serving a request is not contained, so that it fails a simulator run. */
   readonly rethrows?: boolean;
-  /** Opens the data folder named in the options; called once a life. @throws ERR_DISK_FAILED */
+  /** Opens the data directory. Called once per instance. @throws ERR_DISK_FAILED */
   readonly disk: (folder: string) => Promise<Disk>;
   readonly links: (of: LinksOf) => PeerLinks;
   readonly entrance: (of: { readonly server: Server; readonly logger: Logger }) => Entrance;
-  /** For who watches a node from outside: stands between the node and its log. */
+  /** Wraps the node's log so that an observer can monitor it. */
   readonly observeLog?: (log: LogStore, of: LinksOf) => LogStore;
-  /** Absent: nothing is copied. */
+  /** Absent if no backup is configured. */
   readonly backup?: LifeBackup;
-  /** The process it lives in; absent where there is none to speak of. */
+  /** The host process, if there is a real one. */
   readonly host?: Host;
-  /** Resolves with a client once a node answers. @throws ERR_UNREACHABLE, ERR_WRONG_CLUSTER, ERR_ACCESS_DENIED */
+  /**
+   * Resolves to a client once a node responds. @throws ERR_UNREACHABLE, ERR_WRONG_CLUSTER,
+   * ERR_ACCESS_DENIED
+   */
   readonly connect: (wanted: ClientWanted) => Promise<Client>;
 };
 
-/** How a life ended: told to, or because the cluster had removed the node, or to go on with the same folder anew. */
+/**
+ * Why an instance ended: it was stopped, it must restart on the same data directory (`again`), or
+ * the cluster removed the node.
+ */
 export type LifeEnd =
   | { readonly kind: 'stopped' }
   | { readonly kind: 'again' }
   | { readonly kind: 'removed'; readonly through: readonly string[] };
 
-/** What a founder holds of the boot cluster that let it found. */
+/** The bootstrapping node's connection to the boot cluster, and its lease there. */
 export type BootClaim = { readonly client: Client; readonly lease: Lease };
 
 export type LifeParts = {
   readonly world: LifeWorld;
   readonly options: LifeOptions;
-  /** host:port where others reach it. */
+  /** The advertised address (host:port). */
   readonly address: string;
   readonly logger: Logger;
-  /** Nodes to attach through besides those of the command line. */
+  /** Nodes to attach through, in addition to those on the command line. */
   readonly through: readonly string[];
-  /** This life follows a removal: it attaches, however long that takes, and never founds. */
+  /**
+   * True after a removal. The instance then retries attaching indefinitely and never bootstraps.
+   */
   readonly mustAttach: boolean;
-  /** The process is to end: what is just being started is given up. */
+  /** Aborted when the process is shutting down. Cancels a start in progress. */
   readonly stopping: AbortSignal;
 };
 
-/** Where the operator said that nodes of the cluster are. */
+/** Returns the addresses of cluster nodes that the operator configured. */
 export const hintsOf = ({ attach, seeds = [] }: LifeOptions): readonly string[] => [
   ...attach,
   ...seeds,

@@ -4,21 +4,24 @@ import { ByHand } from '../../sim/by-hand.ts';
 test.each([
   ['follower', 'B', 'AC'],
   ['leader', 'A', 'BC'],
-])('a %s that stood still takes nothing for new that waited meanwhile', async (_, own, others) => {
-  const hand = await ByHand.of(3);
-  await hand.write('w');
-  expect(hand.leader).toBe('A');
-  const machine = hand.cluster.machines.find(({ name }) => name === own);
-  const ageMs = () => machine?.node?.ageMs() ?? Number.POSITIVE_INFINITY;
-  await hand.until(() => ageMs() < 1000);
-  machine?.pause(false);
-  // Signs of life of the others come, and are not read.
-  await hand.pass(100);
-  hand.cut(own, others);
-  await hand.pass(10_000);
-  machine?.resume();
-  for (let ms = 0; ms < 100; ms += 5) {
-    await hand.pass(5);
-    expect(ageMs()).toBeGreaterThan(10_000);
-  }
-});
+])(
+  'a paused %s does not treat messages queued during the pause as fresh',
+  async (_, own, others) => {
+    const hand = await ByHand.of(3);
+    await hand.write('w');
+    expect(hand.leader).toBe('A');
+    const machine = hand.cluster.machines.find(({ name }) => name === own);
+    const ageMs = () => machine?.node?.ageMs() ?? Number.POSITIVE_INFINITY;
+    await hand.until(() => ageMs() < 1000);
+    machine?.pause(false);
+    // Heartbeats from the other nodes arrive but are not read.
+    await hand.pass(100);
+    hand.cut(own, others);
+    await hand.pass(10_000);
+    machine?.resume();
+    for (let ms = 0; ms < 100; ms += 5) {
+      await hand.pass(5);
+      expect(ageMs()).toBeGreaterThan(10_000);
+    }
+  },
+);

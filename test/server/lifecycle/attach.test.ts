@@ -21,7 +21,7 @@ const lifeWith = (said: string[]) =>
   }) as never;
 
 describe('attach()', () => {
-  it('tries for its time, says once that it waits, and then what it met', async () => {
+  it('retries until the timeout, logs at most once, and reports the last error', async () => {
     const said: string[] = [];
     const { signal } = new AbortController();
     await expect(attach(lifeWith(said), plan, signal)).rejects.toMatchObject({
@@ -32,7 +32,7 @@ describe('attach()', () => {
     expect(said.length).toBeLessThanOrEqual(1);
   });
 
-  it('gives up at once when it is told to stop', async () => {
+  it('stops immediately when aborted', async () => {
     const stop = new AbortController();
     const patient = { ...plan, withinMs: Number.POSITIVE_INFINITY };
     const attached = attach(lifeWith([]), patient, stop.signal);

@@ -1,4 +1,5 @@
-// Who founds, when every process may stand still, die and come back between any two things that it does.
+// Tests that only one node bootstraps, although any process may pause, crash or restart between any
+// two steps.
 import { expect, test } from 'vitest';
 import { ClusterError, type NodeId, type Prng, prng } from '../../../src/base/index.ts';
 import { discoverByNames } from '../../../src/server/lifecycle/boot.ts';
@@ -7,14 +8,14 @@ import { FakeBoot, FakeBootClient } from '../../support/fake-boot.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 
-/** Never resolves for a process that has died. */
+/** A dead process awaits this promise. */
 const never = new Promise<never>(() => {});
 
-/** A machine with one address: its folder outlives its process, unless it is wiped. */
+/** A machine with one address. Its data directory survives its process unless it is wiped. */
 class Machine {
   readonly address: string;
   id: NodeId;
-  /** The cluster whose data is in the folder. */
+  /** The cluster whose data is in the data directory. */
   data: string | null = null;
   process: Candidate | null = null;
 
@@ -32,7 +33,10 @@ class World {
   readonly keepsData: boolean;
   isQuiet = false;
   founded = 0;
-  /** Memory only: whose right to found was certain at a moment when another's was. */
+  /**
+   * Safety violations: a node bootstrapped while another had data or, in memory, a valid
+   * permission.
+   */
   readonly wrongs: string[] = [];
 
   constructor(seed: number, keepsData: boolean) {
@@ -75,7 +79,7 @@ class World {
   }
 }
 
-/** One process that looks for its cluster. */
+/** A process that searches for its cluster. */
 class Candidate {
   readonly #world: World;
   readonly #machine: Machine;
@@ -128,7 +132,7 @@ class Candidate {
     const { signal } = new AbortController();
     while (machine.data === null) {
       const permission = await discoverByNames(newcomer as never, boot, false, signal);
-      // Stopping the empty node takes a moment, in which everything may happen.
+      // Stopping the empty node takes time, during which any fault may occur.
       await this.hop();
       if (permission === null || !permission.isGood()) continue;
       this.certain = () => permission.boot?.lease.isLost === false;
@@ -149,7 +153,7 @@ class Candidate {
   }
 }
 
-/** Faults for a while, then none: everybody is started and must come into one cluster. */
+/** Injects faults for a while. Then starts all machines, which must converge on one cluster. */
 async function live(world: World): Promise<void> {
   const { chance, clock, machines } = world;
   const start = (machine: Machine): void => {
@@ -161,7 +165,8 @@ async function live(world: World): Promise<void> {
     const machine = machines[chance.below(machines.length)];
     if (machine === undefined) continue;
     if (machine.process === null) {
-      // A folder is lost now and then, but only one that holds nothing: else its data is lost, and rightly forgotten.
+      // Occasionally lose a data directory, but only an empty one. After real data loss, a second
+      // bootstrap would be correct.
       if (!world.keepsData || (machine.data === null && chance.below(3) === 0)) {
         machine.id = world.freshId();
       }
@@ -177,7 +182,7 @@ async function live(world: World): Promise<void> {
 test.each([
   ['with folders', true],
   ['in memory', false],
-])('%s there are never two founders, and in the end one cluster', async (_, keepsData) => {
+])('%s: two nodes never both bootstrap, and one cluster results', async (_, keepsData) => {
   for (let seed = 1; seed <= 150; seed++) {
     const world = new World(seed, keepsData);
     await live(world);

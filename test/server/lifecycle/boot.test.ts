@@ -35,18 +35,18 @@ const judged = (names: Partial<Names>, answers: Record<string, Answer> = {}, att
     new Map(Object.entries(answers)),
   );
 
-describe('a node without data that looks into the boot cluster', () => {
-  test('stands for founder when the name is unknown', () => {
+describe('an empty node that consults the boot cluster', () => {
+  test('claims the bootstrap if the cluster name is unknown', () => {
     expect(judged({})).toEqual({ kind: 'claim', gone: [] });
   });
 
-  test('attaches through whoever belongs to the cluster', () => {
+  test('attaches through any node that belongs to the cluster', () => {
     const names = { kept: [entry(a, 'a:1'), entry(b, 'b:1')] };
     const answers = { 'a:1': silent, 'b:1': home(b, true) };
     expect(judged(names, answers)).toEqual({ kind: 'attach', through: ['b:1'] });
   });
 
-  test('waits for a node that does not answer, and says what to do if it never will', () => {
+  test('waits for an unresponsive node and explains how to remove its entry', () => {
     expect(judged({ kept: [entry(a, 'a:1')] }, { 'a:1': silent })).toEqual({
       kind: 'wait',
       why: `for ${a} at a:1 (Cannot reach it; if it is gone for good, delete /ctl/kept/x/${a} in the boot cluster)`,
@@ -61,23 +61,23 @@ describe('a node without data that looks into the boot cluster', () => {
     });
   });
 
-  test('takes an entry for gone when another node, an empty one, answers there', () => {
+  test('treats an entry as stale if a different, empty node responds at its address', () => {
     const kept = [entry(a, 'a:1'), entry(b, 's:1')];
     expect(judged({ kept }, { 'a:1': home(b, false) })).toEqual({ kind: 'claim', gone: kept });
   });
 
-  test('waits for a founder that has the right and has not used it yet', () => {
+  test('waits for a node that holds the right to bootstrap but has not used it yet', () => {
     expect(judged({ kept: [entry(a, 'a:1')] }, { 'a:1': home(a, false) })).toMatchObject({
       kind: 'wait',
       why: expect.stringContaining('it is founding the cluster'),
     });
   });
 
-  test('founds when the right is its own already, as after a crash', () => {
+  test('bootstraps if it already holds the right, as after a crash', () => {
     expect(judged({ kept: [entry(self, 's:1')] })).toEqual({ kind: 'found' });
   });
 
-  test('waits while another one stands, and complains of a boot file that nothing ends', () => {
+  test("waits for another node's claim, and reports a claim without a lease as an error", () => {
     expect(judged({ founder: { id: a, isLeased: true } })).toMatchObject({
       why: `for ${a}, which founds cluster "x"`,
       isWrong: false,
@@ -88,12 +88,12 @@ describe('a node without data that looks into the boot cluster', () => {
     });
   });
 
-  test('never founds when its folder was promised to a cluster', () => {
+  test('never bootstraps if its data directory already belongs to a cluster', () => {
     expect(judged({}, {}, true)).toMatchObject({ kind: 'wait' });
   });
 });
 
-test('what is awaited is told at once, then ever more seldom; what is wrong at once', async () => {
+test('logs a wait immediately and then with backoff, but an error at once', async () => {
   const clock = new FakeClock();
   const told: string[] = [];
   const logger = {

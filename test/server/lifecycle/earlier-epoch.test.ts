@@ -5,7 +5,7 @@ import { nextEpoch } from '../../../src/server/lifecycle/index.ts';
 import { Driver } from '../../core/tree/driver.ts';
 import { idOf, pathOf } from '../../support/cluster.ts';
 
-test('a new epoch keeps files and leases, ends sessions, and renews no lease of before', () => {
+test('a new epoch keeps files and leases, ends sessions, and does not renew old leases', () => {
   const driver = new Driver();
   driver.found({ '/ctl/ns/local/AAAAAAAAAAAAAAAA': 'a:1' }, {}, 4);
   driver.members({ voters: ['A'] });

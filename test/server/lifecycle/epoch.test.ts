@@ -1,4 +1,5 @@
-// A new epoch on a disk that loses power at every operation: the folder is of the old epoch or of the new one, whole.
+// Cuts the power at every disk operation while a new epoch starts. The directory must be entirely
+// in the old epoch or the new one.
 import { expect, test } from 'vitest';
 import {
   clusterId,
@@ -71,7 +72,7 @@ const payloads = (of: Membership): EntryPayload[] => {
   ];
 };
 
-/** A folder whose log ends with the members `of`. */
+/** Creates a data directory whose log ends with the given membership. */
 async function folderOf(of: Membership): Promise<MemoryDisk> {
   const disk = memoryDisk();
   const wal = await openWal({ disk, logger: listener(), options: small });
@@ -94,7 +95,7 @@ const parts = (disk: MemoryDisk) => ({
   logger: listener(),
 });
 
-/** What a node would start with. */
+/** Recovers the state that a node would start with. */
 async function found(disk: MemoryDisk) {
   const wal = await openWal({ disk, logger: listener(), options: walDefaults });
   try {
@@ -114,7 +115,7 @@ const keptIn = (state: TreeState): string[] =>
   );
 const allKept = Array.from({ length: files }, (_, i) => `${i}`);
 
-test('a power cut at any operation leaves the old epoch or the new one, and it can be begun again', async () => {
+test('a power cut at any operation leaves the old epoch or the new one, and the command can be repeated', async () => {
   const two = membership([me, other]);
   const counted = await folderOf(two);
   let operations = 0;
@@ -150,7 +151,7 @@ test('a power cut at any operation leaves the old epoch or the new one, and it c
   expect([...seen].sort()).toEqual([1, 2]);
 }, 60_000);
 
-test('a survivor of two is told to hold everything, one of three not, and a spare may go on as well', async () => {
+test('reports complete data for the survivor of two voters but not of three, and accepts a spare', async () => {
   const third = 'NODECCCCCCCCCCCC' as typeof me;
   const holdsAll = async (of: Membership) =>
     (await beginEpoch(parts(await folderOf(of)), async () => false)).holdsAll;
@@ -161,11 +162,11 @@ test('a survivor of two is told to hold everything, one of three not, and a spar
   expect([plan.holdsAll, plan.voters]).toEqual([false, [other]]);
   const { state } = await found(disk);
   expect(state.membership.voters).toEqual([me]);
-  // It stands in a slot, or nobody would.
+  // The node must take a slot, or the cluster would have no voter.
   expect(textOf(fileAt(state, slotPath('0'))?.body ?? utf8('none'))).toBe(me);
 });
 
-test('only told, the folder stays what it was; who was removed is refused', async () => {
+test('a dry run changes nothing, and a removed node is rejected', async () => {
   const disk = await folderOf(membership([me, other]));
   await beginEpoch(parts(disk), async () => false);
   const { state, term: termOf } = await found(disk);

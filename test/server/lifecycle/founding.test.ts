@@ -5,7 +5,7 @@ import { systemRandom } from '../../../src/io/system/index.ts';
 import { found } from '../../../src/server/lifecycle/founding.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-test('a node that refuses on the spot is asked again later, until its life ends', async () => {
+test('retries a synchronously rejected bootstrap after a delay, until the instance stops', async () => {
   const clock = new FakeClock();
   let asked = 0;
   let isOver = false;

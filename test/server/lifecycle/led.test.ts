@@ -1,4 +1,4 @@
-// A node that looks for its cluster, when some of the nodes it knows are cut off from it themselves.
+// Querying a cluster when some of the known nodes are partitioned from it.
 import { expect, test } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';
 import type { Client } from '../../../src/client/index.ts';
@@ -8,7 +8,7 @@ import { idOf } from '../../support/cluster.ts';
 
 type Kind = 'led' | 'leaderless' | 'dead' | 'foreign' | 'silent';
 
-/** Nodes by address, and which clients of theirs were opened and not closed. */
+/** Fake nodes by address. Tracks which clients are still open. */
 class Nodes {
   readonly open = new Set<string>();
   readonly #kinds: Readonly<Record<string, Kind>>;
@@ -29,7 +29,7 @@ class Nodes {
     } as unknown as Client;
   };
 
-  /** Which nodes it is still connected to while it asks. */
+  /** Runs a query and checks that only one connection stays open during it. */
   ask(): Promise<void> {
     const { connect } = this;
     const asker = { world: { connect }, options: { clusterName: 'test', secrets: { rw: '' } } };
@@ -44,7 +44,7 @@ test.each([
   { 'a:1': 'leaderless', 'b:1': 'silent', 'c:1': 'dead', 'd:1': 'led' },
   { 'a:1': 'led', 'b:1': 'led', 'c:1': 'led' },
 ] as const)(
-  'of %o it asks one that knows who leads, and waits for none of the others',
+  'given %o, queries a node that knows the leader without waiting for the others',
   async (kinds) => {
     const nodes = new Nodes(kinds);
     await nodes.ask();
@@ -57,7 +57,7 @@ test.each([
   [{ 'a:1': 'dead', 'b:1': 'foreign' }, 'ERR_WRONG_CLUSTER'],
   [{ 'a:1': 'dead' }, 'ERR_UNREACHABLE'],
   [{}, 'ERR_UNREACHABLE'],
-] as const)('of %o it tells what matters most: %s', async (kinds, code) => {
+] as const)('given %o, reports the most informative error: %s', async (kinds, code) => {
   const nodes = new Nodes(kinds);
   await expect(nodes.ask()).rejects.toMatchObject({ code });
   expect([...nodes.open]).toEqual([]);

@@ -1,4 +1,4 @@
-// Before a node sets its data aside its own cluster must say that it is no member any more.
+// A node sets its data aside only after its own cluster confirms the removal.
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
 import { confirmRemoved } from '../../../src/server/lifecycle/removal.ts';
@@ -6,7 +6,10 @@ import { confirmRemoved } from '../../../src/server/lifecycle/removal.ts';
 const lineage = (letter, epoch = 0) => ({ clusterId: letter.repeat(16), epoch, epochId: '' });
 const self = nodeId('N'.repeat(16));
 
-/** A node whose folder is of `known` asks at an address where a cluster B is, without it. */
+/**
+ * Queries an address of cluster B, which lacks this node, on behalf of a node whose lineage is
+ * `known`.
+ */
 function ask(known) {
   const client = {
     status: async () => ({ leader: 'L' }),
@@ -24,7 +27,7 @@ function ask(known) {
   return confirmRemoved(life as never, self, known, ['b:1'], new AbortController().signal);
 }
 
-test('is removed when its own cluster has it no more, and not when another one never had it', async () => {
+test("confirms a removal by the node's own cluster and rejects a response from another cluster", async () => {
   expect(await ask(lineage('B'))).toEqual(lineage('B'));
   expect(await ask(null)).toEqual(lineage('B'));
   await expect(ask(lineage('A'))).rejects.toMatchObject({ code: 'ERR_WRONG_CLUSTER' });

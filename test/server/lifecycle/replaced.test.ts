@@ -7,7 +7,7 @@ import { memoryStore } from '../../io/object-store/support/memory-store.ts';
 import { idOf } from '../../support/cluster.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 
-test('a node that starts learns from the backup that its cluster was replaced', async () => {
+test('a starting node learns from the backup that its cluster was replaced', async () => {
   const vault = { store: Object.assign(memoryStore(), { name: '/mnt/our backup' }), key: null };
   await initStore(vault, true);
   const life = {
@@ -27,7 +27,7 @@ test('a node that starts learns from the backup that its cluster was replaced', 
   await learnOfSuccessor(life, node, lineage);
   expect(told).toEqual([expect.stringContaining('begun at b:1')]);
   expect(told[0]).toContain("`doozerd new-epoch -backup '/mnt/our backup' DIR`");
-  // That one has a successor too: it is the one to stop, or to go to.
+  // If the successor was replaced too, the message names the latest one.
   const last = { ...next, epoch: 4, epochId: 'F' };
   await claimEpoch(vault, { clusterName: 'prod', lineage: { ...next, epoch: 3 }, ...place });
   await settleEpoch(vault, { ...next, epoch: 3 }, false);

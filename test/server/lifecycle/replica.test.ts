@@ -1,4 +1,4 @@
-// Nodes that read the log and are no members.
+// Replicas: nodes that read the log without being members.
 import { describe, expect, test, vi } from 'vitest';
 import { type ClusterError, limits, must, prng, textOf } from '../../../src/base/index.ts';
 import { Client, type ClientOptions } from '../../../src/client/index.ts';
@@ -44,12 +44,12 @@ const wronged = (piece: FeedPiece): FeedPiece => ({
 const sourceOf = ({ node }: Machine) => node?.status().replica?.source ?? null;
 
 describe('a replica', () => {
-  test('answers reads and takes writes, and is no member', async () => {
+  test('serves reads and forwards writes without being a member', async () => {
     const { hand, replica, client } = await withReplica();
     await hand.write('w');
     expect(textOf((await hand.done(client.get('/w/0')))?.body ?? new Uint8Array())).toBe('w');
     const revision = await hand.done(client.set('/x', 'by way of x', 0));
-    // What it took is there at once, without a question to the cluster.
+    // A forwarded write is visible locally at once, without querying the cluster.
     expect(replica.node?.view().revision).toBeGreaterThanOrEqual(revision);
     const { file, ageMs } = await hand.done(client.read('/x', { local: true }));
     expect(textOf(file?.body ?? new Uint8Array())).toBe('by way of x');
@@ -60,7 +60,7 @@ describe('a replica', () => {
     expect(hand.cluster.leader()?.node?.status().peers).toHaveLength(2);
   });
 
-  test('answers no read behind a barrier while its source has no majority', async () => {
+  test('fails linearizable reads while its source has no quorum', async () => {
     const { hand, client } = await withReplica();
     await hand.write('w');
     hand.cut('B', 'AC');
@@ -70,7 +70,7 @@ describe('a replica', () => {
     await expect(asked).rejects.toMatchObject({ code });
   });
 
-  test('comes soon to the one address of many that somebody has, also after it tried them all', async () => {
+  test('quickly finds the one live address among many, even after all have failed', async () => {
     const hand = await ByHand.of(1);
     const replica = replicaOn(hand.cluster, 'X');
     const beganMs = hand.world.nowMs;
@@ -84,7 +84,7 @@ describe('a replica', () => {
     expect(hand.world.nowMs - beganMs).toBeLessThan(45_000);
   });
 
-  test('leaves a source that is cut off from the others', async () => {
+  test('leaves a source that is partitioned from the other members', async () => {
     const { hand, replica } = await withReplica();
     await hand.until(() => sourceOf(replica) === 'b:1');
     hand.cut('B', 'AC');
@@ -103,7 +103,7 @@ describe('a replica', () => {
     expect(await hand.done(hand.client.tryLock('/lock'))).not.toBe(null);
   });
 
-  test('has a lease that it was asked for, though it takes no revision', async () => {
+  test('applies a granted lease before responding, although a grant consumes no revision', async () => {
     const { hand, replica, client } = await withReplica();
     for (let i = 0; i < 30; i++) {
       const { id } = await hand.done(client.grant(5000));
@@ -111,7 +111,7 @@ describe('a replica', () => {
     }
   });
 
-  test('reads from a follower, goes on with another one, and comes back to the one it was told', async () => {
+  test('reads from a follower and fails over to another node', async () => {
     const { hand, replica } = await withReplica(3, ['x:1', 'a:1']);
     expect(hand.leader).toBe('A');
     await hand.until(() => ['b:1', 'c:1'].includes(sourceOf(replica) ?? ''));
@@ -124,7 +124,7 @@ describe('a replica', () => {
     await hand.until(isLevel(hand, replica));
   });
 
-  test('goes on reading while it looks whether the one that it was told is back', async () => {
+  test('keeps reading while it probes its configured source, and returns to it', async () => {
     const { hand, replica } = await withReplica();
     const heal = hand.cluster.net.cut([['b:1', 'x:1']]);
     await hand.until(() => !['b:1', null].includes(sourceOf(replica)));
@@ -139,11 +139,11 @@ describe('a replica', () => {
     await hand.until(() => sourceOf(replica) === 'b:1');
   });
 
-  test('that stood still takes no answer for new that waited meanwhile', async () => {
+  test('does not treat a response queued during a pause as fresh', async () => {
     const { hand, replica } = await withReplica();
     const ageMs = () => replica.node?.ageMs() ?? Number.POSITIVE_INFINITY;
     await hand.until(() => ageMs() < 1000);
-    // It has asked for what is new.
+    // The replica has now requested new entries.
     await hand.pass(100);
     replica.pause(false);
     await hand.pass(2 * limits.replicaAskMs);
@@ -154,7 +154,7 @@ describe('a replica', () => {
     expect(ageMs()).toBeGreaterThan(10_000);
   });
 
-  test('feeds others, which say how old their state is by way of it', async () => {
+  test('feeds other replicas, whose reported age includes its own', async () => {
     const { hand, replica } = await withReplica();
     const next = replicaOn(hand.cluster, 'Y');
     next.start(['x:1']);
@@ -166,11 +166,11 @@ describe('a replica', () => {
     hand.cluster.net.block('a:1', 'x:1');
     hand.cluster.net.block('c:1', 'x:1');
     await hand.pass(5000);
-    // It hears of its source all the time, and this one of nobody.
+    // Y keeps hearing from its source, but the source has lost contact with the cluster.
     expect(next.node?.ageMs()).toBeGreaterThan(4000);
   });
 
-  test('asks the cluster, and not itself or one that asks it, where all were told the same addresses', async () => {
+  test('forwards requests to the cluster without looping when all replicas have the same addresses', async () => {
     const hand = await ByHand.of(3);
     const replicas = ['X', 'Y', 'Z'].map((letter) => replicaOn(hand.cluster, letter));
     for (const replica of replicas) replica.start(['x:1', 'y:1', 'z:1', 'a:1']);
@@ -183,7 +183,7 @@ describe('a replica', () => {
     }
   });
 
-  test('is used by a client that prefers it, also after it was away', async () => {
+  test('is used by a client that prefers it, also after a restart', async () => {
     const { hand, replica } = await withReplica();
     const client = clientAt(hand, 'a:1', { prefer: ['x:1'], onlyThese: false });
     expect(await hand.done(client.self())).toBe(replica.id);
@@ -205,12 +205,12 @@ describe('a replica', () => {
     await hand.done(client.close());
   });
 
-  test('goes on after a crash where it was, and with a snapshot where the log is gone', async () => {
+  test('resumes from its log after a crash, and from a snapshot after losing its data', async () => {
     const { hand, replica } = await withReplica();
     await hand.write('w', 20);
     await hand.until(isLevel(hand, replica));
     const index = replica.node?.view().appliedIndex ?? 0;
-    // What is applied may not be on its disk yet.
+    // Applied entries may not be on disk yet.
     await hand.pass(100);
     replica.cutPower();
     replica.start(['b:1']);
@@ -240,7 +240,7 @@ describe('a replica', () => {
     },
   );
 
-  test('begins anew when its state is not that of a majority, and answers nobody until then', async () => {
+  test("reloads its data if its state differs from the majority's", async () => {
     const { hand, replica, client } = await withReplica();
     await hand.write('w', 10);
     await hand.until(isLevel(hand, replica));
@@ -259,7 +259,7 @@ describe('a replica', () => {
     expect(textOf((await hand.done(client.get('/w/9')))?.body ?? new Uint8Array())).toBe('w');
   });
 
-  test('is not spoilt for good by one that feeds it and is wrong itself', async () => {
+  test('recovers from corrupt data fed by a faulty source', async () => {
     const { hand, replica } = await withReplica();
     const next = replicaOn(hand.cluster, 'Y');
     next.start(['x:1']);
@@ -269,7 +269,7 @@ describe('a replica', () => {
       const piece = Feed.prototype.after.apply(feed, asked);
       return piece === null || piece instanceof Promise ? piece : wronged(piece);
     });
-    // They would say that it is wrong, and they are right.
+    // Disable the checkers, which would correctly report the corruption.
     const { replicas } = hand.cluster.checkers;
     const silenced = (['applied', 'event'] as const).map((name) =>
       vi.spyOn(replicas, name).mockImplementation(() => {}),
@@ -287,7 +287,7 @@ describe('a replica', () => {
     expect([replica, next].map(bodyAt)).toEqual(['right', 'right']);
   });
 
-  test('does not start where every node that it was told refuses it', async () => {
+  test('does not start if every configured source rejects it', async () => {
     const hand = await ByHand.of(1);
     const ends: unknown[] = [];
     const replica = replicaOn(hand.cluster, 'X', (error) => ends.push(error));
@@ -296,7 +296,7 @@ describe('a replica', () => {
     expect((ends[0] as ClusterError).message).toMatch('this replica itself');
   });
 
-  test('does not start on the folder of a member, nor a member on that of a replica', async () => {
+  test("does not start on a member's data directory, nor a member on a replica's", async () => {
     const { hand, replica } = await withReplica();
     const ends: string[] = [];
     const other = replicaOn(hand.cluster, 'Y', (error) => ends.push(String(error)));

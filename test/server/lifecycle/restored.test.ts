@@ -17,7 +17,7 @@ const restoreOn = (disk) =>
     return { state: nextEpoch(state, { term: term(1), membership, lineage, keys: null }) };
   });
 
-/** What a node would start with. */
+/** Returns the snapshot index that a node would start with. */
 async function startOn(disk) {
   const wal = await openWal({ disk, logger, options: small });
   try {
@@ -27,7 +27,7 @@ async function startOn(disk) {
   }
 }
 
-test('a restore that was interrupted anywhere can be made again, and no node starts before', async () => {
+test('an interrupted restore can be repeated, and no node starts until it completes', async () => {
   let isWhole = false;
   const refused = [];
   for (let operations = 0; !isWhole; operations++) {
@@ -47,14 +47,14 @@ test('a restore that was interrupted anywhere can be made again, and no node sta
       expect(found).toContain('run the same "doozerd restore" again');
       refused.push(operations);
     }
-    // Only the last sync can leave it open whether the restore had ended.
+    // Only a crash during the last sync leaves it uncertain whether the restore completed.
     if (typeof found !== 'number') await restoreOn(disk);
     expect(await startOn(disk)).toBeGreaterThan(1e9);
   }
   expect(refused.length).toBeGreaterThan(20);
 });
 
-test('a restore leaves a folder alone that holds anything else', async () => {
+test('a restore does not touch a non-empty directory', async () => {
   const disk = memoryDisk();
   await restoreOn(disk);
   const before = disk.paths();
@@ -64,7 +64,7 @@ test('a restore leaves a folder alone that holds anything else', async () => {
   expect(disk.paths()).toEqual(before);
 });
 
-test("hidden files, as file systems show them, are in nobody's way", async () => {
+test('a restore ignores hidden files, such as those that file systems create', async () => {
   const disk = memoryDisk();
   await disk.makeFolder('.snapshot');
   await restoreOn(disk);
@@ -72,7 +72,7 @@ test("hidden files, as file systems show them, are in nobody's way", async () =>
   expect(await disk.exists('.snapshot')).toBe(true);
 });
 
-test('into the folder of a node that waits for its cluster: the way is to empty it', async () => {
+test('a restore into the directory of a node that has not joined yet advises emptying it', async () => {
   const disk = memoryDisk();
   const wal = await openWal({ disk, logger, options: small });
   await wal.createIdentity(identity);

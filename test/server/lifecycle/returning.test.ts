@@ -5,7 +5,7 @@ import { idOf } from '../../support/cluster.ts';
 import { Living } from '../backup/living.ts';
 import { logsIn, stage } from '../backup/stage.ts';
 
-/** Looks into the backup as a node that holds nothing. */
+/** Returns a function that searches the backup as an empty node would. */
 function searching({ clock, vault }, { address = 'a:1', connect = null } = {}) {
   const life = {
     address,
@@ -20,7 +20,7 @@ function searching({ clock, vault }, { address = 'a:1', connect = null } = {}) {
   };
 }
 
-test('where two clusters have its name, an empty node names the command that goes on as one of them', async () => {
+test('if two clusters share its name, an empty node prints the command to restore one by id', async () => {
   const { clock, vault, copier } = await stage();
   for (const cluster of ['C', 'D']) {
     const { one } = copier(new Living(clock, cluster).node());
@@ -33,7 +33,7 @@ test('where two clusters have its name, an empty node names the command that goe
   });
 });
 
-test('where the backup is damaged, an empty node names the command that restores what is sound', async () => {
+test('if the backup is damaged, an empty node prints the command to restore the intact part', async () => {
   const { clock, store, vault, copier, busy } = await stage();
   const { one } = copier();
   await busy(5);
@@ -45,7 +45,7 @@ test('where the backup is damaged, an empty node names the command that restores
   });
 });
 
-test('where a voter of the backup is a member, an empty node goes to it', async () => {
+test('an empty node attaches through a voter from the backup that is still a member', async () => {
   const { clock, vault, copier } = await stage();
   const { one } = copier();
   await clock.advance(2000);
@@ -58,7 +58,7 @@ test('where a voter of the backup is a member, an empty node goes to it', async 
   expect(await look()).toHaveProperty('restored');
 });
 
-test('an empty node whose claims a living member ends lets more time pass before each', async () => {
+test('an empty node backs off further each time a running member rejects its claim', async () => {
   const { clock, living, vault, copier, busy } = await stage();
   const { one } = copier();
   await busy(1);

@@ -5,7 +5,9 @@ import { noting } from '../../support/noting.ts';
 
 const lineage = (letter) => ({ clusterId: letter.repeat(16), epoch: 0 });
 
-/** Starts a node of cluster A with `-a b:1`, where cluster B is; its folder knows so many members. */
+/**
+ * Starts a node of cluster A, which has `members` members, with `-a b:1`, an address of cluster B.
+ */
 function check(members, lines) {
   const client = { members: async () => ({ lineage: lineage('B') }), close: async () => {} };
   const addresses = new Map(Array.from({ length: members }, (_, i) => [i, `a:${i}`]));
@@ -28,7 +30,7 @@ function check(members, lines) {
   );
 }
 
-test('a node alone in its cluster ends when -a names another one; a member that others need goes on', async () => {
+test('if -a names another cluster, a sole member fails but a member with peers continues', async () => {
   const lines = [];
   await expect(check(1, lines)).rejects.toMatchObject({ code: 'ERR_WRONG_CLUSTER' });
   expect(lines).toEqual([]);

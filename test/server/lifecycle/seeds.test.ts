@@ -20,18 +20,18 @@ const failed = (code: 'ERR_UNREACHABLE' | 'ERR_ACCESS_DENIED', why: string): Ans
   error: new ClusterError(code, why),
 });
 
-/** What the node at `address` decides when the others said `answers`. */
+/** Returns the decision of the node at `address`, given the other seeds' responses. */
 const judged = (address: string, answers: Record<string, Answer>, seeds = list) =>
   judgeSeeds({ nodeId: idAt(address), address, seeds }, new Map(Object.entries(answers)));
 
-describe('a node without data and with a list', () => {
-  test('founds when it is the lowest, and all others are empty and were given the same', () => {
+describe('an empty node with a seed list', () => {
+  test('bootstraps if it has the lowest address and all other seeds are empty and have the same list', () => {
     const others = { 'b:1': empty('b:1'), 'c:1': empty('c:1') };
     expect(judged('a:1', others)).toEqual({ kind: 'found' });
     expect(judged('a:1', {}, ['a:1'])).toEqual({ kind: 'found' });
   });
 
-  test.each(['b:1', 'c:1'])('waits for the lowest when it is %s', (address) => {
+  test.each(['b:1', 'c:1'])('waits for the lowest address if its own is %s', (address) => {
     const answers = Object.fromEntries(
       list.filter((each) => each !== address).map((each) => [each, empty(each)]),
     );
@@ -42,14 +42,14 @@ describe('a node without data and with a list', () => {
     });
   });
 
-  test('attaches through whoever belongs to the cluster, whatever the others say', () => {
+  test('attaches through any seed that belongs to the cluster, regardless of the other responses', () => {
     const answers = { 'b:1': member('b:1'), 'c:1': failed('ERR_ACCESS_DENIED', 'no') };
     expect(judged('a:1', answers)).toEqual({ kind: 'attach', through: ['b:1'] });
     const other = { 'b:1': empty('b:1', ['x:1']), 'c:1': member('c:1') };
     expect(judged('a:1', other)).toEqual({ kind: 'attach', through: ['c:1'] });
   });
 
-  test('waits while one does not answer, and says for whom and why', () => {
+  test('waits for an unresponsive seed and reports its address and error', () => {
     const answers = { 'b:1': empty('b:1'), 'c:1': failed('ERR_UNREACHABLE', 'refused') };
     expect(judged('a:1', answers)).toEqual({
       kind: 'wait',
@@ -60,7 +60,7 @@ describe('a node without data and with a list', () => {
     expect(judged('a:1', { 'b:1': empty('b:1') })).toMatchObject({ why: 'for c:1 (not asked)' });
   });
 
-  test('complains about another list, and shows both', () => {
+  test('reports differing seed lists and shows both', () => {
     const answers = { 'b:1': empty('b:1', ['a:1', 'b:1']), 'c:1': empty('c:1') };
     expect(judged('a:1', answers)).toEqual({
       kind: 'wait',
@@ -73,7 +73,7 @@ describe('a node without data and with a list', () => {
     });
   });
 
-  test('complains about a secret that is not the same', () => {
+  test('reports a mismatched secret', () => {
     const answers = { 'b:1': failed('ERR_ACCESS_DENIED', 'denied'), 'c:1': empty('c:1') };
     expect(judged('a:1', answers)).toMatchObject({
       isWrong: true,
@@ -81,14 +81,14 @@ describe('a node without data and with a list', () => {
     });
   });
 
-  test('knows its own address in the list by meeting itself there', () => {
+  test('recognises its entry in the list when it reaches itself there', () => {
     const met = { 'a:1': empty('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
     expect(judged('x:9', met)).toEqual({ kind: 'found' });
     const taken = { 'a:1': member('x:9'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
     expect(judged('x:9', taken)).toEqual({ kind: 'found' });
   });
 
-  test('never founds when it is not in its own list', () => {
+  test('never bootstraps if it is not in its own list', () => {
     const all = { 'a:1': empty('a:1'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
     expect(judged('x:9', all)).toMatchObject({
       isWrong: true,
@@ -96,7 +96,7 @@ describe('a node without data and with a list', () => {
     });
   });
 
-  test('complains when two addresses are one node: somebody has not been heard', () => {
+  test('reports two addresses that reach the same node', () => {
     const answers = { 'b:1': empty('b:1'), 'c:1': empty('b:1') };
     expect(judged('a:1', answers)).toMatchObject({
       isWrong: true,
@@ -105,7 +105,7 @@ describe('a node without data and with a list', () => {
   });
 });
 
-test('a node whose list stays silent for long goes where the backup says the cluster is', async () => {
+test('attaches at the address from the backup if its seeds stay unresponsive', async () => {
   const clock = new FakeClock();
   const attached: string[] = [];
   const life = {
@@ -137,7 +137,7 @@ test('a node whose list stays silent for long goes where the backup says the clu
   expect(await found).toBe(null);
 });
 
-test('a node that starts long after the others is seen at once, where no backup tells of the cluster', async () => {
+test('notices a late seed promptly if the backup has no record of the cluster', async () => {
   const clock = new FakeClock();
   let [isThere, asked] = [false, 0];
   const lookForBackup = async () => {

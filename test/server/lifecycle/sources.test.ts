@@ -1,4 +1,3 @@
-// Which node a replica reads from.
 import { expect, test } from 'vitest';
 import { limits, prng } from '../../../src/base/index.ts';
 import { Sources } from '../../../src/server/lifecycle/sources.ts';
@@ -6,7 +5,7 @@ import { idOf } from '../../support/cluster.ts';
 
 const [a, b, c] = ['A', 'B', 'C'].map(idOf) as [never, never, never];
 
-test('one that it was told is left while it leads, and taken again once another one does', () => {
+test('leaves a configured source while it is the leader and returns to it afterwards', () => {
   const sources = new Sources(['a:1'], 'x:1', prng(1));
   sources.setMembers(['a:1', 'b:1', 'c:1']);
   expect(sources.next(0)).toBe('a:1');

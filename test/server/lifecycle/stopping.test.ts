@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { handOver } from '../../../src/server/lifecycle/stopping.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-test('a node without data asks to be removed for two seconds, and then leaves off', async () => {
+test('an in-memory node gives up its removal request after two seconds', async () => {
   const clock = new FakeClock();
   let signal: AbortSignal | undefined;
   const connect = (wanted: { signal?: AbortSignal }) => {

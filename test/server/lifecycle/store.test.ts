@@ -4,7 +4,7 @@ import { openStore } from '../../../src/server/lifecycle/store.ts';
 import { idOf } from '../../support/cluster.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 
-/** Starts on the folder, and ends at once. */
+/** Opens the store and closes it again. */
 async function start(disk, retire = null) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
   const world = { disk: async () => disk, random: systemRandom(), clock: undefined };
@@ -15,7 +15,7 @@ async function start(disk, retire = null) {
   return { id: store.nodeId, boot: store.recovered.boot };
 }
 
-test('a removed node that lost its identity since takes yet another id, and does not begin its old one anew', async () => {
+test('a removed node that then loses its identity takes another new id instead of reusing the last one', async () => {
   const lineage = { clusterId: idOf('C'), epoch: 0, epochId: '' };
   const note = { lineage, clusterName: 'c', addresses: ['a:1'], nodeId: idOf('N') };
   const disk = memoryDisk();
