@@ -1,5 +1,5 @@
-// Everything a run does, drawn from its seed before it begins. What happens in between (delays, losses, who
-// wins an election) comes from generators of their own, so that leaving a step out leaves the rest as it is.
+// The plan of a run, drawn from its seed in advance. Delays, losses and election timing come from
+// separate PRNGs, so omitting a step leaves the rest unchanged.
 import { type Prng, prng } from '../base/index.ts';
 import type { Timing } from '../server/node/index.ts';
 import type { DiskSpeed } from './disk/disk.ts';
@@ -15,7 +15,10 @@ import {
   type WorkloadPlan,
 } from './workloads/tasks.ts';
 
-/** Groups of faults; a run has some of them, so that each is also met without the others. */
+/**
+ * Groups of faults. Each run uses a random subset, so that every group is also tested without the
+ * others.
+ */
 const groups = [
   { crash: 4, terminate: 1 },
   { powerCut: 3, blackout: 1 },
@@ -43,38 +46,38 @@ export type StepKind =
   | 'oldCopies'
   | 'clone';
 
-/** One thing that is done to the cluster, `atMs` after it was founded. */
+/** One action on the cluster, `atMs` after the bootstrap. */
 export type Step = {
   readonly kind: StepKind;
   readonly atMs: number;
-  /** Chooses whom it meets: see `Cluster.victim`. */
+  /** Selects the affected machine: see `SimCluster.victim`. */
   readonly who: number;
   readonly choice: number;
-  /** How long it lasts, where it lasts. */
+  /** The duration, for steps that have one. */
   readonly forMs: number;
 };
 
-/** What a run is like. */
+/** The parameters of a run. */
 export type Shape = {
   readonly voters: number;
   readonly spares: number;
   readonly timing: Timing;
-  /** -timeout; 0: off. */
+  /** The value of the `-timeout` flag. 0 disables it. */
   readonly silenceMs: number;
   readonly minVoters: number;
   readonly smallLogs: boolean;
   readonly historyRevisions: number;
-  /** How long events outlive what can be read. */
+  /** How long events are retained after their state is no longer readable. */
   readonly eventSeconds: number;
   readonly net: NetSettings;
   readonly disks: readonly DiskSpeed[];
   readonly paces: readonly Pace[];
-  /** Which machine's disk may lose what was durable; `null`: none. */
+  /** The index of the machine whose disk may lose durable data, if any. */
   readonly bad: number | null;
   readonly lengthMs: number;
-  /** After the faults only a bare majority comes back. */
+  /** If true, only a bare majority recovers after the faults. */
   readonly bareCore: boolean;
-  /** Those that are not needed stay for a while, and are heard or hear, but not both. */
+  /** If true, the machines outside that majority keep running for a while, partly partitioned. */
   readonly halfCut: boolean;
 };
 
@@ -83,23 +86,29 @@ export type Plan = {
   readonly shape: Shape;
   readonly steps: readonly Step[];
   readonly workloads: readonly WorkloadPlan[];
-  /** There is a backup, and all machines are lost in the end. Absent: there is none. */
+  /** If present, the cluster has a backup and loses all machines at the end. */
   readonly loss?: Loss;
-  /** Nodes that read the log and are no members. Absent: there are none. */
+  /** If present, the run has replicas, which follow the log without being members. */
   readonly replicas?: ReplicaPlan;
 };
 
-/** What runs have besides. */
+/** Optional features of a run. */
 export type Wanted = {
-  /** Machines are put back on older copies of their folders. */
+  /** Rolls machines back to older copies of their data directories. */
   readonly oldCopies?: boolean;
-  /** All machines are lost, and come back from a backup. */
+  /** Loses all machines and restores the cluster from a backup. */
   readonly backup?: boolean;
-  /** Replicas read from members and from each other, and clients ask them, too. Else only in some of the runs. */
+  /**
+   * Always adds replicas, which follow members or each other and serve clients. Otherwise only some
+   * runs have them.
+   */
   readonly replicas?: boolean;
 };
 
-/** How much of a plan is carried out; for the shrinker. Numbers are places in `steps` and in tasks. */
+/**
+ * The part of a plan that is executed, for the shrinker. Items are indexes into `steps` and into
+ * each workload's tasks.
+ */
 export type Left = {
   readonly steps: ReadonlySet<number>;
   readonly tasks: ReadonlySet<string>;
@@ -190,7 +199,7 @@ function drawPace({ below }: Prng): Pace {
   };
 }
 
-// --- steps ----------------------------------------------------------------------------------------
+// Steps
 
 function drawSteps(chance: Prng, shape: Shape): Step[] {
   const { below } = chance;
@@ -213,14 +222,17 @@ const stepAt = ({ below }: Prng, atMs: number, kind: StepKind, forMs: number): S
   forMs,
 });
 
-/** What parts a leader from the others: it is of interest once they have another one. */
+/**
+ * Steps that separate a leader from its peers. They are most useful if the peers have time to elect
+ * a new leader.
+ */
 const cuts: ReadonlySet<StepKind> = new Set(['partition', 'cutOff', 'pause']);
 
-/** Half of them last for about one to three elections. */
+/** Draws the duration of such a step. Half of them last about one to three elections. */
 const drawCut = (below: Prng['below']): number =>
   below(2) === 0 ? drawLength(below) : 700 + below(2300);
 
-/** Machines get other addresses, in some of the runs. From a generator of their own, as those who take turns. */
+/** Moves machines to new addresses in some runs. Uses a separate PRNG. */
 function drawMoves(seed: number, { lengthMs }: Shape): Step[] {
   const chance = prng(seed ^ 0x30fe5);
   const { below } = chance;
@@ -230,31 +242,37 @@ function drawMoves(seed: number, { lengthMs }: Shape): Step[] {
   );
 }
 
-/** A machine's memory quota is exceeded for a while, in some of the runs. From a generator of its own. */
+/** Exceeds a machine's memory quota for a while in some runs. Uses a separate PRNG. */
 function drawQuotas(seed: number, { lengthMs }: Shape): Step[] {
   const chance = prng(seed ^ 0x9007a);
   const { below } = chance;
   return below(5) > 0 ? [] : [stepAt(chance, below(lengthMs), 'quota', 200 + below(2500))];
 }
 
-/** A machine's links have little bandwidth for a while, in some of the runs. From a generator of its own. */
+/** Limits a machine's bandwidth for a while in some runs. Uses a separate PRNG. */
 function drawThrottles(seed: number, { lengthMs }: Shape): Step[] {
   const chance = prng(seed ^ 0x510e11);
   const { below } = chance;
   return below(5) > 0 ? [] : [stepAt(chance, below(lengthMs), 'throttle', 200 + below(2500))];
 }
 
-/** In some of the runs that have a bad disk and the time for three elections. From a generator of its own. */
+/**
+ * Adds an `overrule` step to some runs that have a bad disk and time for three elections. Uses a
+ * separate PRNG.
+ */
 function drawOverrule(seed: number, { voters, bad, lengthMs }: Shape): Step[] {
   const chance = prng(seed ^ 0x0f416e8);
   if (voters !== 3 || bad === null || lengthMs < 3000 || chance.below(2) > 0) return [];
   return [stepAt(chance, chance.below(1000), 'overrule', 0)];
 }
 
-/** What a run lasts in which copies are put back that were made of a running node. */
+/** A run length that leaves time to detect a rollback to a copy taken from a running node. */
 const longMs = 30_000;
 
-/** From a generator of their own. No disk loses anything besides: who holds what is hard enough to say. */
+/**
+ * Adds rollback steps, from a separate PRNG. Disk corruption is disabled, because tracking which
+ * node holds which data is hard enough without it.
+ */
 function withOldCopies({ seed, shape, steps, workloads }: Plan): Plan {
   const chance = prng(seed ^ 0x0c0b1e5);
   const { below } = chance;
@@ -272,7 +290,7 @@ function withOldCopies({ seed, shape, steps, workloads }: Plan): Plan {
   };
 }
 
-/** Most are short; some are longer than an election takes, a few longer than ten. */
+/** Draws a fault duration. Most are short, some outlast an election, and a few outlast ten. */
 function drawLength(below: Prng['below']): number {
   const kind = below(10);
   if (kind < 4) return below(60);
@@ -281,7 +299,7 @@ function drawLength(below: Prng['below']): number {
   return below(8000);
 }
 
-/** How likely a client is sent for what is beyond the protocol of 2011. */
+/** The chance, in percent, that each kind of client uses features beyond the legacy protocol. */
 const newPercents: Readonly<Record<WorkloadKind, number>> = {
   library: 60,
   caller: 100,
@@ -315,7 +333,7 @@ function drawWorkloads({ below }: Prng, shape: Shape): WorkloadPlan[] {
   });
 }
 
-/** Who take turns, in some of the runs. From a generator of their own: the rest of a plan is the same without them. */
+/** Adds lock clients to some runs. Uses a separate PRNG, so the rest of the plan is unaffected. */
 function drawLockers(seed: number, shape: Shape): WorkloadPlan[] {
   const { below } = prng(seed ^ 0x6b6b6b6b);
   if (below(3) === 0) return [];
@@ -330,14 +348,17 @@ function drawLockers(seed: number, shape: Shape): WorkloadPlan[] {
   }));
 }
 
-/** Who take keys, in some of the runs: through the library, and with sessions of their own. From a generator of their own. */
+/**
+ * Adds clients that take keys to some runs, through the library or with hand-made sessions. Uses a
+ * separate PRNG.
+ */
 function drawKeyTakers(seed: number, shape: Shape): WorkloadPlan[] {
   const chance = prng(seed ^ 0x6e7e51);
   const { below } = chance;
   return Array.from({ length: below(4) }, (_, i) => {
     const kind = below(2) === 0 ? 'library' : 'caller';
     return {
-      // Behind the numbers of all others.
+      // Number them after all other workloads.
       name: `${kind.charAt(0)}${12 + i}`,
       kind,
       seed: below(2 ** 30),

@@ -2,23 +2,23 @@ import type { Prng } from '../base/index.ts';
 import type { Clock, Timer } from '../io/interfaces/index.ts';
 import type { World } from './world.ts';
 
-/** How a process keeps time: its clock began at `startMs`, and runs `rate` times as fast as the world's. */
+/** The clock of a process. It starts at `startMs` and runs at `rate` times simulated time. */
 export type Pace = {
   readonly startMs: number;
   readonly rate: number;
-  /** Each look at the clock costs this much: a slow machine. 0: none. */
+  /** The cost of each clock reading, which simulates a slow machine. 0 means no cost. */
   readonly lookMs: number;
 };
 
 export const steady: Pace = { startMs: 0, rate: 1, lookMs: 0 };
 
-/** No timer is sooner: what waits for the rest of a rounding error must not wait for ever. */
+/** The minimum timer delay. Without it, code that waits out a rounding error would loop forever. */
 const leastMs = 0.001;
 
 /**
- * One process of a made-up machine. Everything it does goes through here, so that it can be paused or
- * ended between any two things it does. Input that comes while it is paused waits, source by source, as
- * in sockets; what was due fires late.
+ * A process on a simulated machine. All its work is scheduled here, so it can be paused or ended
+ * between any two actions. While it is paused, input queues up per source, as in sockets, and
+ * timers fire late.
  */
 export class Process implements Clock {
   readonly #world: World;
@@ -26,18 +26,21 @@ export class Process implements Clock {
   readonly #bornMs: number;
   #lookMs: number;
   #state: 'runs' | 'paused' | 'ended' = 'runs';
-  /** Busy until then: what comes earlier waits. */
+  /** Work that arrives before this time is queued. */
   #busyUntilMs = 0;
-  /** The most that its clock was ever ahead of the world's. */
+  /** The furthest that its clock was ever ahead of simulated time. */
   aheadMs = 0;
   #jumpedMs = 0;
   #isObserved = false;
-  /** While paused with its clock stopped, as a virtual machine's may be. */
+  /** Set while it is paused with its clock stopped, like a suspended virtual machine. */
   #frozenAtMs: number | null = null;
-  /** When what it reads now had come, by its clock; `null`: just now. */
+  /**
+   * The local arrival time of the delayed input being handled, or `null` if the input was not
+   * delayed.
+   */
   #cameMs: number | null = null;
   readonly #late = new Map<string, (() => void)[]>();
-  /** What a busy process has not come to yet, in order. */
+  /** The work that a busy process has not yet run, in order. */
   #waiting: (() => void)[] = [];
   #draining = false;
 
@@ -66,19 +69,22 @@ export class Process implements Clock {
     return startMs + (atMs - this.#bornMs) * rate + this.#jumpedMs;
   };
 
-  /** As `now`, for whoever looks at it from outside: it costs the process nothing. */
+  /** Like `now`, but for outside observers: reading it costs the process no time. */
   get localMs(): number {
     const { startMs, rate } = this.#pace;
     const atMs = Math.max(this.#world.nowMs, this.#lookMs > 0 ? this.#busyUntilMs : 0);
     return startMs + (atMs - this.#bornMs) * rate + this.#jumpedMs;
   }
 
-  /** The same when that came which it reads now: what waited for a process that stood still is old. */
+  /**
+   * The local time at which the current input arrived. Input that waited during a pause keeps its
+   * original time.
+   */
   get cameMs(): number {
     return this.#cameMs ?? this.localMs;
   }
 
-  /** Runs `look` from outside: the looks at the clock in it cost the process nothing either. */
+  /** Runs `inspect` for an outside observer. Clock readings inside it cost the process no time. */
   observed<T>(look: () => T): T {
     this.#isObserved = true;
     try {
@@ -99,7 +105,7 @@ export class Process implements Clock {
     return new Promise((resolve) => this.after(ms, resolve));
   }
 
-  /** What comes from one source keeps its order. */
+  /** Runs `then` in this process. Work from the same source stays in order. */
   run(source: string, then: () => void): void {
     if (this.#state === 'ended') return;
     if (this.#state === 'paused') {
@@ -120,14 +126,17 @@ export class Process implements Clock {
     }
   }
 
-  /** SIGSTOP, or with `clockStops` the suspension of a virtual machine whose steady clock stops too. */
+  /**
+   * Simulates SIGSTOP or, with `clockStops`, the suspension of a virtual machine whose monotonic
+   * clock stops too.
+   */
   pause(clockStops = false): void {
     if (this.#state !== 'runs') return;
     this.#state = 'paused';
     this.#frozenAtMs = clockStops ? this.#world.nowMs : null;
   }
 
-  /** What waited comes late, source by source, in any order of sources. */
+  /** Resumes the process and delivers the queued input, one source at a time in random order. */
   resume(chance: Prng): void {
     if (this.#state !== 'paused') return;
     this.#state = 'runs';
@@ -143,17 +152,17 @@ export class Process implements Clock {
     this.#drainLater();
   }
 
-  /** The machine is slow no more. */
+  /** Removes the cost of clock readings. */
   hurry(): void {
     this.#lookMs = 0;
   }
 
-  /** Its clock jumps forward. Steady clocks never go back. */
+  /** Moves the clock forward. A monotonic clock never goes back. */
   jump(ms: number): void {
     this.#jumpedMs += ms;
   }
 
-  /** It will never do anything again. */
+  /** Ends the process and discards its pending work. */
   end(): void {
     this.#state = 'ended';
     this.#late.clear();

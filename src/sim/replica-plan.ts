@@ -29,7 +29,9 @@ const replicasMax = 3;
 export const replicaLetters = 'XYZ';
 export const replicaAddresses = [...replicaLetters].map((letter) => `${letter.toLowerCase()}:1`);
 
-/** From a generator of its own: the rest of a plan is the same without. */
+/**
+ * Draws the replicas and their faults from a separate PRNG, so the rest of the plan is unaffected.
+ */
 export function drawReplicas(seed: number, lengthMs: number): ReplicaPlan {
   const chance = prng(seed ^ 0x4ef11ca);
   const { below } = chance;

@@ -1,4 +1,4 @@
-// Replicas beside a made-up cluster, and what is done to them.
+// The replicas of a simulated cluster, and their faults.
 import type { Cluster } from './cluster.ts';
 import { SimDisk } from './disk/disk.ts';
 import type { Folder } from './disk/names.ts';
@@ -11,7 +11,10 @@ import { until } from './until.ts';
 
 const levelWithinMs = 30_000;
 
-/** A machine that reads, and is no member. `ended`: its process ended by itself; usually somebody starts it again. */
+/**
+ * Creates a replica machine. `ended` is called when its process exits on its own, and by default
+ * restarts it.
+ */
 export function replicaOn(
   { checkers, failed, net, plan, readers, world }: Cluster,
   name: string,
@@ -33,7 +36,10 @@ export function replicaOn(
   return machine;
 }
 
-/** Each is told of the members, and every second one first of the replica before it. */
+/**
+ * Runs the replicas of a plan. Each attaches to the members, but every second one tries the
+ * preceding replica first.
+ */
 export class SimReplicas {
   readonly all: readonly Machine[];
   readonly #cluster: Cluster;
@@ -56,19 +62,19 @@ export class SimReplicas {
     }
   }
 
-  /** Nothing is done to them any more. */
+  /** Removes all faults and restarts stopped replicas. */
   heal(): void {
     const { happened } = this.#cluster;
     for (const machine of this.all) {
       machine.heal();
-      // Where all members have moved meanwhile an operator has to tell it.
+      // If all members have moved, an operator must restart the replica with their new addresses.
       if (happened.moves > 0) machine.kill();
       if (machine.state === 'paused') machine.resume();
       if (machine.state === 'down') this.#start(machine);
     }
   }
 
-  /** They are where the cluster is. */
+  /** Waits until every replica has caught up with the cluster. */
   async level(core: readonly Machine[]): Promise<void> {
     const isLevel = (): boolean => {
       const index = Math.max(...core.map(({ node }) => node?.view().appliedIndex ?? 0));

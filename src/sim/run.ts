@@ -23,46 +23,49 @@ import { endWorkload, sendClient } from './workloads/send.ts';
 import type { Task, WorkloadKind, WorkloadPlan } from './workloads/tasks.ts';
 import { World } from './world.ts';
 
-/** How a run ended. */
+/** The result of a run. */
 export type Outcome = {
   readonly seed: number;
   readonly violation: { readonly checker: string; readonly message: string } | null;
   readonly happened: Readonly<Record<string, number>>;
   readonly madeUpMs: number;
   readonly actions: number;
-  /** Equal for two runs of one plan by one build. */
+  /** Identical for any two runs of the same plan on the same build. */
   readonly fingerprint: string;
 };
 
 export type RunOptions = {
-  /** A line for each thing that happens. */
+  /** Receives the trace, one line per event. */
   readonly listener?: (line: string) => void;
-  /** What of the plan is left out, if anything. */
+  /** Restricts the run to part of the plan. */
   readonly left?: Left;
 };
 
-/** No run takes longer, made-up: beyond, it is stuck. */
+/** A run that exceeds this simulated time is considered stuck. */
 const runMsMax = 300_000;
-/** Nor does it hold more actions. */
+/** So is a run that exceeds this number of actions. */
 const actionsMax = 3_000_000;
 const drainWithinMs = 30_000;
 const agesEveryMs = 53;
 const slowLinkEveryRuns = 13;
 /**
- * Of two that run on one folder one gives way only when the other's link cannot be a dead one any more, and the other one
- * takes part only when the same is true of the first.
+ * The time allowed to resolve two instances with the same id. One yields only when the other's
+ * connection can no longer be a stale one, and the other participates only after the same wait.
  */
 const twinsApartMs = 16_000;
-/** A client may ask each replica before it comes to a member: so long it waits for a session there. */
+/**
+ * How long a client waits for a session at each replica. It may try all replicas before it reaches
+ * a member.
+ */
 const replicaMs = 2750;
-/** While some are half cut off, and nothing else is wrong. */
+/** The elections allowed while some nodes are partly partitioned and there are no other faults. */
 const electionsMax = 2;
-/** Clients that may be killed; of the others something is wanted at the end. */
+/** The kinds of client that may be killed. The final checks need the others. */
 const mayDie: ReadonlySet<WorkloadKind> = new Set(['library', 'caller', 'locker']);
 
 /**
- * One life of a cluster, in two phases: anything may happen, and everything must stay true; then a core is
- * healed, and it must go on.
+ * One simulated run, in two phases. First, any fault may occur and the safety rules must hold. Then
+ * a core of machines is healed and must make progress.
  */
 export class Run {
   readonly #plan: Plan;
@@ -86,7 +89,10 @@ export class Run {
     this.#story().catch((error: unknown) => this.fail(error));
   }
 
-  /** One action. False once it is over. To be called again when every promise has gone on. */
+  /**
+   * Runs one action, and returns false once the run is over. The caller must let pending promises
+   * settle before the next call.
+   */
   step(): boolean {
     if (this.#over) return false;
     try {
@@ -125,7 +131,10 @@ export class Run {
     };
   }
 
-  /** For whoever drives the run: something went wrong that nothing in it could tell. */
+  /**
+   * Ends the run with a failure. The driver also calls it for errors that the run cannot detect
+   * itself.
+   */
   fail(failure: unknown): void {
     if (this.#over) return;
     this.#over = true;
@@ -133,13 +142,13 @@ export class Run {
     this.#world.say(() => `!! ${describe(failure).message}`);
   }
 
-  // --- the story --------------------------------------------------------------------------------
+  // The scenario
 
   async #story(): Promise<void> {
     const { shape, loss } = this.#plan;
     const { store } = this.#cluster;
     const total = loss && store && new TotalLoss(this.#cluster, loss, store);
-    // Without a wait for nothing: whoever drives the run may begin at once.
+    // Await only when necessary, because the driver may start stepping immediately.
     if (total) await total.prepare();
     await found(this.#cluster);
     total?.begin();
@@ -207,7 +216,7 @@ export class Run {
     }
   }
 
-  /** From time to time, to the end. */
+  /** Samples the nodes' staleness periodically until the run ends. */
   #askAges(): void {
     this.#world.after(agesEveryMs, () => {
       askAges(this.#cluster);
@@ -215,7 +224,7 @@ export class Run {
     });
   }
 
-  /** Those that are left, and none once the faults are over. */
+  /** Yields the tasks that the shrinker kept, and stops when the fault phase ends. */
   *#tasks({ name, tasks }: WorkloadPlan): Generator<Task> {
     for (const [i, task] of tasks.entries()) {
       if (this.#cluster.calm) return;
@@ -224,7 +233,9 @@ export class Run {
     }
   }
 
-  /** Everything works again, but for machines that a majority can do without. */
+  /**
+   * Removes all faults and returns the core. Machines that the quorum does not need may stay down.
+   */
   #heal(): readonly Machine[] {
     const cluster = this.#cluster;
     const { world, net, machines } = cluster;
@@ -234,7 +245,7 @@ export class Run {
     world.say(() => `-- healed, without ${[...spare].map(({ name }) => name).join('') || 'none'}`);
     net.healAll();
     const isCalm = shape.halfCut && spare.size > 0;
-    // Slow is allowed, but not so slow that time-outs mean nothing.
+    // The network may stay slow, but not so slow that timeouts become meaningless.
     const fair = { lossPercent: 0, repeatPercent: 0, reorderPercent: 0, tailPercent: 0 };
     net.settings = isCalm ? calmSettings : { ...shape.net, ...fair };
     const core: Machine[] = [];
@@ -253,7 +264,7 @@ export class Run {
     }
     this.#replicas?.heal();
     this.#recoveredMs = world.nowMs;
-    // A change that was begun before anybody could know who went may need just those.
+    // A membership change that started before the core was chosen may need the excluded machines.
     const { tickMs, electionTimeoutTicks } = shape.timing;
     world.after(2.5 * electionTimeoutTicks * tickMs, () => {
       this.#isUnlucky = !this.#coreSuffices(core);
@@ -261,14 +272,17 @@ export class Run {
     return core;
   }
 
-  /** No member, and nobody is left where it was told that they are: an operator has to tell it anew. */
+  /**
+   * Returns true if the machine is not a member and none of its attach addresses is in use. An
+   * operator must then restart it with new ones.
+   */
   #isForsaken({ attach, folderOf }: Machine): boolean {
     const { checkers, machines } = this.#cluster;
     if (folderOf !== null && checkers.membership.addresses.has(folderOf)) return false;
     return !machines.some(({ address }) => attach.includes(address));
   }
 
-  /** Those that were half cut off are whole again. By now a majority may be one with them. */
+  /** Reconnects the partly partitioned machines, because a quorum may need them by now. */
   async #rejoin(core: readonly Machine[]): Promise<readonly Machine[]> {
     const { machines, net } = this.#cluster;
     if (core.length === machines.length) return core;
@@ -290,8 +304,9 @@ export class Run {
   }
 
   /**
-   * Nobody who is half there keeps the others from agreeing who leads: once settled, there are no more
-   * elections than a membership controller may ask for (Cloudflare 2020: six hours of them).
+   * Checks that partly partitioned nodes do not disrupt leadership. Once the cluster has settled,
+   * it may hold only as many elections as the autopilot could request. (Such a fault caused six
+   * hours of elections at Cloudflare in 2020.)
    */
   async #steady(): Promise<void> {
     const { tickMs, electionTimeoutTicks } = this.#plan.shape.timing;
@@ -308,7 +323,7 @@ export class Run {
     );
   }
 
-  /** Machines without which every membership that may be in force still has its majorities. */
+  /** Picks machines without which every membership that may be in force keeps its quorum. */
   #dispensable(): Set<Machine> {
     const cluster = this.#cluster;
     const chance = this.#world.chance('core');
@@ -324,7 +339,10 @@ export class Run {
     return away;
   }
 
-  /** Within ten election timeouts of the healing a write is acknowledged, unless nobody could. */
+  /**
+   * Checks that a write is acknowledged within ten maximum election timeouts of healing. Returns
+   * false if progress is impossible.
+   */
   async #progress(core: readonly Machine[]): Promise<boolean> {
     const { tickMs, electionTimeoutTicks } = this.#plan.shape.timing;
     const settleMs = this.#cluster.happened.clones > 0 ? twinsApartMs : 0;
@@ -385,7 +403,9 @@ export class Run {
     }
   }
 
-  /** What was asked is answered, watches are where the tree is, and all that run agree. */
+  /**
+   * Waits until all requests are answered, all watches have caught up, and all running nodes agree.
+   */
   async #drain(all: readonly Machine[]): Promise<void> {
     const cluster = this.#cluster;
     const hasClones = cluster.happened.clones > 0;
@@ -403,8 +423,8 @@ export class Run {
     };
     await this.#until(isLevel, 'all nodes have applied the same', drainWithinMs);
     if (!this.#isWhole) {
-      // Some may have applied what is not committed any more, until digests are compared. Without a majority that holds
-      // the same nobody can know who is right.
+      // Some nodes may have applied entries that are no longer committed, until digests are
+      // compared. Without a majority that agrees, no node can know which state is correct.
       const nodes = () => core.flatMap(({ node }) => node ?? []);
       const isSame = (): boolean =>
         doAgree(nodes()) || nodes().some((node) => node.status().digests.dispute !== null);
@@ -417,7 +437,7 @@ export class Run {
     await this.#until(isTold, 'watches were told of all', drainWithinMs);
   }
 
-  /** Nothing was lost that could not be helped. */
+  /** True if no unavoidable data loss has occurred. */
   get #isWhole(): boolean {
     return this.#cluster.oldCopies.loss === null;
   }

@@ -1,7 +1,7 @@
-// Leaves things out of a plan as long as it still fails in the same way.
+// Minimises a failing plan by removing steps and tasks while it still fails in the same way.
 import type { Left, Plan } from './plan.ts';
 
-/** Everything of a plan that can be left out. */
+/** Returns the subset that contains every step and task of a plan. */
 export const whole = (plan: Plan): Left => ({
   steps: new Set(plan.steps.keys()),
   tasks: new Set(plan.workloads.flatMap(({ name, tasks }) => tasks.map((_, i) => `${name}.${i}`))),
@@ -22,8 +22,9 @@ const leftOf = (items: readonly Item[]): Left => ({
 });
 
 /**
- * Delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002):
- * leaves out ever smaller parts while `fails` says that the failure stays, at most `triesMax` times.
+ * Removes ever smaller chunks while `fails` still reproduces the failure, for at most `triesMax`
+ * runs. This is delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating
+ * Failure-Inducing Input", 2002).
  */
 export async function shrink(
   plan: Plan,

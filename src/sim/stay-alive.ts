@@ -2,7 +2,7 @@ import { ClusterError, utf8 } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import type { Process } from './process.ts';
 
-/** Resolves when a write was taken, or nobody wants it any more. */
+/** Retries a write until it is acknowledged or `done` returns true. */
 export async function stayAlive(
   client: Client,
   process: Process,

@@ -1,4 +1,4 @@
-// Where backups are kept, in made-up time, with everything that can be the matter with such a place.
+// A simulated backup store with latency and fault injection.
 import { ClusterError, limits, type Prng } from '../base/index.ts';
 import type { ObjectStore, StoredObject } from '../io/interfaces/index.ts';
 import { type MemoryStore, memoryStore, type StoreCall } from './memory-store.ts';
@@ -6,33 +6,38 @@ import type { Process } from './process.ts';
 import type { World } from './world.ts';
 
 /**
- * `away`: nobody answers. `refuses`: it says that it may not. `slow`: seconds there and back. `forgets`: some calls are
- * carried out, perhaps much later, and their answers are lost. `full`: nothing new is taken. `late`: listings lack what
- * is new.
+ * A temporary fault of the store:
+ *
+ * - `away`: it does not respond.
+ * - `refuses`: it denies access.
+ * - `slow`: a round trip takes seconds.
+ * - `forgets`: some calls take effect, possibly much later, but their responses are lost.
+ * - `full`: it rejects new objects.
+ * - `late`: listings omit recent objects.
  */
 export type StoreTrouble = {
   readonly kind: 'away' | 'refuses' | 'slow' | 'forgets' | 'full' | 'late';
   readonly atMs: number;
   readonly forMs: number;
-  /** The machine that has it, by its letter; `null`: all have. */
+  /** The letter of the affected machine, or `null` for all machines. */
   readonly who: string | null;
 };
 
-/** What a clock on the wall shows when a world begins. */
+/** The wall-clock time at the start of a simulation. */
 const wallFromMs = 1_800_000_000_000;
-/** How long listings lack an object while they are late. */
+/** How long listings omit a new object during a `late` fault. */
 export const listedAfterMs = 1500;
-/** The most that a call takes on its way, and until it is given up. */
+/** The maximum one-way latency of a call, which also bounds the wait for a lost response. */
 export const slowMs = 3000;
 const pageNames = 1000;
 
 export class SimStore {
-  /** What is stored, as only the run can see it. */
+  /** Direct access to the stored objects, without faults. */
   readonly memory: MemoryStore;
   readonly #world: World;
   readonly #chance: Prng;
   #troubles: readonly StoreTrouble[] = [];
-  /** Machines that do not reach it. */
+  /** The machines that cannot reach the store. */
   readonly cutOff = new Set<string>();
 
   constructor(world: World) {
@@ -43,7 +48,7 @@ export class SimStore {
 
   readonly wallMs = (): number => Math.floor(wallFromMs + this.#world.nowMs);
 
-  /** Each comes at its time, counted from now. */
+  /** Schedules faults relative to the current time. */
   trouble(troubles: readonly StoreTrouble[]): void {
     for (const trouble of troubles) {
       const { kind, who, atMs, forMs } = trouble;
@@ -57,7 +62,7 @@ export class SimStore {
     }
   }
 
-  /** As a process on a machine reaches it. */
+  /** Returns the store as seen by one process on a machine. */
   of(process: Process, machine: string): ObjectStore {
     const { memory } = this;
     const call = <T>(what: StoreCall, act: () => Promise<T>): Promise<T> =>
@@ -110,7 +115,7 @@ export class SimStore {
     }
     const isForgotten = this.#has('forgets', machine) && below(3) === 0;
     const wayMs = (): number => 1 + below(this.#has('slow', machine) ? slowMs : 20);
-    // What is on its way arrives, also when its process has ended by then.
+    // A request in flight arrives even if its process has ended.
     const [thereMs, backMs] = [isForgotten ? below(slowMs) : wayMs(), wayMs()];
     const answer = new Promise<T>((resolve, reject) => {
       this.#world.after(thereMs, () => {

@@ -1,3 +1,3 @@
-/** How often each of some things happened: not yet. */
+/** Creates a counter for each name, starting at zero. */
 export const tallyOf = <Name extends string>(names: readonly Name[]): Record<Name, number> =>
   Object.fromEntries(names.map((name) => [name, 0])) as Record<Name, number>;

@@ -6,7 +6,10 @@ const lookMs = 25;
 export const sleep = (world: World, ms: number): Promise<void> =>
   new Promise((resolve) => world.after(ms, resolve));
 
-/** Resolves once `condition` holds. `what`: for the violation if it does not in time. */
+/**
+ * Resolves once `condition` holds. On a timeout, throws a `progress` violation that includes
+ * `description`.
+ */
 export async function until(
   world: World,
   condition: () => boolean,

@@ -4,7 +4,10 @@ import { dialFrom } from './net/dial.ts';
 import type { SimNet } from './net/net.ts';
 import { Process } from './process.ts';
 
-/** A client without a session that sees the world through `net`: of a cluster that is lost, or of who comes back. */
+/**
+ * Creates a client without a session on `net`, which is the network of either the lost or the
+ * restored cluster.
+ */
 export function visitorOf(
   { addresses, world }: Cluster,
   net: SimNet,

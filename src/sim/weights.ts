@@ -1,12 +1,12 @@
 import type { Prng } from '../base/index.ts';
 
-/** How often each name is drawn, beside the others. */
+/** The relative probability of each name. */
 export type Weights<Name extends string> = Readonly<Partial<Record<Name, number>>>;
 
-/** The names of any of some tables. */
+/** The union of the keys of several tables. */
 export type NamesOf<Table> = Table extends unknown ? keyof Table : never;
 
-/** One name of these tables. */
+/** Draws one name from the tables, by weight. */
 export function draw<Name extends string>(tables: readonly Weights<Name>[], { below }: Prng): Name {
   const weights = tables.flatMap((table) => Object.entries(table) as [Name, number][]);
   let left = below(weights.reduce((sum, [, weight]) => sum + weight, 0));

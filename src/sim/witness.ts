@@ -4,55 +4,62 @@ import type { Event, TreeState } from '../core/tree/index.ts';
 import type { PeerFrame } from '../protocol/index.ts';
 import type { NodeStatus } from '../server/node/index.ts';
 
-/** One start of one node, from its recovery to its end. */
+/** Identifies one node instance, from its recovery to its exit. */
 export type LifeName = {
   readonly node: NodeId;
   readonly boot: BootNumber;
   /** The machine it runs on. */
   readonly on?: string;
-  /** When it began to open its folder: a copy made later may know of this start. */
+  /**
+   * When it started to open its data directory. A later copy may contain a record of this start.
+   */
   readonly openedMs: number;
 };
 
 /**
- * What the nodes themselves do, as seen from outside, in the order in which it happens. Checkers
- * implement it; machines call it. A call must be cheap: there are thousands a run.
+ * An observer of the nodes' actions, in order. Checkers implement it and machines call it. Each
+ * call must be cheap, because a run makes thousands.
  */
 export type Witness = {
-  /** A node recovered and begins to turn. */
+  /** The node has recovered and starts its loop. */
   readonly started: (life: LifeName, status: NodeStatus, view: TreeState) => void;
-  /** It starts to accept clients. */
+  /** The node starts to accept clients. */
   readonly listening?: (life: LifeName, view: TreeState) => void;
-  /** Its process ended, for whatever reason. */
+  /** The node's process ended, for any reason. */
   readonly ended: (life: LifeName) => void;
-  /** It asked its log for this. */
+  /** The node started to save a batch to its log. */
   readonly saving: (life: LifeName, batch: Persist) => void;
-  /** Its log says that the last `saving` is durable. */
+  /** The batch of the last `saving` call is durable. */
   readonly saved: (life: LifeName) => void;
-  /** It sent a frame to a peer with which it has a link. */
+  /** The node sent a frame to a connected peer. */
   readonly sent: (life: LifeName, to: NodeId, frame: PeerFrame) => void;
-  /** A peer told it what it knows of starts. */
+  /** The node received a peer's records of node starts. */
   readonly met: (life: LifeName, peer: NodeId) => void;
-  /** A frame of a peer reached it, at this moment of its own clock. */
+  /** The node received a frame from a peer, at `localMs` on its own clock. */
   readonly heard: (life: LifeName, from: NodeId, localMs: number) => void;
-  /** Its tree moved on. Called at most once an action. */
+  /** The node's tree advanced. Called at most once per action. */
   readonly applied: (life: LifeName, view: TreeState) => void;
-  /** One event of its tree, from the oldest revision it remembered when it started; each once. */
+  /**
+   * Called once for each event of the node's tree, from the oldest revision that it retained at
+   * startup.
+   */
   readonly event: (life: LifeName, event: Event) => void;
-  /** A snapshot from its leader took its tree to another place; events go on from `oldest`. */
+  /** The node installed a snapshot from its leader. Events resume at `oldest`. */
   readonly jumped: (life: LifeName, oldest: number) => void;
-  /** Its role, term or membership changed; also once when it started. */
+  /** The node's role, term or membership changed. Also called once at startup. */
   readonly status: (life: LifeName, status: NodeStatus) => void;
-  /** It is about to set its data aside, since it believes that it was removed. */
+  /** The node is about to set its data aside, because it believes that it was removed. */
   readonly setsAside: (life: LifeName) => void;
 };
 
-/** A rule that did not hold. Thrown by checkers; ends the run. */
+/** A broken rule. Checkers throw it, which ends the run. */
 export class Violation extends Error {
   override readonly name = 'Violation';
   readonly checker: string;
 
-  /** @param checker  short name: what the mutant table and the shrinker know it by. */
+  /**
+   * @param checker  the rule's short name, which the mutant table and the shrinker use as a key.
+   */
   constructor(checker: string, message: string) {
     super(`${checker}: ${message}`);
     this.checker = checker;

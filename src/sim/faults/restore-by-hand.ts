@@ -1,4 +1,5 @@
-// An operator restores an older moment of a cluster that is gone, as `doozerd restore -replace -at` does.
+// Simulates an operator who restores an older state of a lost cluster, as `doozerd restore -replace
+// -at` does.
 
 import { base32Of, ClusterError, soleMembership } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
@@ -13,7 +14,10 @@ import type { SimStore } from '../store.ts';
 const nothing = (): void => {};
 const quiet: Logger = { error: nothing, info: nothing, debug: nothing, child: () => quiet };
 
-/** Starts `machine`, which is empty, with a state of so many percent of the cluster's life; if the store has any, and answers. */
+/**
+ * Restores the state at `percent` of the cluster's history to the empty `machine`, and starts it.
+ * Leaves the machine empty if the store has no backup or does not respond.
+ */
 export async function restoreByHand(
   { happened, world }: Cluster,
   store: SimStore,

@@ -1,23 +1,24 @@
-// Faults that destroy what was durable. A simulator that asks the impossible finds bugs that are none.
+// Faults that destroy durable data. They are restricted so that recovery stays possible; otherwise
+// the simulator would report false bugs.
 //
-// They meet one machine only, chosen before the run and never changed. An acknowledged entry stands with a majority
-// of the voters: while the bad disk is one of a minority, somebody sound holds the entry, and the sound ones suffice
-// to elect it. A victim that wandered from machine to machine would need a proof for each step that the last one has
-// everything again.
+// They affect only one machine, chosen before the run. An acknowledged entry is stored on a
+// majority of the voters. While the bad disk is in a minority, an intact voter holds the entry, and
+// the intact voters can elect it. If the victim changed, each step would need proof that the
+// previous victim had fully recovered.
 //
-// Two more bounds keep it possible:
-// - Voters that are gone stay voters until they are removed. A machine that lost its data and came back under a new
-//   id has two voters, the old one among the dead. So in the membership in force, in both halves of a joint one,
-//   sound voters stay a majority.
-// - Two faults in one folder between two recoveries may hide each other: a misdirected write leaves one slot of the
-//   vote old, and a flipped bit in the other one makes the old one count. So a machine that was hit is not hit again
-//   before its node recovered, which writes both anew.
+// Two more restrictions apply:
+// - Lost voters count until they are removed. A machine that lost its data and returned under a new
+//   id accounts for two voters, one of them dead. Intact voters must therefore stay a majority of
+//   the membership in force (of both halves, if it is joint).
+// - Two faults in one data directory between recoveries may mask each other: a misdirected write
+//   leaves one vote slot stale, and a flipped bit in the other slot makes the stale one count. A
+//   machine is therefore not damaged again until its node has recovered, which rewrites both slots.
 import type { NodeId } from '../../base/index.ts';
 import type { Cluster } from '../cluster.ts';
 import { type Damage, rotTail } from '../disk/damage.ts';
 import type { Machine } from '../machine.ts';
 
-/** Damages the disk that is bad in this run, if others hold all that was acknowledged. False: it did not. */
+/** Damages the run's bad disk if other nodes hold all acknowledged data. Returns whether it did. */
 export function spoil(cluster: Cluster, damage: (machine: Machine) => string | null): boolean {
   const { bad, machines, happened, touched } = cluster;
   if (bad === null || !mayLose(cluster, bad)) return false;
@@ -32,7 +33,7 @@ export function spoil(cluster: Cluster, damage: (machine: Machine) => string | n
 export const spoilDisk = (cluster: Cluster, damage: Damage): boolean =>
   spoil(cluster, ({ disk }) => damage(disk));
 
-/** Spoils its newest records. */
+/** Corrupts the tail of the log on the bad disk. */
 export const spoilTail = (cluster: Cluster): boolean => spoilDisk(cluster, rotTail);
 
 function mayLose({ checkers, hits, machines }: Cluster, victim: Machine): boolean {
@@ -41,7 +42,7 @@ function mayLose({ checkers, hits, machines }: Cluster, victim: Machine): boolea
     if (machine.starts > starts && applied >= committed && !machine.isInDoubt) hits.delete(machine);
   }
   if (hits.get(victim)?.starts === victim.starts) return false;
-  // An id that its machine has left behind will never be heard again.
+  // An id that its machine has abandoned never returns.
   const isSound = (id: NodeId): boolean =>
     machines.some((of) => of !== victim && of.folderOf === id && !hits.has(of) && !of.isInDoubt);
   return checkers.cluster

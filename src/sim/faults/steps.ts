@@ -1,4 +1,4 @@
-// What each step of a plan does to a cluster.
+// The implementation of each kind of plan step.
 import type { NodeId } from '../../base/index.ts';
 import { slotPath } from '../../core/paths/index.ts';
 import type { MembershipChange } from '../../core/raft/index.ts';
@@ -44,7 +44,7 @@ const failNext =
     machine.disk.failNext(what);
   };
 
-/** What an operator writes to a slot. */
+/** Creates a step in which an operator writes to a slot. */
 const toSlot =
   (bodyOf: (cluster: Cluster, step: Step) => string): Act =>
   (cluster, _, step) => {
@@ -53,7 +53,7 @@ const toSlot =
     cluster.attempt((client) => client.set(slot, bodyOf(cluster, step), -1));
   };
 
-/** What an operator asks for. */
+/** Creates a step in which an operator requests a membership change. */
 const toMembers =
   (changeOf: (id: NodeId, step: Step, cluster: Cluster) => MembershipChange | null): Act =>
   (cluster, { id }, step) => {
@@ -65,7 +65,9 @@ const toMembers =
 
 const remove = toMembers((id) => ({ kind: 'remove', id }));
 
-/** In the middle of a beginning or an end; started again at once. */
+/**
+ * Crashes the machine in the middle of its startup or shutdown, and restarts it shortly afterwards.
+ */
 function killSoon(cluster: Cluster, machine: Machine, ms: number): void {
   cluster.touched.add(machine);
   cluster.world.after(ms, () => {
@@ -92,7 +94,7 @@ const scribbled = (id: string): readonly string[] => [
 ];
 
 const acts: Readonly<Record<StepKind, Act>> = {
-  // --- processes and power
+  // Processes and power
   crash: (cluster, machine, { forMs }) => cluster.restart(machine, 'kill', forMs),
   powerCut: (cluster, machine, { forMs }) => cluster.restart(machine, 'cutPower', forMs),
   blackout: (cluster, _, { choice, forMs }) => {
@@ -109,7 +111,8 @@ const acts: Readonly<Record<StepKind, Act>> = {
   terminate: (cluster, machine, { forMs }) => {
     cluster.touched.add(machine);
     machine.terminate();
-    // A new process takes the old one's place once it is gone: that one's end starts it.
+    // A running process is restarted by its exit handler, so start only a machine that is already
+    // down.
     if (machine.state === 'down') cluster.startLater(machine, forMs);
   },
   silence: (cluster, machine, { forMs }) => {
@@ -132,7 +135,7 @@ const acts: Readonly<Record<StepKind, Act>> = {
     machine.jumpClock(choice % 20_000);
   },
 
-  // --- the network
+  // Network
   partition: (cluster, { address }, { choice, forMs }) =>
     cluster.partition(shapeOf(cluster.addresses, choice, address), forMs),
   heal: ({ net }) => net.healAll(),
@@ -167,7 +170,7 @@ const acts: Readonly<Record<StepKind, Act>> = {
   overrule,
   flood,
 
-  // --- disks
+  // Disks
   failRead: failNext('read'),
   failWrite: failNext('write'),
   failSync: failNext('sync'),
@@ -184,7 +187,7 @@ const acts: Readonly<Record<StepKind, Act>> = {
   rot: (cluster) => spoilDisk(cluster, rot),
   rotTail: (cluster, _, { choice }) => {
     if (cluster.bad === null || !spoilTail(cluster)) return;
-    // Found out at the next start, which comes at once; now and then everybody's.
+    // Restart at once so that the damage is detected. Sometimes restart all machines.
     for (const each of choice % 4 === 0 ? cluster.machines : [cluster.bad]) {
       if (each.state !== 'down') cluster.restart(each, 'cutPower', 10 + ((choice >> 4) % 200));
     }
@@ -208,7 +211,7 @@ const acts: Readonly<Record<StepKind, Act>> = {
   oldCopies: copyFolders,
   clone: copyFolders,
 
-  // --- operators
+  // Operators
   attach: (cluster, _, { choice }) => {
     const machine = cluster.addMachine();
     if (machine === null) return;
@@ -237,7 +240,7 @@ const acts: Readonly<Record<StepKind, Act>> = {
   promote: toMembers((id) => ({ kind: 'promote', id })),
   demote: toMembers((id, { choice }) => ({ kind: 'demote', id, park: choice % 2 === 0 })),
   remove: (cluster, machine, step) => {
-    // While it sets its data aside and comes back as another.
+    // Crash it while it sets its data aside and returns under a new id.
     if (step.choice % 3 === 0) killSoon(cluster, machine, (step.choice >> 4) % 400);
     remove(cluster, machine, step);
   },

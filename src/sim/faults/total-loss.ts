@@ -1,4 +1,5 @@
-// All machines are lost at once, and what is in the backup comes back on new ones.
+// The scenario in which all machines are lost at once and the cluster is restored from backup on
+// new ones.
 
 import { ClusterError, keyForms, type Lineage, must, utf8 } from '../../base/index.ts';
 import type { Lock } from '../../client/index.ts';
@@ -18,22 +19,22 @@ import type { Loss } from './loss.ts';
 import { oneLeft } from './one-left.ts';
 import { restoreByHand } from './restore-by-hand.ts';
 
-/** Of a copier that failed often, and of one that stands in for another. */
+/** Allows for a copier's backoff after many failures, and for another copier taking over. */
 const copiedWithinMs = 60_000;
 const stoppedWithinMs = 20_000;
 const backWithinMs = 60_000;
 const equalWithinMs = 60_000;
 const refusedWithinMs = 60_000;
-/** Below the folder of the other locks, and of an odd length, as those are. */
+/** Under the same directory as the other locks, and with an odd lease length like theirs. */
 const lockFolder = '/turns/kept';
 const lockMs = 3333;
-/** The lease of before lasts once more from when somebody leads; clocks may be slow. */
+/** The old lease runs for its full length again once there is a leader, and clocks may be slow. */
 const lockedWithinMs = 15_000;
 const restartedMs = 3000;
 const startedWithinMs = 4000;
-/** So long somebody is left. */
+/** How long a surviving machine stays up. */
 const leftMs = 8000;
-/** An upload is a few calls, and each of them takes up to 40 ms. */
+/** The maximum age of a lost write. An upload takes a few calls of up to 40 ms each. */
 const lossMsMax = 1300;
 
 type Acknowledged = { readonly revision: number; readonly atMs: number };
@@ -48,16 +49,16 @@ export class TotalLoss {
   #heirs = new Heirs();
   #acknowledged: Acknowledged[] = [];
   #lineage: Lineage | null = null;
-  /** Held when all is lost, by somebody who stays. */
+  /** A lock that a surviving client holds during the loss. */
   #lock: Lock | null = null;
-  /** What came back is lost as well, always by SIGKILL. */
+  /** True during the second loss, which always uses SIGKILL. */
   #isAgain = false;
-  /** With which the cluster came back. */
+  /** The revision that was restored. */
   #revision = 0;
-  /** An older state came back, as somebody wished. */
+  /** True if an operator chose to restore an older state. */
   #isOld = false;
   #troubledUntilMs = 0;
-  /** What copiers of the cluster say that is to be lost next. */
+  /** The copier reports of the cluster that will be lost next. */
   #stored: Stored[];
 
   constructor(cluster: Cluster, loss: Loss, store: SimStore) {
@@ -67,13 +68,13 @@ export class TotalLoss {
     this.#stored = cluster.stored;
   }
 
-  /** Before the first machine starts. */
+  /** Initialises the store. Call it before the first machine starts. */
   async prepare(): Promise<void> {
     const marked = initStore({ store: this.#store.memory, key: null }, true);
     await Promise.all([marked, sleep(this.#cluster.world, 1)]);
   }
 
-  /** The cluster is founded. */
+  /** Starts the store faults. Call it after the bootstrap. */
   begin(): void {
     const { before } = this.#loss;
     const [first] = this.#cluster.machines;
@@ -86,7 +87,7 @@ export class TotalLoss {
     this.#troubledUntilMs = this.#cluster.world.nowMs + endOf(troubles);
   }
 
-  /** @param isAlive  the cluster was healed, and takes writes. */
+  /** @param isAlive  true if the cluster was healed and accepts writes. */
   async run(isAlive: boolean): Promise<void> {
     const { world, machines } = this.#cluster;
     const { how, awayMs, writesMs } = this.#loss;
@@ -130,10 +131,10 @@ export class TotalLoss {
     this.#cluster.history.keys.check();
   }
 
-  /** Whoever held a lock learns that it is lost before somebody else has it. */
+  /** Checks that a lock holder learns of its loss before another client acquires the lock. */
   async #lockAgain(net: SimNet): Promise<void> {
     const before = this.#lock;
-    // One that was taken too late to be copied only the token protects.
+    // A lock acquired too late to be in the backup is protected only by its fencing token.
     if (before === null || before.token > this.#revision) return;
     const { client, process } = visitorOf(this.#cluster, net);
     let isTaken = false;
@@ -154,7 +155,7 @@ export class TotalLoss {
     await until(this.#cluster.world, () => isTaken, 'the lock is free', lockedWithinMs);
   }
 
-  /** What came back is lost before long. */
+  /** Loses the restored cluster too, and restores it again. */
   async #runAgain(net: SimNet): Promise<void> {
     const { heirs, world } = this.#cluster;
     const before = this.#heirs;
@@ -176,22 +177,22 @@ export class TotalLoss {
     this.#crash();
     await this.#isBack(net);
     this.#cluster.observe();
-    // An old state may be one of the first life.
+    // An older state may date from the original cluster, so it cannot be checked here.
     if (!this.#isOld) this.#check(before.past, { lostMs, storedIndex, isSure: true });
   }
 
-  // --- the loss ---------------------------------------------------------------------------------
+  // The loss
 
   async #copied(): Promise<void> {
     const { checkers, stored, world } = this.#cluster;
-    // A copier may still wait for an answer that is lost.
+    // A copier may still be waiting for a lost response.
     await sleep(world, this.#troubledUntilMs + 2 * slowMs - world.nowMs);
     const { index } = checkers.cluster.tip;
     const isStored = (): boolean => stored.some((one) => one.index >= index);
     await until(world, isStored, `all through index ${index} is in the backup`, copiedWithinMs);
   }
 
-  /** Writes at an even pace, for as long as it is answered. */
+  /** Writes at a steady rate and records the acknowledged writes. */
   #write(net: SimNet): void {
     const { world } = this.#cluster;
     const { client, process } = visitorOf(this.#cluster, net);
@@ -207,7 +208,9 @@ export class TotalLoss {
     next(0);
   }
 
-  /** Somebody stays, and is to hear that there is a gap in what it was told. */
+  /**
+   * Runs a watch that survives the loss, and checks that it is notified of the gap in its events.
+   */
   async #watch(net: SimNet): Promise<void> {
     const { client, process } = visitorOf(this.#cluster, net);
     for (;;) {
@@ -231,13 +234,13 @@ export class TotalLoss {
   async #hold(net: SimNet): Promise<void> {
     const { client } = visitorOf(this.#cluster, net);
     this.#lock = await client.lock(lockFolder, { lengthMs: lockMs }).catch((error: unknown) => {
-      // Leaders change in a calm cluster, too.
+      // The leader can change even without faults.
       if (error instanceof ClusterError) return null;
       throw error;
     });
   }
 
-  /** They go on, in a world of their own. */
+  /** Keeps the old machines running, isolated from the new ones. */
   #hide(how: Loss['how']): void {
     const { machines } = this.#cluster;
     this.#cluster.calm = true;
@@ -253,7 +256,7 @@ export class TotalLoss {
     if (how === 'stopped') {
       for (const machine of lost) machine.terminate();
       const areDown = (): boolean => lost.every(({ state }) => state !== 'runs');
-      // One that was removed just then comes back under another id, and hears only the next signal.
+      // A node that was just removed returns under a new id and needs another signal.
       world.after(stoppedWithinMs / 2, () => {
         for (const machine of lost) if (machine.state === 'runs') machine.terminate();
       });
@@ -269,14 +272,17 @@ export class TotalLoss {
     net.settings = calmSettings;
   }
 
-  /** Through here copiers had said that all is stored, and listings show it. */
+  /**
+   * Returns the highest index that copiers reported as stored long enough ago to appear in
+   * listings.
+   */
   #storedIndex(): number {
     const sinceMs = this.#cluster.world.nowMs - listedAfterMs;
     const listed = this.#stored.filter(({ atMs }) => atMs <= sinceMs);
     return Math.max(0, ...listed.map(({ index }) => index));
   }
 
-  // --- the return -------------------------------------------------------------------------------
+  // The restore
 
   async #replace(lost: readonly Machine[], net: SimNet, mayBeOld: boolean): Promise<void> {
     const { world } = this.#cluster;
@@ -293,7 +299,8 @@ export class TotalLoss {
     );
     const [first] = heirs;
     if (mayBeOld && oldPercent !== null && first !== undefined) {
-      // If the last answer is lost, the cluster comes back by itself, and with that state.
+      // If the last response is lost, the cluster restores itself automatically, but to that older
+      // state.
       this.#isOld = true;
       await restoreByHand(this.#cluster, this.#store, first, oldPercent);
     }
@@ -314,13 +321,16 @@ export class TotalLoss {
     }
   }
 
-  /** While somebody holds what the cluster had, nobody else goes on in its place; or who holds it gives way. */
+  /**
+   * Checks that no new cluster takes over while a survivor holds the data, or else that the
+   * survivor yields. Then loses the survivors too.
+   */
   async #loseLast(left: readonly Machine[], isAlive: boolean): Promise<void> {
     const { checkers, world } = this.#cluster;
     const { after, apartMs, how } = this.#loss;
     const { voters } = checkers.membership;
     const votes = left.some(({ ids }) => voters.some((id) => ids.has(id)));
-    // One that is left goes over to them, sooner or later.
+    // A survivor eventually joins the new machines.
     const untilMs = world.nowMs + apartMs + leftMs;
     while (world.nowMs < untilMs && this.#heirs.first === null) await sleep(world, 25);
     if (this.#heirs.first !== null) {
@@ -362,12 +372,12 @@ export class TotalLoss {
     await givesKeys(this.#cluster, net, first, this.#isAnother);
   }
 
-  /** Of the cluster that is gone nothing had been stored, and a new one was founded. */
+  /** True if the backup held nothing of the lost cluster, so a new cluster was bootstrapped. */
   get #isAnother(): boolean {
     return this.#heirs.first?.lineage?.clusterId !== this.#lineage?.clusterId;
   }
 
-  /** The old cluster sees in the store that it has a successor. */
+  /** Checks that the old cluster finds its successor in the store and rejects requests. */
   async #isRefused(): Promise<void> {
     const { machines, world } = this.#cluster;
     this.#store.cutOff.clear();
@@ -392,11 +402,11 @@ export class TotalLoss {
     await this.#isRefusedAgain();
   }
 
-  /** Also when its machines start again. */
+  /** Checks that the old cluster still rejects writes after its machines restart. */
   async #isRefusedAgain(): Promise<void> {
     const { machines, net, world } = this.#cluster;
     for (const machine of machines) this.#cluster.restart(machine, 'kill', 10);
-    // They ask the store as they start. Slow machines take seconds for it.
+    // The nodes check the store at startup, which takes seconds on slow machines.
     await sleep(world, startedWithinMs);
     this.#acknowledged = [];
     this.#write(net);
@@ -406,9 +416,9 @@ export class TotalLoss {
     throw new Violation('return', `${length} writes were taken by a cluster that was replaced`);
   }
 
-  // --- what must hold ---------------------------------------------------------------------------
+  // Checks
 
-  /** `isSure`: nothing is missing but what was too young. */
+  /** Checks the restored state. `isSure` is true if only the most recent writes may be missing. */
   #check(
     past: Past,
     { lostMs, storedIndex, isSure }: { lostMs: number; storedIndex: number; isSure: boolean },

@@ -1,6 +1,6 @@
-// Clients with a session of their own making, who ask nodes themselves: they repeat requests at other nodes,
-// late, after they have acknowledged the answer, and beyond their window, as no library of ours does. Each shows a secret
-// of its own, and tries what belongs to others.
+// Clients that manage their own sessions and call nodes directly. Unlike the library, they repeat
+// requests on other nodes, late, after acknowledging the reply, and outside their window. Each has
+// its own identity and tries to revoke other clients' leases.
 import type { LeaseId, SessionId } from '../../base/index.ts';
 import type { Command, InSession, Reply } from '../../core/tree/index.ts';
 import type { Asked, Told } from '../history.ts';
@@ -9,7 +9,7 @@ import { commandOf, toldBy } from './commands.ts';
 import type { Task } from './tasks.ts';
 import type { Workload } from './workload.ts';
 
-/** What came of one copy of a request. `null`: nothing was heard. */
+/** The result of one attempt, or `null` if there was no response. */
 type Answer = { readonly reply: Reply } | { readonly effect: 'none' | 'unknown' } | null;
 
 type Session = {
@@ -17,11 +17,11 @@ type Session = {
   readonly window: number;
   next: number;
   readonly open: Set<number>;
-  /** Numbers that something else was asked for under. */
+  /** Request numbers already used for another request. */
   readonly spent: Set<number>;
 };
 
-/** Copies of one request; beyond, it is given up. */
+/** The maximum number of attempts per request. */
 const copiesMax = 40;
 
 export async function runCallerTasks(
@@ -84,7 +84,10 @@ class Caller {
     }
   }
 
-  /** A number that its session cannot have yet: nothing may come of it, unless it comes too late for that. */
+  /**
+   * Sends a request number beyond the session's window. It must have no effect, unless the window
+   * has advanced by the time it arrives.
+   */
   reachBeyond(): void {
     const { requester, chance } = this.#workload;
     const session = this.#session;
@@ -101,7 +104,7 @@ class Caller {
     });
   }
 
-  /** Ends a lease of somebody else, which is not there for this client. */
+  /** Tries to revoke another client's lease, which must be invisible to this client. */
   trespass(choice: number): void {
     const { requester } = this.#workload;
     const others = [...requester.history.holders.values()].filter(
@@ -109,18 +112,18 @@ class Caller {
     );
     const lease = others[choice % others.length]?.lease;
     if (lease === undefined) return;
-    // No part of the history: what the command does is judged by itself.
+    // Not recorded in the history, because the command checker verifies its effect.
     void this.#send({ kind: 'revoke', lease: lease as LeaseId }, null);
   }
 
-  /** Keeps it alive until it is gone, or its client is. */
+  /** Keeps a lease alive until it ends or the client exits. */
   keep(
     lease: LeaseId,
     lengthMs: number,
     answered: (sentMs: number, holdsMs: number) => void,
   ): void {
     const { process, cluster, requester, chance } = this.#workload;
-    // One in three comes when it may just be too late.
+    // One lease in three is renewed so late that it may just have expired.
     const everyMs = lengthMs * (chance.below(3) === 0 ? 0.9 + chance.below(25) / 100 : 0.25);
     const again = async (): Promise<void> => {
       for (let isThere = true; isThere && !cluster.calm; ) {
@@ -138,7 +141,10 @@ class Caller {
     return Math.min(next, ...open);
   }
 
-  /** `null`: none within its time. */
+  /**
+   * Returns the session, opening one if necessary. Returns `null` if that does not succeed by
+   * `endMs`.
+   */
   async #entered(endMs: number): Promise<Session | null> {
     const { process, chance } = this.#workload;
     const lengthMs = this.#sessionLengthMs;
@@ -164,7 +170,7 @@ class Caller {
     return this.#session;
   }
 
-  /** The next number, once it is in the window and nothing else was asked for under it. */
+  /** Returns the next unused request number, once it fits in the window. */
   async #take(session: Session): Promise<number> {
     for (;;) {
       while (session.spent.has(session.next)) session.next++;
@@ -188,14 +194,17 @@ class Caller {
       const ackedBelow = this.#ackedBelow(session);
       const answer = await this.#send(command, { session: session.id, seq, ackedBelow });
       if (answer !== null && 'reply' in answer) return { reply: answer.reply, isFirst };
-      // Certainly none is only certain of this copy.
+      // An effect of 'none' applies only to this attempt.
       if (answer === null || answer.effect === 'unknown') isFirst = false;
       await process.sleep(chance.below(80));
     }
     return null;
   }
 
-  /** The client has its answer, and has said so: a copy comes all the same. */
+  /**
+   * Sends a late duplicate of a request whose reply the client has already received and
+   * acknowledged.
+   */
   #repeatLate(session: Session, seq: number, command: Command): void {
     const { process, chance } = this.#workload;
     const ackedBelow = this.#ackedBelow(session);
@@ -205,7 +214,7 @@ class Caller {
     });
   }
 
-  /** One copy, to any machine. */
+  /** Sends one attempt to a random machine. */
   #send(command: Command, inSession: InSession | null): Promise<Answer> {
     return this.#exchange<Answer>(150 + this.#workload.chance.below(1200), (machine, answer) => {
       machine.ask((node) => {
@@ -230,7 +239,7 @@ class Caller {
     });
   }
 
-  /** There and back, each slow or lost now and then. */
+  /** Simulates a round trip in which either direction may be slow or lost. */
   #exchange<T>(
     patienceMs: number,
     ask: (machine: Machine, answer: (what: T) => void) => void,

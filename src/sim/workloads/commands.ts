@@ -10,7 +10,10 @@ import type {
   ToldResult,
 } from '../history.ts';
 
-/** What is asked for as it stands in an entry; `null`: it is no command. */
+/**
+ * Converts a request to the command in its log entry. Returns `null` if the request is not a
+ * command.
+ */
 export function commandOf(asked: Asked): Command | null {
   switch (asked.kind) {
     case 'set':
@@ -84,7 +87,7 @@ function compareOf(asked: AskedCompare): Compare {
   }
 }
 
-/** What a client is told of this answer. */
+/** Converts a reply to the response that the client sees. */
 export function toldBy(asked: Asked, reply: Reply): Told {
   const { revision } = reply;
   switch (reply.kind) {

@@ -3,7 +3,10 @@ import type { Client, LogPlace } from '../../client/index.ts';
 import { decodeEntry } from '../../protocol/index.ts';
 import type { Workload } from './workload.ts';
 
-/** Copies the log, of whichever node it meets, a little at a time; what is gone meanwhile is left out. */
+/**
+ * Reads the log feed in small batches from whichever node the client reaches, and skips entries
+ * that were compacted.
+ */
 export async function copyLog({ chance, cluster, process }: Workload, client: Client) {
   const { copies } = cluster.checkers;
   let place: LogPlace = { epochId: '', index: 0, term: 0 };

@@ -1,4 +1,4 @@
-// Clients with a client of 2011: one connection to one node, tags, no second try.
+// Legacy clients: one connection to one node, tagged requests, and no retries.
 import { type ErrorCode, limits, noBytes, textOf, utf8 } from '../../base/index.ts';
 import type { Socket } from '../../io/interfaces/index.ts';
 import {
@@ -18,14 +18,14 @@ import type { Requester } from './requester.ts';
 import type { Task } from './tasks.ts';
 import type { Workload } from './workload.ts';
 
-/** Where it may connect to. */
+/** The machines that a client may connect to. */
 type Hosts = readonly { readonly address: string }[];
 
-/** A client of 2011 gives up on a connection that says nothing for so long. */
+/** A legacy client drops a connection that does not respond within this time. */
 const patienceMs = 8000;
 const redialMs = 100;
 
-/** Does its tasks one after the other, each over whatever connection it has. */
+/** Runs the tasks in sequence, reconnecting when necessary. */
 export async function runDoozerTasks(
   workload: Workload,
   hosts: Hosts,
@@ -43,7 +43,10 @@ export async function runDoozerTasks(
   line.hangUp();
 }
 
-/** Names and files are asked for one by one, so at one revision: it is asked for first. */
+/**
+ * Pins a listing to the current revision, because the legacy protocol fetches its entries one
+ * request at a time.
+ */
 async function pinned(requester: Requester, line: Line, asked: Asked): Promise<Asked | null> {
   if ((asked.kind !== 'list' && asked.kind !== 'walk') || asked.at !== null) return asked;
   const operation = requester.began({ kind: 'rev' });
@@ -53,7 +56,7 @@ async function pinned(requester: Requester, line: Line, asked: Asked): Promise<A
   return { ...asked, at: told.revision };
 }
 
-/** Asks for the event after the last one, over and over. */
+/** Follows all events with repeated WAIT requests. */
 export async function followByWait(workload: Workload): Promise<void> {
   const { cluster, requester, process } = workload;
   const line = new Line(workload, cluster.machines);
@@ -78,7 +81,7 @@ async function rev(line: Line): Promise<number | null> {
   return (await line.ask({ verb: doozerVerbs.REV }))?.rev ?? null;
 }
 
-/** One connection at a time, to any node. */
+/** Holds one connection at a time, to a random node. */
 class Line {
   readonly #workload: Workload;
   readonly #hosts: Hosts;
@@ -91,7 +94,7 @@ class Line {
     this.#hosts = hosts;
   }
 
-  /** `null`: the connection ended, and what became of the request is not known. */
+  /** Returns `null` if the connection failed, which leaves the outcome unknown. */
   async ask(
     request: Partial<DoozerRequest> & { readonly verb: number },
   ): Promise<DoozerResponse | null> {
@@ -139,7 +142,7 @@ class Line {
   }
 }
 
-// --- requests and answers -------------------------------------------------------------------------
+// Requests and responses
 
 async function perform(line: Line, asked: Asked): Promise<Told> {
   switch (asked.kind) {
@@ -154,7 +157,7 @@ async function perform(line: Line, asked: Asked): Promise<Told> {
   }
 }
 
-/** What the protocol of 2011 knows. */
+/** The requests that map to a single legacy request. */
 type Single = Extract<
   Asked,
   { readonly kind: 'set' | 'delete' | 'nop' | 'get' | 'stat' | 'rev' | 'wait' }
@@ -194,7 +197,7 @@ export const nobody = (asked: Asked): Told =>
     ? { kind: 'unknown', code: 'ERR_OUTCOME_UNKNOWN' }
     : { kind: 'refused', code: 'ERR_UNREACHABLE' };
 
-/** How an error of no code of its own says that nothing was done. */
+/** Matches the details of generic errors that guarantee that the request had no effect. */
 const certainlyNot = /^(no quorum|no leader|overloaded|not done|stopping|disk full)/;
 
 const codes: Readonly<Record<number, ErrorCode>> = {
@@ -245,7 +248,7 @@ function shownBy({ path, value, rev, flags }: DoozerResponse): Shown {
   return { kind, path: path ?? '', body: textOf(value ?? noBytes), revision: rev ?? 0 };
 }
 
-/** Name by name, as clients of 2011 do. */
+/** Lists a directory or walks a glob with one request per entry, as legacy clients do. */
 async function browse(line: Line, asked: Asked & { kind: 'list' | 'walk' }): Promise<Told> {
   const { at } = asked;
   const names: string[] = [];

@@ -1,4 +1,5 @@
-// Requests as a program makes them with the library, and what it is told.
+// Performs requests through the client library, as an application would, and converts the
+// responses.
 import { noLease, textOf } from '../../base/index.ts';
 import type { Client, Operation as ClientOperation, Event, Lease } from '../../client/index.ts';
 import type { Operation } from '../../core/tree/index.ts';
@@ -10,11 +11,11 @@ export const shown = ({ kind, path, body, by, revision }: Event): Shown => ({
   path,
   body: textOf(body),
   revision,
-  // The library of an earlier release says nothing of it.
+  // The library of an earlier release does not report the author.
   ...(by !== undefined && { by }),
 });
 
-/** With what stood there before. */
+/** Converts an event, including the previous body. */
 export const shownWithPrevious = (event: Event): Shown => ({
   ...shown(event),
   previous: event.previous === null ? null : textOf(event.previous),
@@ -24,7 +25,7 @@ export type Asking = {
   readonly workload: string;
   readonly client: Client;
   readonly history: History;
-  /** Leases it was granted, by id. */
+  /** The leases granted to this client, by id. */
   readonly leases: Map<number, Lease>;
   readonly signal: AbortSignal;
 };
@@ -75,7 +76,7 @@ export async function ask(asking: Asking, asked: Asked): Promise<Told> {
   }
 }
 
-/** Now and then by the lease's number, now and then by the lease. */
+/** Passes the lease by id or as an object, to exercise both forms. */
 function leaseOf({ leases }: Asking, { lease = 0 }: { readonly lease?: number }) {
   if (lease === 0) return {};
   return { lease: (lease % 2 === 0 ? leases.get(lease) : undefined) ?? lease };
@@ -121,7 +122,7 @@ function statOf(stat: Awaited<ReturnType<Client['stat']>>): Told {
     : { kind: 'stat', what: 'directory', revision: 0, count: stat.count };
 }
 
-// --- transactions ---------------------------------------------------------------------------------
+// Transactions
 
 async function transact(
   { client, signal }: Asking,
@@ -143,7 +144,7 @@ async function transact(
   };
 }
 
-/** The library calls the guard of a write by another name. */
+/** The library calls the guard of a write `rev`. */
 const operationOf = (operation: Operation): ClientOperation => {
   const rev = 'guard' in operation ? operation.guard : -1;
   const named = { lease: noLease, rev, ...operation };
@@ -165,7 +166,7 @@ function resultOf(isRead: boolean, result: Result): ToldResult {
     : { kind: 'written', revision };
 }
 
-// --- leases ---------------------------------------------------------------------------------------
+// Leases
 
 async function grant(
   { client, workload, history, leases, signal }: Asking,
@@ -177,7 +178,7 @@ async function grant(
   return { kind: 'granted', lease: lease.id };
 }
 
-/** Who relies on a lease as the library tells it: for how long it is certain. */
+/** Registers a lease holder whose deadline is the one that the library reports. */
 export function holderOf(history: History, workload: string, lease: Lease): Holder {
   const { id, lengthMs } = lease;
   let last: ReturnType<Holder['sign']> = null;
@@ -186,7 +187,7 @@ export function holderOf(history: History, workload: string, lease: Lease): Hold
     lease: id,
     lengthMs,
     grantedMs: history.nowMs,
-    // Clients' clocks run as fast as the world's.
+    // Client clocks run at the rate of simulated time.
     sign: () => {
       const leftMs = lease.leftMs();
       if (leftMs > 0) last = { sentMs: history.nowMs - (lengthMs - leftMs), holdsMs: lengthMs };

@@ -4,7 +4,7 @@ import { toldOf } from './requester.ts';
 import { cutOf, type Task } from './tasks.ts';
 import type { Workload } from './workload.ts';
 
-/** Does its tasks one after the other through the library, as a program would. */
+/** Runs the tasks in sequence through the client library. */
 export async function runTasks(
   { cluster, process, requester }: Workload,
   client: Client,
@@ -22,7 +22,7 @@ export async function runTasks(
     const asked = requester.request(task);
     const operation = requester.began(asked);
     const patience = new AbortController();
-    // A wait may have nothing to wait for.
+    // A wait may never be satisfied, so it always gets a timeout.
     const patienceMs = task.patienceMs ?? (asked.kind === 'wait' ? 1500 : null);
     const timer = patienceMs === null ? null : process.after(patienceMs, () => patience.abort());
     const cut = cutOf(task);
@@ -31,7 +31,8 @@ export async function runTasks(
     const told = await ask(asking, asked).catch(toldOf);
     timer?.cancel();
     requester.ended(operation, told);
-    // As a program that asks itself whether it still holds them.
+    // Sample each lease's deadline, like an application that checks whether it still holds the
+    // lease.
     for (const id of leases.keys()) history.holders.get(id)?.sign();
   }
 }

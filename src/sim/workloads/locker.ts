@@ -13,16 +13,16 @@ import { toldOf } from './requester.ts';
 import { turnFileOf, turnFolders, turnLengthMs } from './turns.ts';
 import type { Workload } from './workload.ts';
 
-/** It waits for its turn no longer than that. */
+/** The upper bound on the random part of the wait for a lock. */
 const patienceMsMax = 2500;
 
-/** A lock or an office: the same to whoever holds it. */
+/** A held lock or leadership, which behave alike for the holder. */
 type Turn = { readonly held: Omit<Lock, 'release'>; readonly letGo: () => Promise<void> };
 
 /**
- * Takes turns with others, through the library's own lock and election: waits, writes under the lock what only its
- * holder may, stands still now and then for longer than its lease lasts, does not always look whether it
- * is still the holder, and lets go.
+ * Competes for the library's locks and elections in a loop: acquires, makes guarded writes, and
+ * releases. The client sometimes stalls for longer than its lease, and does not always check that
+ * it is still the holder.
  */
 export async function takeTurns(workload: Workload, client: Client): Promise<void> {
   const locker = new Locker(workload, client);
@@ -77,14 +77,14 @@ class Locker {
     for (let left = 1 + chance.below(5); left > 0 && !cluster.calm; left--) {
       holder.sign();
       if (chance.below(8) === 0) {
-        // Its process stands still, and does not know.
+        // Pause the process without its knowledge.
         cluster.happened.clientsStalled++;
         process.pause();
         cluster.world.after(chance.below(2 * held.lease.lengthMs), () => process.resume(chance));
         await process.sleep(1);
       }
       holder.sign();
-      // What is guarded needs no look first.
+      // A guarded write must be safe even without this check.
       if (held.isLost && chance.below(3) > 0) break;
       await this.#write(folder, held);
       await process.sleep(chance.below(60));
@@ -94,7 +94,7 @@ class Locker {
     await letGo();
   }
 
-  /** Written with the guard that the library gives its holder. */
+  /** Writes with the guard that the library gives the holder. */
   async #write(folder: string, { guard, token }: Turn['held']): Promise<void> {
     const { history, name } = this.#workload.requester;
     const mark = `/mark/${name}/${this.#n}`;

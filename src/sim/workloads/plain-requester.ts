@@ -3,15 +3,18 @@ import type { Task } from './tasks.ts';
 
 const hotPaths = ['/hot/a', '/hot/b', '/hot/deep/c', '/hot'] as const;
 
-/** What one client knows, and how it turns tasks into requests: those that the protocol of 2011 has, and local reads. */
+/**
+ * Tracks what one client has seen, and turns tasks into requests: those of the legacy protocol, and
+ * local reads.
+ */
 export class PlainRequester {
   readonly name: string;
   readonly history: History;
   #n = 0;
-  /** The last revision it saw of each path. */
+  /** The last revision seen for each path. */
   readonly #known = new Map<string, number>();
   readonly #mine: string[] = [];
-  /** The highest revision it was told of. */
+  /** The highest revision that this client has seen. */
   #seen = 0;
 
   constructor(name: string, history: History) {
@@ -19,7 +22,7 @@ export class PlainRequester {
     this.history = history;
   }
 
-  /** The request a task stands for, from what this client knows now. */
+  /** Builds the request for a task from what this client has seen so far. */
   request({ verb, choice, bulk }: Task): Asked {
     const hot = hotPaths[choice % 3] as string;
     const past = this.#seen < 2 ? null : Math.max(1, this.#seen - (choice % 40));
@@ -31,7 +34,7 @@ export class PlainRequester {
         return { kind: 'set', path, body: this.body(bulk), guard: choice % 2 === 0 ? 0 : -1 };
       }
       case 'overwrite': {
-        // Now and then where a directory is, or below a file: the tree refuses.
+        // Sometimes write to a directory or below a file, which the tree rejects.
         const path = choice % 23 === 0 ? '/hot' : choice % 29 === 0 ? '/hot/a/below' : hot;
         return { kind: 'set', path, body: this.body(bulk), guard: -1 };
       }
@@ -69,7 +72,7 @@ export class PlainRequester {
     return this.history.began(this.name, asked);
   }
 
-  /** What it was told, also for its next requests. */
+  /** Records a response in the history, and remembers it for later requests. */
   ended(operation: Operation, told: Told): void {
     this.history.ended(operation, told);
     const { asked } = operation;
@@ -84,17 +87,17 @@ export class PlainRequester {
     }
   }
 
-  /** One that nobody else writes. */
+  /** Returns a body that is unique within the run. */
   protected body(bulk: number): string {
     return `${this.name}.${this.#n++}${bulk === 0 ? '' : ` ${'x'.repeat(bulk)}`}`;
   }
 
-  /** The last revision that it saw of a path; 0: none. */
+  /** Returns the last revision seen for a path, or 0. */
   protected known(path: string): number {
     return this.#known.get(path) ?? 0;
   }
 
-  /** A read of one node alone. */
+  /** Builds a local read, which one node serves without a quorum. */
   #near(choice: number): Asked {
     const fresh = { at: null, least: choice % 3 === 0 ? 0 : this.#seen };
     const path = this.#somewhere(choice >>> 2);

@@ -5,15 +5,15 @@ import type { Task } from './tasks.ts';
 
 const places = ['/hot/a', '/hot/b', '/hot/deep/c', '/new/x', '/eph/y'] as const;
 const locks = ['/lock/a', '/lock/b'] as const;
-/** Clients have numbers below this. */
+/** Client numbers are below this limit. */
 const workloadsMax = 16;
 
-/** Also asks for what is beyond the protocol of 2011: each request with a mark that no other one has. */
+/** Adds the requests that the legacy protocol lacks. Each carries a unique mark. */
 export class Requester extends PlainRequester {
-  /** Its own number. */
+  /** This client's number. */
   readonly #i = Number(this.name.slice(1)) % workloadsMax;
   #n = 0;
-  /** Its lease, as far as it knows; 0: none. */
+  /** The lease that this client believes it has, or 0. */
   #lease = 0;
   #hold: Hold | null = null;
 
@@ -37,7 +37,8 @@ export class Requester extends PlainRequester {
       }
       case 'keys': {
         const form = keyForms[choice % 3] as KeyForm;
-        // 49 bits, the lowest of them a number that no other request has. With the library a node draws them.
+        // 49 bits, of which the lowest are unique to this request. For library clients, the node
+        // draws them.
         const isCaller = this.name.startsWith('c');
         const random = isCaller ? (choice % 2 ** 29) * 2 ** 20 + this.#mark() : 0;
         return { kind: 'keys', form, count: 1 + ((choice >>> 4) % 300), random };
@@ -63,7 +64,7 @@ export class Requester extends PlainRequester {
     }
   }
 
-  /** It is about to ask: what it lets go it does not hold any more. */
+  /** Marks the lock as released as soon as the client sends a request that releases it. */
   #begins(asked: Asked): void {
     const hold = this.#hold;
     const isEnd = asked.kind === 'revoke' || (asked.kind === 'transact' && isUnlock(asked));
@@ -102,13 +103,13 @@ export class Requester extends PlainRequester {
     history.holds.push(this.#hold);
   }
 
-  /** A number that no other client has. */
+  /** Returns a number that is unique across all clients. */
   #mark(): number {
     return 1 + this.#i + workloadsMax * this.#n++;
   }
 
   #grant(choice: number): Asked {
-    // Even: the odd ones are those of locks.
+    // Use an even length, because odd lengths identify the leases of locks.
     const lengthMs = 1000 + 2 * this.#mark();
     return { kind: 'grant', lengthMs, keep: choice % 4 > 0, isForOneFile: choice % 5 === 0 };
   }
@@ -123,7 +124,7 @@ export class Requester extends PlainRequester {
     return { kind: 'transact', mark, compares: [always, ...compares], ifTrue, ifFalse };
   }
 
-  /** Takes the lock, writes what only its holder may, or lets it go. */
+  /** Builds a transaction that acquires the lock, makes a guarded write, or releases the lock. */
   #lock(choice: number): Asked {
     const hold = this.#hold;
     if (hold !== null) {
@@ -201,7 +202,10 @@ const isLock = (path: string): boolean => path.startsWith('/lock/');
 const isUnlock = ({ ifTrue: [first] }: Extract<Asked, { kind: 'transact' }>): boolean =>
   first?.kind === 'delete' && isLock(first.path);
 
-/** How an error counts: as certainly without effect, or as not known. Anything else is a bug. */
+/**
+ * Converts a cluster error to a response with either no effect or an unknown outcome. Any other
+ * error is a bug and is rethrown.
+ */
 export function toldOf(error: unknown): Told {
   if (!(error instanceof ClusterError)) throw error;
   const { code, effect } = error;

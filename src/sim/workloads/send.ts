@@ -1,4 +1,4 @@
-// A client comes, does what it came for, and goes.
+// Runs one client's workload from start to finish.
 import type { Client } from '../../client/index.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Process } from '../process.ts';
@@ -11,7 +11,7 @@ import { Requester } from './requester.ts';
 import type { Task, WorkloadPlan } from './tasks.ts';
 import { watchOn } from './watcher.ts';
 
-/** Resolves when it has its answers; one who only watches has none to wait for. */
+/** Resolves when the client has all its responses. For a watcher it resolves immediately. */
 export async function sendClient(
   cluster: Cluster,
   { name, kind, sessionLengthMs, patienceMs }: WorkloadPlan,
@@ -49,7 +49,7 @@ export async function sendClient(
   }
 }
 
-/** Killed: what it held it does not let go. */
+/** Kills a client without releasing its leases or locks. */
 export function endWorkload({ net }: Cluster, process: Process): void {
   process.end();
   net.processEnded(process, 'reset');

@@ -1,8 +1,9 @@
-// What clients are sent to do: drawn before the run, one by one, so that each can be left out.
+// The tasks of the clients. They are drawn individually before the run, so that the shrinker can
+// omit any of them.
 import type { Prng } from '../../base/index.ts';
 import { draw, type NamesOf, type Weights } from '../weights.ts';
 
-/** What a client may be sent for: how often each verb is drawn. */
+/** The request mixes that a client can get, as a weight for each verb. */
 const appetites = [
   {
     create: 4,
@@ -23,7 +24,7 @@ const appetites = [
   { get: 6, rev: 3, stat: 1, walk: 1, create: 2 },
 ] as const;
 
-/** Beyond the protocol of 2011. */
+/** Request mixes that go beyond the legacy protocol. */
 const newAppetites = [
   { transact: 5, get: 2, overwrite: 2, near: 1, grant: 1 },
   { count: 5, sequence: 3, exchange: 2, get: 1, rev: 1 },
@@ -33,29 +34,30 @@ const newAppetites = [
   { near: 4, create: 2, transact: 2, overwrite: 2, rev: 1, list: 1 },
 ] as const;
 
-/** Of those who take keys, and nothing else. */
+/** The mix for clients that only take keys. */
 const keyAppetite = { keys: 1 } as const;
 
 export type Verb = NamesOf<(typeof appetites | typeof newAppetites)[number] | typeof keyAppetite>;
 
-/** One request. What the numbers choose depends on the verb. */
+/** One request. The meaning of `choice` depends on the verb. */
 export type Task = {
   readonly verb: Verb;
-  /** Made-up milliseconds before it. */
+  /** The delay before the request, in simulated ms. */
   readonly pauseMs: number;
   readonly choice: number;
   /** Bytes added to a body. */
   readonly bulk: number;
-  /** Given up after this long; `null`: the client waits for the answer. */
+  /** The timeout, or `null` to wait for the response. */
   readonly patienceMs: number | null;
 };
 
-/** A client is cut off so long after it has asked, for so long. */
+/** Disconnects a client for `forMs`, starting `afterMs` after it sent a request. */
 export type Cut = { readonly afterMs: number; readonly forMs: number };
 
 /**
- * Whether a client loses its connections while this is on its way: for a while, in which the answer is lost
- * and asked for again, or for longer than a short session or lease lasts.
+ * Decides whether the client is disconnected while this request is in flight. The outage is either
+ * brief, so that the response is lost and the request retried, or longer than a short session or
+ * lease.
  */
 export function cutOf({ choice }: Task): Cut | null {
   const n = choice >>> 17;
@@ -74,15 +76,15 @@ export type WorkloadPlan = {
   readonly kind: WorkloadKind;
   readonly seed: number;
   readonly tasks: readonly Task[];
-  /** Its process is killed so long after it came; `null`: it leaves when it is done. */
+  /** The time after which the process is killed, or `null` to let it finish. */
   readonly diesMs: number | null;
-  /** How long its session outlives its last sign of life; `null`: it has none. */
+  /** The lease length of its session, or `null` for no session. */
   readonly sessionLengthMs: number | null;
-  /** How long a request of the library may take, unless its task says otherwise. */
+  /** The library's request timeout, unless the task overrides it. */
   readonly patienceMs: number;
 };
 
-/** @param newPercent  how likely it is sent for what is beyond the protocol of 2011. */
+/** @param nativePercent  the chance, in percent, of a mix that goes beyond the legacy protocol. */
 export function drawTasks(
   chance: Prng,
   count: number,

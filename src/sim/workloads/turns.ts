@@ -1,18 +1,17 @@
-// Where clients take turns with the library's own locks. What the library writes for them stands in no
-// history of requests: it is told by where it is.
+// The paths and lease lengths of the library's locks. The library's own writes for a lock are not
+// in the request history, so they are recognised by these.
 import type { Command } from '../../core/tree/index.ts';
 
-/** The folders of the locks. */
 export const turnFolders = ['/turns/a', '/turns/b'] as const;
-/** What only the holder of a turn may write. */
+/** Returns the file that only the holder of this lock may write. */
 export const turnFileOf = (folder: string): string => `/turned${folder}`;
 
 const isBelow = (path: string | undefined): boolean => path?.startsWith('/turns/') === true;
 
-/** Leases of locks have odd lengths, those that clients ask for themselves even ones. */
+/** Leases of locks have odd lengths, and leases that clients request directly have even ones. */
 export const turnLengthMs = (n: number): number => 1001 + 2 * n;
 
-/** Whether the library wrote this for a lock. */
+/** Returns true if the library issued this command for a lock. */
 export function isOfTurns(command: Command): boolean {
   switch (command.kind) {
     case 'create':

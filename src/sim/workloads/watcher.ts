@@ -6,7 +6,10 @@ import type { Workload } from './workload.ts';
 
 const globs = ['/**', '/**', '/hot/*', '/hot/**', '/hot/a', '/new/*/*', '/ctl/cal/*'] as const;
 
-/** Watches for ever: pauses, leaves and comes back where it was, and begins anew when it was too slow. */
+/**
+ * Watches until the run ends. The client pauses, cancels and resumes its watch, and restarts it
+ * after falling behind compaction.
+ */
 export async function watchOn(workload: Workload, client: Client): Promise<void> {
   const { chance, process, requester } = workload;
   const { history, name } = requester;

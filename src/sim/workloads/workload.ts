@@ -3,7 +3,7 @@ import type { Cluster } from '../cluster.ts';
 import type { Process } from '../process.ts';
 import type { Requester } from './requester.ts';
 
-/** One client of a run: whom it meets, where it is, and what it knows. */
+/** The context of one client in a run. */
 export type Workload = {
   readonly cluster: Cluster;
   readonly process: Process;
