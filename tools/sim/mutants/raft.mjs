@@ -24,7 +24,10 @@ export const raft = [
         "if (!isEstablished(raft))\n        return refused('notReady'",
         "if (false)\n        return refused('notReady'",
       ],
-      ["assert(isEstablished(raft), 'R11: a change follows a commit of the own term');", ''],
+      [
+        "assert(isEstablished(raft), 'R11: a membership change requires a commit in the current term');",
+        '',
+      ],
     ],
   },
   {
@@ -34,8 +37,8 @@ export const raft = [
     file: 'src/core/raft/state.js',
     edits: [
       [
-        "export const effective = (raft) => must(raft.memberships.at(-1), 'a membership is always in force');",
-        "export const effective = (raft) => {\n    const committed = lastThrough(raft, raft.commitIndex);\n    return committed.membership.voters.length > 0 ? committed : must(raft.memberships.at(-1), 'a membership is always in force');\n};",
+        "export const effective = (raft) => must(raft.memberships.at(-1), 'there must be an effective membership');",
+        "export const effective = (raft) => {\n    const committed = lastThrough(raft, raft.commitIndex);\n    return committed.membership.voters.length > 0 ? committed : must(raft.memberships.at(-1), 'there must be an effective membership');\n};",
       ],
     ],
   },
@@ -62,7 +65,7 @@ export const raft = [
         'if (at.index > raft.commitIndex && !isJoint(membership))\n        return;',
       ],
       [
-        "assert(effective(raft).at.index <= raft.commitIndex, 'R10: one uncommitted membership at most');",
+        "assert(effective(raft).at.index <= raft.commitIndex, 'R10: at most one membership may be uncommitted');",
         '',
       ],
     ],
@@ -302,7 +305,7 @@ export const raft = [
     file: 'src/core/raft/replication.js',
     edits: [
       ['if (held === entry.term)\n        return;', ''],
-      ["assert(index > raft.commitIndex, 'R7: what is committed is never truncated');", ''],
+      ["assert(index > raft.commitIndex, 'R7: committed entries must not be truncated');", ''],
     ],
   },
   {
@@ -489,7 +492,7 @@ export const raft = [
         file: 'src/core/raft/invariants.js',
         edits: [
           [
-            "assert(term === after.term, 'R6: only entries of the own term are committed by counting');",
+            "assert(term === after.term, 'R6: a leader commits by counting replicas only in its own term');",
             '',
           ],
         ],
@@ -528,7 +531,7 @@ export const raft = [
         file: 'src/core/raft/invariants.js',
         edits: [
           [
-            "assert(after.votedFor === before.votedFor, 'R3: a vote is set at most once in a term');",
+            "assert(after.votedFor === before.votedFor, 'R3: the vote must not change within a term');",
             '',
           ],
         ],

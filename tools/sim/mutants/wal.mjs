@@ -5,7 +5,7 @@ export const wal = [
     bug: 'entries are acknowledged without a sync',
     source: 'Jepsen NATS 2.12.1: lazy fsync; row 43',
     file: 'src/server/wal/log.js',
-    edits: [['await this.#file.sync();\n        // A power cut', '// A power cut']],
+    edits: [['await this.#file.sync();', '// A power cut']],
   },
   {
     id: 'no-ring',
@@ -110,7 +110,7 @@ export const wal = [
     file: 'src/server/wal/log.js',
     edits: [
       [
-        'await this.#file.sync();\n        // A power cut',
+        'await this.#file.sync();',
         'await this.#file.sync().catch(() => this.#file.sync());\n        // A power cut',
       ],
     ],
@@ -173,9 +173,7 @@ export const wal = [
     bug: 'a snapshot that is gone or damaged is taken for none',
     source: 'ZOOKEEPER-2325; row 38',
     file: 'src/server/wal/recovery.js',
-    edits: [
-      ["throw lost(damaged ?? damage, 'a part of what this node held is lost');", 'return [];'],
-    ],
+    edits: [["throw lost(damaged ?? damage, 'some data of this node is lost');", 'return [];']],
   },
   {
     id: 'full-cuts-snapshot',
