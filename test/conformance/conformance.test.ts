@@ -1,11 +1,11 @@
-// Every case of the suite, put to real nodes over TCP: bytes in, bytes out.
+// Runs every conformance case against real nodes over TCP and compares the raw bytes.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { DaemonOptions } from '../../src/server/daemon/index.ts';
 import { type Case, caseFiles, readCases, type Setting } from './support/cases.ts';
 import { FourKinds, kinds } from './support/four-kinds.ts';
 import { runCase } from './support/run.ts';
 
-/** What the nodes of a setting are started with besides the usual. */
+/** The extra daemon options for each setting. */
 const started: Readonly<Record<Setting, Partial<DaemonOptions>>> = {
   plain: {},
   rw: { secrets: { rw: 'change', ro: '' } },
@@ -43,7 +43,7 @@ describe(`the conformance suite, ${cases.length} cases`, () => {
   });
 
   for (const [file, items] of files) {
-    test.each(kinds)(`${file}: ${items.length} cases hold on a node that is %s`, async (kind) => {
+    test.each(kinds)(`${file}: ${items.length} cases pass on a node of kind %s`, async (kind) => {
       const faults: string[] = [];
       for (const item of items) {
         const cluster = clusterOf(item);
@@ -55,7 +55,7 @@ describe(`the conformance suite, ${cases.length} cases`, () => {
     });
   }
 
-  test('every case has a name of its own, says what it holds to, and does something', () => {
+  test('every case has a unique name and at least two steps', () => {
     const names = cases.map(({ file, name }) => `${file}: ${name}`);
     expect(names.filter((name, i) => names.indexOf(name) !== i)).toEqual([]);
     const lacking = cases.filter(({ see, steps }) => !/^doozer \d/.test(see) || steps.length < 2);

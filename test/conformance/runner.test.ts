@@ -1,4 +1,4 @@
-// Whoever judges is judged first: a suite that cannot fail says nothing.
+// Tests the conformance runner itself, to show that it can detect a failure.
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { addressOf, listenOn } from '../../src/io/system/index.ts';
@@ -10,8 +10,8 @@ import { Wire } from './support/wire.ts';
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex');
 const none = new Map();
 
-describe('bytes with variables', () => {
-  test('a name met first takes what stands there, and is that number from then on', () => {
+describe('byte templates', () => {
+  test('binds a variable on first use and requires the same value afterwards', () => {
     const bound = match('{len} 0801 18{R}', hex('00000005 0801 18ac02'), none);
     expect(bound?.get('R')).toBe(300n);
     expect(match('{len} 18{R}', hex('00000003 18ac02'), bound ?? none)).not.toBeNull();
@@ -21,7 +21,7 @@ describe('bytes with variables', () => {
     expect(() => fill('18{S}', none)).toThrow('{S} is not bound');
   });
 
-  test('lengths, sixteen bytes, repeated bytes and negative numbers', () => {
+  test('supports lengths, fixed-size variables, repeated bytes and negative numbers', () => {
     const frame = hex('00000012 3210 41414141424242424343434344444444');
     const bound = match('{len} 3210{ID:16}', frame, none) ?? none;
     expect(fill('{ID:16}', bound)).toEqual(frame.subarray(6));
@@ -35,13 +35,13 @@ describe('bytes with variables', () => {
     ['a byte more', '0801', '080100'],
     ['a byte less', '0801', '08'],
     ['a number that is longer than it need be', '18{R}', '188100'],
-  ])('%s is not equal', (_, template, frame) => {
+  ])('rejects a frame with %s', (_, template, frame) => {
     expect(match(template, hex(frame), none)).toBeNull();
   });
 });
 
 describe('a case', () => {
-  /** Answers a first message with two frames, and ends the connection on a second. */
+  /** Responds to the first message with two frames, and closes the connection on the second. */
   const server = createServer((socket) => {
     let size = 0;
     socket.on('data', (chunk) => {
@@ -64,7 +64,7 @@ describe('a case', () => {
     return runCase(item, () => Wire.open(addressOf(server)));
   };
 
-  test('holds when every frame is as it says, in order or in any', async () => {
+  test('passes when all frames match, in fixed or any order', async () => {
     const first: [Step['kind'], string] = ['send', '00000000'];
     const last: [Step['kind'], string][] = [
       ['send', '00000000'],
@@ -86,7 +86,7 @@ describe('a case', () => {
     expect(any).toBeNull();
   });
 
-  test('does not hold, and says where, when a frame, an order or a text is another', async () => {
+  test('fails with the line number when a frame, the order or an annotation differs', async () => {
     const first: [Step['kind'], string] = ['send', '00000000'];
     expect(await run(first, ['receive', '00000002 0802'])).toMatch(
       /^f:2: .* came 000000020801 ; tag=1/,
@@ -94,7 +94,7 @@ describe('a case', () => {
     expect(await run(first, ['receiveAny', '00000002 0803'])).toMatch(/^f:2: /);
     expect(await run(first, ['receive', '00000002 0801', 'tag=2'])).toMatch(/^f:2: .* read tag=1/);
     expect(await run(['send', '00000000', 'SELF'])).toMatch(/^f:1: .* read no verb/);
-    // What nobody asked for is found at the end, and so is what came before it was closed.
+    // Unexpected frames are detected at the end of a case and before a close.
     expect(await run(first, ['receive', '00000002 0801'])).toMatch(/^f:0: .* unasked, tag=2/);
     expect(await run(first, ['send', '00000000'], ['closed', ''])).toMatch(/^f:3: .* came 0000/);
   });

@@ -1,32 +1,36 @@
-// Reads the conformance suite: cases in plain text, as docs/reference/protocol.md describes the form.
+// Parses the plain-text conformance cases. docs/reference/protocol.md describes the format.
 import { readdirSync, readFileSync } from 'node:fs';
 
 /** One line of a case. */
 export type Step = {
   /**
-   * `send`: these bytes are written. `receive`: the next frame is these bytes. `receiveAny`: as
-   * `receive`, in any order among its neighbours of the same kind. `closed`: the node closes the
-   * connection, without another byte.
+   * `send` writes the bytes. `receive` expects them as the next frame. `receiveAny` does the same,
+   * but adjacent steps of this kind may match in any order. `closed` expects the node to close the
+   * connection without sending anything more.
    */
   readonly kind: 'send' | 'receive' | 'receiveAny' | 'closed';
   readonly connection: 'a' | 'b';
-  /** Bytes with variables in them; empty for `closed`. */
+  /** A byte template, or an empty string for `closed`. */
   readonly bytes: string;
-  /** The same for people; checked against the bytes. `null`: said in brackets, and not checked. */
+  /**
+   * The readable form of the bytes, which is checked against them. `null` if the annotation is in
+   * parentheses and therefore unchecked.
+   */
   readonly reads: string | null;
   readonly line: number;
 };
 
-/** Which secrets a node was started with, or that its history is short. */
+/**
+ * The cluster's configuration: no secrets, a read-write secret, both secrets, or a short history.
+ */
 export type Setting = 'plain' | 'rw' | 'both' | 'forgetful';
 
 export type Case = {
   readonly name: string;
   readonly file: string;
   readonly line: number;
-  /** Chapter and verse: "doozer 3.6 GET". */
   readonly see: string;
-  /** Why the answer is not the original's; `null`: it is. */
+  /** How the original doozerd behaves differently, or `null` if it behaves the same. */
   readonly differs: string | null;
   readonly setting: Setting;
   readonly steps: readonly Step[];
@@ -38,12 +42,10 @@ const folder = new URL('../', import.meta.url);
 const settings: readonly Setting[] = ['plain', 'rw', 'both', 'forgetful'];
 const kinds = { '>': 'send', '<': 'receive', '~': 'receiveAny', '!': 'closed' } as const;
 
-/** Names of the files, in order. */
 export const caseFiles: readonly string[] = readdirSync(folder)
   .filter((name) => name.endsWith('.txt'))
   .sort();
 
-/** The cases of one file, in order. */
 export function readCases(file: string): readonly Case[] {
   const cases: (Head & { readonly steps: Step[] })[] = [];
   const text = readFileSync(new URL(file, folder), 'utf8');

@@ -1,4 +1,4 @@
-// A cluster with one node of each kind that a client may meet.
+// A cluster with one node of each kind that a client can connect to.
 
 import type { Client } from '../../../src/client/connect/index.ts';
 import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
@@ -14,7 +14,7 @@ export class FourKinds {
   readonly #town: Town;
   readonly #client: Client;
   readonly #daemons: Readonly<Record<Kind, Daemon>>;
-  /** Connections to the promoted node from the time when it was a spare, and had answered on each. */
+  /** Connections to the promoted node that were opened and used while it was still a spare. */
   readonly #opened: Wire[];
 
   private constructor(
@@ -30,15 +30,16 @@ export class FourKinds {
   }
 
   /**
-   * The founder leads, the second votes, the third was a spare while `connections` connections to it
-   * were opened and votes now, the fourth is a spare.
+   * Starts a leader, a follower, a promoted node and a spare. The promoted node gets `connections`
+   * open connections before it becomes a voter.
    */
   static async start(connections: number, given: Partial<DaemonOptions>): Promise<FourKinds> {
     const town = new Town();
     const options: Partial<DaemonOptions> = {
       clusterName: 'local',
       dataFolder: null,
-      // Nothing but the cases takes revisions, and nobody campaigns while a busy machine stands still.
+      // Only the cases may consume revisions, and a stall on a busy machine must not trigger an
+      // election.
       pulseMs: 3_600_000,
       promoteAfterMs: 10,
       timing: { tickMs: 50, heartbeatTicks: 2, electionTimeoutTicks: 40 },
@@ -68,14 +69,14 @@ export class FourKinds {
     return before ?? (await Wire.open(this.#daemons[kind].address));
   }
 
-  /** Every file that a case left is gone. */
+  /** Deletes all files that a case left behind. */
   async clear(): Promise<void> {
     for await (const { path } of this.#client.walk('/**')) {
       if (!path.startsWith('/ctl/')) await this.#client.delete(path, -1);
     }
   }
 
-  /** Puts `count` revisions behind what is there, so that a short history forgets it. */
+  /** Consumes `count` revisions, so that a short history is compacted. */
   async pass(count: number): Promise<void> {
     await Promise.all(Array.from({ length: count }, () => this.#client.nop()));
   }
@@ -86,7 +87,7 @@ export class FourKinds {
   }
 }
 
-/** A connection on which the node has answered: it knows what is spoken there. */
+/** Opens a connection and completes one request, so that the node has detected the protocol. */
 async function used(daemon: Daemon): Promise<Wire> {
   const wire = await Wire.open(daemon.address);
   wire.write(fill('{len} 1014', new Map()));
@@ -94,7 +95,10 @@ async function used(daemon: Daemon): Promise<Wire> {
   return wire;
 }
 
-/** Until every node has told of itself what it tells once, each voter that it is one: then nobody writes any more. */
+/**
+ * Waits until every node has written its `/ctl/node` files. After that, the cluster makes no writes
+ * of its own.
+ */
 async function quiet(client: Client): Promise<void> {
   const wanted = { addr: 4, hostname: 4, version: 4, writable: 3 };
   await until(async () => {

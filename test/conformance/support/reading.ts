@@ -1,4 +1,4 @@
-// Frames for people, as they stand behind the bytes of the conformance suite.
+// Formats frames in the readable form that annotates the bytes of a conformance case.
 import {
   type DoozerRequest,
   type DoozerResponse,
@@ -8,16 +8,16 @@ import {
   doozerVerbs,
 } from '../../../src/protocol/legacy/index.ts';
 
-/** Longer paths and values are told by their length. */
+/** Longer paths and values are shown as their length. */
 const shownBytesMax = 80;
 
-/** Every whole frame in `bytes`, as requests: `GET tag=1 path="/a" | SELF`. */
+/** Formats the frames in `bytes` as requests: `GET tag=1 path="/a" | SELF`. */
 export const requestsIn = (bytes: Uint8Array): string =>
   framesIn(bytes)
     .map((frame) => sayRequest(decodeDoozerRequest(frame)))
     .join(' | ');
 
-/** One frame with its length in front, as a reply: `tag=1 rev=3 value="x"`. */
+/** Formats one length-prefixed frame as a reply: `tag=1 rev=3 value="x"`. */
 export const replyIn = (frame: Uint8Array): string =>
   sayReply(decodeDoozerResponse(frame.subarray(4)));
 
@@ -68,7 +68,7 @@ const said = (parts: readonly (string | false)[]): string =>
 const text = (bytes: string): string =>
   bytes.length > shownBytesMax ? `(${bytes.length} bytes)` : quoted(bytes);
 
-/** As JSON has it, in ASCII alone. */
+/** Quotes a string as JSON, escaping everything outside printable ASCII. */
 const quoted = (bytes: string): string =>
   JSON.stringify(bytes).replaceAll(
     /[^ -~]/g,

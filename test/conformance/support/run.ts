@@ -1,13 +1,13 @@
-// Puts one case to one node, and says what was not as it should be.
+// Runs one conformance case against one node.
 import type { Case, Step } from './cases.ts';
 import { replyIn, requestsIn } from './reading.ts';
 import { type Bound, fill, match, say } from './template.ts';
 import type { Wire } from './wire.ts';
 
-/** Asked at the end of a case: what comes before its answer came unasked. */
+/** Sent at the end of a case. Any frame that arrives before its response is unexpected. */
 const probe = { send: '{len} 08ffffffff07 1014', reply: '{len} 08ffffffff07 32 10 {ID:16}' };
 
-/** @returns `null`, or what was wrong, with file and line. */
+/** Returns `null` if the case passes, otherwise the failure with its file and line. */
 export async function runCase(item: Case, dial: () => Promise<Wire>): Promise<string | null> {
   const run = new Run(dial);
   let at = item.line;
@@ -27,7 +27,10 @@ export async function runCase(item: Case, dial: () => Promise<Wire>): Promise<st
   }
 }
 
-/** Neighbouring steps whose answers may come in any order, together; every other one alone. */
+/**
+ * Groups adjacent steps whose responses may arrive in any order. Every other step forms its own
+ * group.
+ */
 function grouped(steps: readonly Step[]): Step[][] {
   const groups: Step[][] = [];
   for (const step of steps) {

@@ -1,10 +1,10 @@
-// Bytes with variables in them, as they stand in the conformance suite.
+// Byte templates, as used in the conformance cases:
 //
-//   0802        two bytes, in hex; blanks mean nothing
-//   {len}       four bytes: how many follow, up to the next {len} or the end of the line
-//   {R}         the variable R as a varint; {R+1}, {R-1}: so much more or less
-//   {ID:16}     the variable ID, 16 bytes as they are
-//   {61*1000}   the byte 61, a thousand times
+// - `0802`: two bytes in hex; spaces are ignored
+// - `{len}`: the four-byte length of what follows, up to the next `{len}` or the end of the line
+// - `{R}`: the variable R as a varint; `{R+1}` and `{R-1}` add an offset
+// - `{ID:16}`: the variable ID as 16 raw bytes
+// - `{61*1000}`: the byte 61, repeated 1000 times
 
 type Token =
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
@@ -12,7 +12,7 @@ type Token =
   | { readonly kind: 'number'; readonly name: string; readonly plus: bigint }
   | { readonly kind: 'text'; readonly name: string; readonly length: number };
 
-/** What the variables of a case stand for; a number for `{R}`, bytes for `{ID:16}`. */
+/** The values of a case's variables: a number for `{R}`, bytes for `{ID:16}`. */
 export type Bound = ReadonlyMap<string, bigint | Uint8Array>;
 
 function tokensOf(template: string): Token[] {
@@ -42,7 +42,7 @@ function variable(inside: string): Token {
   return { kind: 'number', name, plus: BigInt(plus ?? 0) };
 }
 
-/** The bytes of a template all of whose variables are bound. */
+/** Renders a template to bytes. All its variables must be bound. */
 export function fill(template: string, bound: Bound): Uint8Array {
   const parts: Buffer[] = [];
   let open: Buffer | null = null;
@@ -69,8 +69,8 @@ function bytesOf(token: Exclude<Token, { kind: 'length' }>, bound: Bound): Uint8
 }
 
 /**
- * What the variables stand for after `frame`, which has one length in front, was found equal to the
- * template; a variable met first takes what stands there. `null`: it is not equal.
+ * Matches a length-prefixed frame against a template, binding each new variable to the frame's
+ * value. Returns the updated bindings, or `null` if the frame does not match.
  */
 export function match(template: string, frame: Uint8Array, bound: Bound): Bound | null {
   const after = new Map(bound);
@@ -89,7 +89,7 @@ export function match(template: string, frame: Uint8Array, bound: Bound): Bound 
   return Buffer.compare(fill(template, after), frame) === 0 ? after : null;
 }
 
-/** What is written for people, with the variables' values in it. */
+/** Substitutes the values of the variables into an annotation. */
 export function say(reads: string, bound: Bound): string {
   return reads.replaceAll(/\{([A-Z]+)([+-]\d+)?(?::\d+)?\}/g, (_, name: string, plus = '0') => {
     const value = bound.get(name);

@@ -1,7 +1,7 @@
-// A connection that knows frames and nothing of what they hold.
+// A TCP connection that splits the stream into frames without decoding them.
 import { connect, type Socket } from 'node:net';
 
-/** What does not come in this time never comes; it is asked for because nothing else says so. */
+/** A generous timeout, which is the only way to detect a frame that never arrives. */
 const patienceMs = 30_000;
 
 export class Wire {
@@ -37,7 +37,10 @@ export class Wire {
     this.#socket.write(bytes);
   }
 
-  /** The next whole frame, its length in front. @throws when the connection ends first. */
+  /**
+   * Returns the next complete frame, including its length prefix. Throws if the connection closes
+   * first.
+   */
   async frame(): Promise<Uint8Array> {
     await this.#until('a frame', () => this.#frameLength() !== null || this.#closed);
     const length = this.#frameLength();
@@ -47,7 +50,7 @@ export class Wire {
     return frame;
   }
 
-  /** Bytes that came before the node closed the connection. */
+  /** Waits for the node to close the connection, and returns the unread bytes. */
   async end(): Promise<Uint8Array> {
     await this.#until('the end of the connection', () => this.#closed);
     return this.#bytes;
