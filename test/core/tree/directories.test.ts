@@ -18,7 +18,7 @@ function reloaded(state) {
   return decoder.finish();
 }
 
-/** The names in every directory, from the files alone. */
+/** Computes the names in every directory from the file paths. */
 function namesOf(files) {
   const names = new Map([['/', new Set()]]);
   for (const file of files) {
@@ -29,7 +29,7 @@ function namesOf(files) {
   return names;
 }
 
-test('directories at any depth agree with the files, in old states and after a snapshot', () => {
+test('directory counts match the files at any depth, in old states and after a snapshot', () => {
   const anyPath = fc
     .tuple(
       fc.constantFrom(0, shallowDepthMax - 2, shallowDepthMax + 1),
@@ -79,7 +79,7 @@ test('directories at any depth agree with the files, in old states and after a s
   );
 });
 
-test('a file 2,000 directories deep takes a few entries, which go with it', () => {
+test('a file 2,000 directories deep needs few entries, and deleting it frees them', () => {
   const driver = new Driver();
   const deep = `/d${'/a'.repeat(2000)}`;
   driver.set(deep);
@@ -90,7 +90,7 @@ test('a file 2,000 directories deep takes a few entries, which go with it', () =
   expect(driver.state.directories.size).toBe(1);
 });
 
-test('long paths sort like short ones, wherever they differ', () => {
+test('long paths compare correctly wherever they differ', () => {
   for (let at = 1; at < 600; at++) {
     const around = (middle) => path(`/${'a'.repeat(at)}${middle}${'a'.repeat(600 - at)}`);
     expect(comparePaths(around('/'), around('-'))).toBeLessThan(0);

@@ -29,7 +29,7 @@ import {
 } from '../../../src/core/tree/index.ts';
 import { envelopeOf } from '../../support/envelope.ts';
 
-/** A node's id from a short name: `A` is `AAAA...`. */
+/** Expands a short name to a node id: `A` becomes `AAAA...`. */
 export const idOf = (name: string): NodeId => nodeId(name.padEnd(16, name.slice(-1)));
 
 export type MembershipNames = {
@@ -42,7 +42,7 @@ export type MembershipNames = {
 
 const idsOf = (names: string | undefined): NodeId[] => [...(names ?? '')].map(idOf);
 
-/** A membership from the letters of its nodes, such as `{ voters: 'ABC', learners: 'D' }`. */
+/** Builds a membership from node letters, such as `{ voters: 'ABC', learners: 'D' }`. */
 export function membershipOf(names: MembershipNames): Membership {
   const [voters, learners] = [idsOf(names.voters), idsOf(names.learners)];
   const learnersNext = idsOf(names.learnersNext);
@@ -59,7 +59,7 @@ export function membershipOf(names: MembershipNames): Membership {
   };
 }
 
-/** A tree that is changed one entry after the other, and checked after each. */
+/** Applies entries to a tree one at a time, and checks the invariants after each. */
 export class Driver {
   state: TreeState;
   readonly #checked: boolean;
@@ -83,7 +83,7 @@ export class Driver {
     return applied;
   }
 
-  /** Who asks from here on, and when. */
+  /** The author and time of subsequent commands. */
   authorship: Authorship = byNobody;
 
   command(command: Command, time?: number): Applied {
@@ -91,7 +91,7 @@ export class Driver {
     return this.take({ kind: 'command', envelope }, time);
   }
 
-  /** A request of a session. */
+  /** Applies a command as a request in a session. */
   ask(command: Command, session: number, seq: number, ackedBelow = 1): Reply {
     const inSession = { session: sessionId(session), seq, ackedBelow };
     const envelope = { ...envelopeOf(command), ...inSession, ...this.authorship };

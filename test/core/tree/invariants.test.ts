@@ -16,7 +16,7 @@ function sound(): TreeState {
 const state = sound();
 const file = must(state.files.get(path('/a/b')), 'a file');
 
-describe('checkTree() says no when broken on purpose', () => {
+describe('checkTree() detects violations', () => {
   const table: readonly [claim: RegExp, broken: () => TreeState][] = [
     [/T1: no file was changed after/, () => ({ ...state, revision: revision(2) })],
     [/T1: the last event/, () => ({ ...state, revision: revision(9) })],
@@ -51,7 +51,7 @@ describe('checkTree() says no when broken on purpose', () => {
     return { ...state, files: state.files.with(path(at), { ...old, body: utf8(body) }) };
   };
 
-  test('and nothing else: the sound one passes', () => {
+  test('accepts a valid state', () => {
     expect(() => checkTree(state)).not.toThrow();
   });
   for (const [claim, broken] of table) {
@@ -60,7 +60,9 @@ describe('checkTree() says no when broken on purpose', () => {
     });
   }
 
-  /** Breaks of slots would show in the digest first: give it what it wants. */
+  /**
+   * Recomputes the digest for slot violations, which would otherwise fail the digest check first.
+   */
   function withDigest(broken: TreeState, claim: RegExp): TreeState {
     if (!String(claim).includes('T7')) return broken;
     const sum = new DigestSum(noDigest);
@@ -69,7 +71,7 @@ describe('checkTree() says no when broken on purpose', () => {
   }
 });
 
-describe('checkTreeStep() says no when broken on purpose', () => {
+describe('checkTreeStep() detects violations', () => {
   const table: readonly [claim: RegExp, change: object][] = [
     [/T1/, { revision: revision(2) }],
     [/T5/, { clusterTime: -1 }],

@@ -40,7 +40,7 @@ const founded = (version = newestVersion, files = {}): Driver => {
 const ask = (driver: Driver, space: string, asked?: Asked): Reply =>
   must(driver.command(take(space, asked)).reply, 'a command has a reply');
 
-/** The keys that came, or why none did. */
+/** Returns the issued keys, or the refusal's detail. */
 function keys(driver: Driver, space: string, asked?: Asked): readonly unknown[] | string {
   const reply = ask(driver, space, asked);
   if (reply.kind === 'refused') return reply.detail;
@@ -51,12 +51,12 @@ function keys(driver: Driver, space: string, asked?: Asked): readonly unknown[] 
 const spaceAt = (state: TreeState, space: string): unknown =>
   JSON.parse(textOf(must(fileAt(state, path(`/ctl/keys/${space}`)), 'it is there').body));
 
-test('numbers begin with the epoch, short ones where they are told to', () => {
+test('number keys start with the epoch, and short keys at the requested start', () => {
   const driver = founded();
   expect(keys(driver, 'tickets', { form: 'number', count: 2 })).toEqual([1e12 + 1, 1e12 + 2]);
   expect(keys(driver, 'tickets')).toEqual([1e12 + 3]);
   expect(keys(driver, 'invoices', { form: 'short', start: 10_001 })).toEqual([10_001]);
-  // A program says the same each time it starts.
+  // A program sends the same options on every start.
   expect(keys(driver, 'invoices', { form: 'short', start: 10_001 })).toEqual([10_002]);
   expect(spaceAt(driver.state, 'invoices')).toEqual({
     ...{ form: 'short', sets: 2, next: 10_003, start: 10_001, skip: 10_000 },
@@ -64,7 +64,7 @@ test('numbers begin with the epoch, short ones where they are told to', () => {
   expect(spaceAt(driver.state, 'tickets')).toEqual({ form: 'number', sets: 2, epoch: 1, next: 4 });
 });
 
-test('UUIDs have revision, random bits and place in this order', () => {
+test('a UUID contains the revision, random bits and index, in that order', () => {
   const driver = founded();
   const all: unknown[] = [];
   for (const [revision, random] of [
@@ -78,7 +78,7 @@ test('UUIDs have revision, random bits and place in this order', () => {
     );
     expect(reply).toMatchObject({ form: 'uuid', first: reply.revision, random });
     all.push(...[0, 1, 2 ** 20 - 1].map(keysIn(reply as KeySet)));
-    // Revisions that were passed over are in no digest that the driver may check.
+    // Reset the state, because the skipped revisions would fail the driver's checks.
     driver.state = founded().state;
   }
   expect(all).toEqual([
@@ -91,7 +91,7 @@ test('UUIDs have revision, random bits and place in this order', () => {
   ]);
 });
 
-test('a repeated request of a session is given the same keys, also by a node that has a snapshot', () => {
+test('a retried session request returns the same keys, also after loading a snapshot', () => {
   const driver = founded();
   const session = driver.command({ kind: 'grant', lengthMs: 5000, window: 4 }).reply;
   const lease = session?.kind === 'granted' ? session.lease : 0;
@@ -122,7 +122,7 @@ test.each<[string, string, Asked, RegExp]>([
   ['a beginning below what was given', 'invoices', { begin: 1 }, /given 1: begin above it/],
   ['an epoch that was', 'tickets', { begin: 1 }, /an epoch from 2 to 9006, not 1/],
   ['a beginning for UUIDs', 'orders', { begin: 7 }, /leave -begin out/],
-])('%s: refused with the way out', (_, space, asked, words) => {
+])('rejects %s and suggests a fix', (_, space, asked, words) => {
   const driver = founded();
   for (const form of ['uuid', 'number', 'short'] as const) {
     const name = { uuid: 'orders', number: 'tickets', short: 'invoices' }[form];
@@ -135,7 +135,7 @@ test.each<[string, string, Asked, RegExp]>([
   ]);
 });
 
-test('a space that is used up says so, and what else there is', () => {
+test('reports an exhausted space and suggests an alternative', () => {
   const driver = founded();
   const most = Number.MAX_SAFE_INTEGER;
   keys(driver, 'invoices', { form: 'short', start: most - 2 });
@@ -144,20 +144,20 @@ test('a space that is used up says so, and what else there is', () => {
   expect(keys(driver, 'invoices')).toMatch(/used up/);
   keys(driver, 'tickets', { form: 'number', begin: 9006, count: 0 });
   expect(keys(driver, 'tickets')).toEqual([9006e12 + 1]);
-  // Each restore begins an epoch of its own: beyond 2^53 no number could be told from the next.
+  // Each restore starts a new epoch, and keys above 2^53 would not be distinct.
   const space = { form: 'number', sets: 1, next: 1 };
   expect(leftIn({ ...space, epoch: 9007 })).toBe(2 ** 53 - 9007e12 - 1);
   expect(leftIn({ ...space, epoch: 9008 })).toBe(0);
 });
 
-test('there are only so many spaces', () => {
+test('limits the number of key spaces', () => {
   const driver = founded();
   const directories = driver.state.directories.withCount(path('/ctl/keys'), limits.keySpacesMax);
   const full = new Driver({ ...driver.state, directories }, false);
   expect(keys(full, 'orders')).toMatch(/has 10000 key spaces.*take one that is there/);
 });
 
-test('K5: nothing else writes what was given, alone, in a transaction or with a lease', () => {
+test('K5: rejects other writes to key space files, alone or in a transaction', () => {
   const driver = founded();
   keys(driver, 'orders');
   const given = driver.state.files.get(path('/ctl/keys/orders'));
@@ -184,7 +184,7 @@ test('K5: nothing else writes what was given, alone, in a transaction or with a 
   expect(driver.state.directories.get(path('/ctl/keys'))).toBe(1);
 });
 
-test('what stood there before there were keys can be deleted, and is no space', () => {
+test('a file that predates key spaces is not a space and can be deleted', () => {
   const driver = founded(2, { '/ctl/keys/orders': 'mine' });
   expect(ask(driver, 'tickets')).toMatchObject({ code: 'ERR_UNKNOWN_VERB' });
   driver.command({ kind: 'raiseVersion', behaviourVersion: 3 });
@@ -195,7 +195,7 @@ test('what stood there before there were keys can be deleted, and is no space', 
 
 const forms: readonly KeyForm[] = ['uuid', 'number', 'short'];
 
-test('in a copy nothing is given that counts, until somebody says where it begins', () => {
+test('a copied cluster issues no counter-based keys until an operator sets the start', () => {
   const before = founded();
   for (const form of forms) keys(before, `old-${form}`, { form, count: 9 });
   const driver = new Driver(keysInNextEpoch(before.state, 2, null));
@@ -207,14 +207,14 @@ test('in a copy nothing is given that counts, until somebody says where it begin
     expect(keys(driver, name)).toEqual([7e12 + 1]);
   }
   for (const name of ['old-short', 'new-short']) {
-    // Nor does a program that knows where it once began.
+    // Passing the original start does not release the hold.
     expect(keys(driver, name, { form: 'short', start: 1 })).toMatch(/a number N above all/);
     keys(driver, name, { form: 'short', begin: 500, count: 0 });
     expect(keys(driver, name)).toEqual([500]);
   }
 });
 
-test('where an operator says how a short space began, programs that say the same are given keys', () => {
+test('after an operator sets the start and skip, requests with the same options succeed', () => {
   const driver = new Driver(keysInNextEpoch(founded().state, 2, null));
   const asked = { form: 'short', start: 10_001 } as const;
   expect(keys(driver, 'invoices', asked)).toContain('-start 10001 -begin N invoices');
@@ -226,7 +226,7 @@ test('where an operator says how a short space began, programs that say the same
   expect(keys(driver, 'invoices', other)).toEqual([20_002]);
 });
 
-test('an epoch that only one can begin gives what none before it gave', () => {
+test('an exclusive new epoch continues above the keys of all earlier epochs', () => {
   const old = founded();
   keys(old, 'tickets', { form: 'number', count: 9 });
   keys(old, 'invoices', { form: 'short', skip: 100 });
@@ -240,7 +240,7 @@ test('an epoch that only one can begin gives what none before it gave', () => {
   expect(keys(driver, 'late')).toEqual([12]);
 });
 
-test('what is held stays so in the next epoch', () => {
+test('a held space stays on hold in the next epoch', () => {
   const before = founded();
   keys(before, 'tickets', { form: 'number' });
   const copy = keysInNextEpoch(before.state, 2, null);

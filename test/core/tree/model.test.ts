@@ -11,7 +11,7 @@ import {
 } from '../../../src/core/tree/index.ts';
 import { Driver } from './driver.ts';
 
-/** The tree as the specification has it: a map of files, and nothing else that could be wrong. */
+/** A reference model of the tree: just a map of files, simple enough to be obviously correct. */
 class Model {
   revision = 0;
   files = new Map<string, { body: string; created: number; changed: number }>();
@@ -32,7 +32,7 @@ class Model {
     this.files.set(at, { body, created, changed: this.revision });
   }
 
-  /** What /ctl/err says, or `null` if the command took effect. */
+  /** Returns the note written to /ctl/err, or `null` if the command succeeded. */
   apply(command: Extract<Command, { kind: 'set' | 'delete' }>): string | null {
     this.revision++;
     const { guard } = command;
@@ -80,7 +80,7 @@ const seen = (state: TreeState) =>
     { body: textOf(body), created: created, changed: changed },
   ]);
 
-test('the tree does what a naive model of the specification does, and old views do not change', () => {
+test('the tree matches a naive model, and old views do not change', () => {
   const notes = new Map<string | null, number>();
   fc.assert(
     fc.property(fc.array(command, { maxLength: 60, size: 'max' }), (commands) => {
@@ -107,7 +107,7 @@ test('the tree does what a naive model of the specification does, and old views 
     }),
     { numRuns: 150 },
   );
-  // The generator reaches every answer, or this test would prove less than it says.
+  // Check that the generator produces every outcome, so that the test is not vacuous.
   for (const note of [null, 'not a directory', 'rev mismatch', 'is a directory']) {
     expect(notes.get(note) ?? 0).toBeGreaterThan(100);
   }

@@ -1,4 +1,4 @@
-// The files of a snapshot stay bytes until something is written near them; nobody may see a difference.
+// Snapshot files stay packed until nearby files are written. Readers must not see any difference.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { noLease, textOf, utf8 } from '../../../src/base/index.ts';
@@ -14,7 +14,7 @@ const numbered = (i) => path(`/d${i % 7}/n-${i % 3}/${i}`);
 const inOrder = (count) => Array.from({ length: count }, (_, i) => numbered(i)).sort(comparePaths);
 const authors = [null, authorOf('deploy', '10.0.0.7'), authorOf('backup', 'fe80::1')];
 
-/** The nth file: many small ones, and some that fill a piece. */
+/** Returns test file `n`. Most are small, and some are larger than a snapshot chunk. */
 function fileOf(n, bytes = n % 97 === 0 ? 70_000 : n % 40) {
   const by = authors[n % authors.length];
   return new KeptFile(utf8(`${n}`.padEnd(bytes, '-')), n + 1, n + 2, noLease, by, by ? n : 0);
@@ -27,7 +27,7 @@ function packed(paths) {
     const record = new ByteWriter();
     record.raw(utf8(each));
     for (const number of [created, changed, lease]) record.number(number);
-    // The first time an author is named, and then "as before".
+    // The first record of an author has its name (tag 2), and later ones refer back to it (tag 1).
     record.byte(by === null ? 0 : n < authors.length ? 2 : 1);
     if (by !== null && n < authors.length) {
       record.text(by.name);
@@ -55,7 +55,7 @@ function written(paths) {
   return map;
 }
 
-test('a map of packed files is the one that writing them makes, wherever it is read first', () => {
+test('a packed map equals one built by writes', () => {
   for (const size of [0, 1, 2, 255, 256, 257, 1500]) {
     const paths = inOrder(size);
     const [map, model] = [packed(paths), written(paths)];
@@ -68,7 +68,7 @@ test('a map of packed files is the one that writing them makes, wherever it is r
   }
 });
 
-test('packed files are written over, deleted and joined by others, and old maps stay as they were', () => {
+test('packed maps support overwrites, deletes and inserts without changing old versions', () => {
   const step = fc.record({ at: fc.nat({ max: 1800 }), isGone: fc.boolean(), keeps: fc.boolean() });
   fc.assert(
     fc.property(fc.nat({ max: 1500 }), fc.array(step, { maxLength: 60 }), (size, steps) => {
@@ -94,7 +94,7 @@ test('packed files are written over, deleted and joined by others, and old maps 
   );
 });
 
-test('paths that were chosen to have one hash are found like others, and soon', () => {
+test('finds paths whose hashes collide', () => {
   const paths = [];
   for (let i = 0; paths.length < 700; i++) {
     const each = path(`/${i}`);
@@ -109,7 +109,7 @@ test('paths that were chosen to have one hash are found like others, and soon', 
   expect(map.without(paths[699]).size).toBe(699);
 });
 
-test('what was unpacked does not keep the bytes of its neighbours', () => {
+test('an unpacked file does not retain the bytes of its neighbours', () => {
   const paths = inOrder(200);
   const map = packed(paths).without(paths[100]);
   const buffers = new Set(paths.map((each) => map.get(each)?.body.buffer));

@@ -22,10 +22,10 @@ function written(paths: readonly Path[]): PathMap<number> {
 }
 
 describe('a map built from sorted paths', () => {
-  // Around every number of children at which a node is full, or one is left over.
+  // Sizes at and around powers of two, where chunks fill up.
   const sizes = [0, 1, 2, 31, 32, 33, 63, 64, 65, 1023, 1024, 1025, 1056, 1057, 32_769];
   for (const size of sizes) {
-    test(`of ${size} is the one that writing them makes`, () => {
+    test(`equals one built by writes (${size} paths)`, () => {
       const paths = inOrder(size);
       const map = built(paths);
       expect(map.size).toBe(size);
@@ -39,7 +39,7 @@ describe('a map built from sorted paths', () => {
   }
 
   for (const size of sizes.filter((count) => count < 2000)) {
-    test(`of ${size} shrinks to nothing from either end, and grows again`, () => {
+    test(`can be emptied from either end and refilled (${size} paths)`, () => {
       const paths = inOrder(size);
       for (const order of [paths, paths.toReversed()]) {
         let map = built(paths);
@@ -53,7 +53,7 @@ describe('a map built from sorted paths', () => {
     });
   }
 
-  test('is written to like any other, and stays as it was', () => {
+  test('supports writes without changing the original version', () => {
     fc.assert(
       fc.property(
         fc.nat({ max: 2200 }),
@@ -76,7 +76,7 @@ describe('a map built from sorted paths', () => {
     );
   });
 
-  test('has the values that were replaced on the way, whether their node was full or not', () => {
+  test('contains the values that were replaced while building', () => {
     const paths = inOrder(100);
     const builder = new PathMapBuilder<number>();
     for (const one of paths) builder.add(one, 0);
@@ -84,7 +84,7 @@ describe('a map built from sorted paths', () => {
     expect([...builder.finish().entries()]).toEqual(paths.map((one, i) => [one, i + 1]));
   });
 
-  test('is not built from paths out of order', () => {
+  test('rejects paths that are out of order', () => {
     const builder = new PathMapBuilder<number>();
     builder.add(path('/a/b'), 1);
     for (const one of ['/a/b', '/a', '/Z']) {

@@ -22,7 +22,7 @@ function run(map: PathMap<number>, model: Map<Path, number>, { kind, path, value
 }
 
 describe('a persistent map', () => {
-  test('holds what a sorted map holds, and old ones stay as they were', () => {
+  test('matches a sorted map, and old versions do not change', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 600, size: 'max' }), somePath, (steps, seek) => {
         let map = PathMap.empty<number>();
@@ -50,7 +50,7 @@ describe('a persistent map', () => {
     );
   });
 
-  test('that others were begun from and given up is written to like the newest', () => {
+  test('can be written again after derived versions were discarded', () => {
     const [a, b, c] = [path('/a'), path('/b'), path('/c')];
     const map = PathMap.empty<number>().with(a, 1);
     for (let i = 0; i < 3; i++) map.with(b, i).with(c, i);
@@ -59,11 +59,11 @@ describe('a persistent map', () => {
     expect([...map.entries()]).toEqual([[a, 1]]);
     const again = PathMap.empty<number>().with(a, 1);
     again.with(b, 1);
-    // Nothing of what was given up has to be gone through any more.
+    // The discarded writes no longer lie between the two versions.
     expect(again.with(c, 1).isLater(again, 1)).toBe(true);
   });
 
-  test('grows to several levels and shrinks to nothing, in any order', () => {
+  test('grows to thousands of entries and shrinks to none, in any order', () => {
     const count = 5000;
     const order = (i: number, stride: number): Path => numbered((i * stride) % count);
     for (const [in_, out] of [
@@ -88,7 +88,7 @@ describe('a persistent map', () => {
     }
   });
 
-  test('of any age answers as it did, whoever reads or writes first', () => {
+  test('keeps every version correct under interleaved reads and writes', () => {
     const count = 1500;
     const all: { map: PathMap<number>; model: Map<Path, number> }[] = [];
     let newest = { map: PathMap.empty<number>(), model: new Map<Path, number>() };
@@ -106,7 +106,7 @@ describe('a persistent map', () => {
     for (let i = 0; i < count; i++) {
       const one = all[(i * 701) % count];
       if (one === undefined) continue;
-      // Most are only asked for single paths, some are walked through, and some written to.
+      // Most versions only get lookups; some are iterated and some are written.
       for (const n of [i, i + 1, i + 150]) {
         expect(one.map.get(numbered(n % 300))).toBe(one.model.get(numbered(n % 300)));
       }
@@ -120,7 +120,7 @@ describe('a persistent map', () => {
     expect([...newest.map.entries()]).toEqual(sortedOf(newest.model));
   });
 
-  test('may be written to while somebody walks through it', () => {
+  test('can be written during iteration', () => {
     let map = PathMap.empty<number>();
     for (let i = 0; i < 200; i++) map = map.with(numbered(i), i);
     const before = [...map.entries()];
@@ -132,12 +132,12 @@ describe('a persistent map', () => {
     expect(seen).toEqual(before);
   });
 
-  test('is itself without what it does not hold', () => {
+  test('returns the same instance when deleting a missing path', () => {
     const map = PathMap.empty<number>().with(path('/a'), 1);
     expect(map.without(path('/b'))).toBe(map);
   });
 
-  test('tells apart paths that begin alike', () => {
+  test('distinguishes paths with a common prefix', () => {
     const paths = ['/a', '/a/b', '/a-b', '/a.b', '/ab', '/a/b/c', '/a/b-c', '/'].map(path);
     let map = PathMap.empty<string>();
     for (const one of paths) map = map.with(one, one);

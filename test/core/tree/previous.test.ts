@@ -1,4 +1,4 @@
-// Every event knows what its file held before, the same on every node.
+// Every event carries its file's previous value, identically on all nodes.
 import { expect, test } from 'vitest';
 import { leaseId, textOf, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
@@ -22,23 +22,23 @@ function founded(): Driver {
   return driver;
 }
 
-test('an event says what the file held before it, and nothing where there was none', () => {
+test("an event has the file's previous value, or null if the file did not exist", () => {
   const driver = founded();
   expect(told(driver.set('/a', '1').events)).toEqual(['set /a was nothing']);
   expect(told(driver.set('/a', '').events)).toEqual(['set /a was "1"']);
-  // An empty file is a file.
+  // An empty file is distinct from a missing one.
   expect(told(driver.delete('/a').events)).toEqual(['delete /a was ""']);
   expect(told(driver.delete('/a').events)).toEqual(['delete /a was nothing']);
   expect(told(driver.command({ kind: 'nop' }).events)).toEqual(['nop / was nothing']);
   const count = { kind: 'count', path: path('/n'), delta: 5, guard: -1 } as const;
   expect(told(driver.command(count).events)).toEqual(['set /n was nothing']);
   expect(told(driver.command(count).events)).toEqual(['set /n was "5"']);
-  // A refusal writes a note over the last one.
+  // A refusal overwrites the previous note.
   driver.set('/n', 'x', 0);
   expect(told(driver.set('/n', 'x', 0).events)).toEqual(['set /ctl/err was "rev mismatch"']);
 });
 
-test('inside a transaction it is what the operation before left there', () => {
+test('in a transaction, the previous value reflects earlier operations', () => {
   const driver = founded();
   driver.set('/a', '0');
   const set = (body: string) =>
@@ -52,7 +52,7 @@ test('inside a transaction it is what the operation before left there', () => {
   expect(told(events)).toEqual(['set /a was "0"', 'delete /a was "1"', 'set /a was nothing']);
 });
 
-test('the files that go with a lease say what they held', () => {
+test('files deleted with a lease report their previous values', () => {
   const driver = founded();
   const { reply } = driver.command({ kind: 'grant', lengthMs: 5000, window: 0 });
   if (reply?.kind !== 'granted') throw new TypeError('not granted');
@@ -64,13 +64,13 @@ test('the files that go with a lease say what they held', () => {
   expect(told(events)).toEqual(['delete /a was "/a"', 'delete /b was "/b"']);
 });
 
-test('what was before the last event of a snapshot changes the bytes of that snapshot, and no digest', () => {
+test("the last event's previous value affects the snapshot but not the state digest", () => {
   const [one, other] = [founded(), founded()];
   one.set('/a', 'some');
   other.set('/a', 'else');
   one.set('/a', 'new');
   other.set('/a', 'new');
-  // The same file, made and changed at the same revisions: the states are equal.
+  // The file has the same value and revisions, so the states are equal.
   expect(digestText(one.state)).toBe(digestText(other.state));
   const whole = (driver: Driver) => Buffer.concat([...encodeSnapshot(driver.state)]);
   expect(whole(one).equals(whole(other))).toBe(false);

@@ -5,7 +5,7 @@ import { SavedReplies, type SavedReply } from '../../../src/core/tree/saved-repl
 const saved = (seq: number, bytes = 0): SavedReply =>
   ({ seq, bytes, reply: { kind: 'applied', revision: seq } }) as never;
 
-test('answers are those that were taken in, in whatever order, in old ones as in new ones', () => {
+test('every version contains exactly the replies that were added, in any insertion order', () => {
   const random = prng(5);
   type Model = { readonly replies: SavedReplies; readonly seqs: readonly number[] };
   let now: Model = { replies: SavedReplies.of(), seqs: [] };
@@ -13,7 +13,7 @@ test('answers are those that were taken in, in whatever order, in old ones as in
   const all: Model[] = [now];
   const skipped: number[] = [];
   for (let i = 0; i < 3000; i++) {
-    // Sometimes a request is refused, and the state before it goes on.
+    // Sometimes continue from the previous version, as after a rejected request.
     const from = random.below(20) === 0 ? (all.at(-2) ?? now) : now;
     if (random.below(8) === 0) skipped.push(next++);
     const late = random.below(4) === 0 ? skipped.shift() : undefined;

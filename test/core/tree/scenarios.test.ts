@@ -14,11 +14,11 @@ import { type Directive, describeScenarios } from '../../support/datadriven.ts';
 import { childAt, matchAt } from '../../support/scan.ts';
 import { Driver } from './driver.ts';
 
-/** Ids are written as one letter. */
+/** Scenarios abbreviate each node id to one letter. */
 const brief = (text: string): string => text.replaceAll(/([A-Z])\1{15}/g, (id) => id[0] ?? '');
 const full = (text: string): string => text.replaceAll(/\b[A-Z]\b/g, (letter) => letter.repeat(16));
 
-/** The reply, and what happened: one line an event, with the body of what was set. */
+/** Formats the reply and one line per event, including the body of each `set`. */
 function described({ reply, events }: Applied): string {
   const lines = events.map((event) =>
     event.kind === 'set' ? `${describeEvent(event)} "${textOf(event.body)}"` : describeEvent(event),
@@ -78,7 +78,8 @@ describeScenarios(new URL('../../scenarios/tree/', import.meta.url), () => {
       const { kind, ...rest } = stat(viewOf(d), path(word(d, 0)));
       return [kind, ...Object.entries(rest).map(([k, v]) => `${k}=${v}`)].join(' ');
     },
-    // list PATH [at=N]: as a client does, offset by offset until something else than a name comes
+    // list PATH [at=N]: requests one offset at a time, like a client, until the result is not a
+    // name
     list: (d) => {
       const names: string[] = [];
       for (let offset = 0; ; offset++) {
@@ -87,7 +88,7 @@ describeScenarios(new URL('../../scenarios/tree/', import.meta.url), () => {
         names.push(child.name);
       }
     },
-    // walk GLOB [at=N]: offset by offset, until there is none
+    // walk GLOB [at=N]: requests one offset at a time until there are no more matches
     walk: (d) => {
       const glob = must(compileGlob(word(d, 0)), 'not a glob');
       const found: string[] = [];

@@ -20,7 +20,7 @@ const publish = fc.record({
   kind: fc.constant('publish' as const),
   by: fc.constantFrom(...letters),
 });
-/** Next voters and learners; they follow from the last ones as a joint and a final entry. */
+/** The next voters and learners, applied as a joint entry followed by a final one. */
 const change = fc
   .record({
     kind: fc.constant('members' as const),
@@ -30,13 +30,13 @@ const change = fc
   })
   .map((one) => ({ ...one, learners: one.others.filter((id) => !one.voters.includes(id)) }));
 
-test('nothing that clients scribble over /ctl makes a node assert or breaks the slots', () => {
+test('arbitrary client writes to /ctl never trigger an assertion or corrupt the slots', () => {
   const seen = { refused: 0, slots: 0, changes: 0 };
   fc.assert(
     fc.property(
       fc.array(fc.oneof(write, write, publish, change), { maxLength: 50, size: 'max' }),
       (steps) => {
-        // The driver checks the whole tree after each change: T1, T3 and T7 among others.
+        // The driver checks the whole tree after each change, including T1, T3 and T7.
         const driver = new Driver();
         let names: MembershipNames = { voters: 'A' };
         driver.members(names);
@@ -60,7 +60,7 @@ test('nothing that clients scribble over /ctl makes a node assert or breaks the 
           const voters: readonly string[] = driver.state.membershipInForce.voters;
           const stands = (slots: typeof after) =>
             slots.some(({ holder }) => voters.includes(holder));
-          // Only naming another may take the last voter's place.
+          // The last voter can lose its slot only if another member is assigned to it.
           if (stands(before) && !stands(after)) expect(kind === 'set' && body !== '').toBe(true);
         };
         for (const step of steps) {
@@ -95,7 +95,7 @@ test('nothing that clients scribble over /ctl makes a node assert or breaks the 
     ),
     { numRuns: 200 },
   );
-  // The generator does reach what this is about.
+  // Check that the generator exercises the relevant cases.
   expect(seen.refused).toBeGreaterThan(500);
   expect(seen.changes).toBeGreaterThan(500);
   expect(seen.slots).toBeGreaterThan(100);

@@ -1,4 +1,4 @@
-// What a client may rely on when it asks again: S1, S2 and T4, told as stories.
+// The guarantees for retried requests and leases: S1, S2 and T4.
 import { describe, expect, test } from 'vitest';
 import { fileLeaseWindow, leaseId, must, term, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
@@ -40,14 +40,14 @@ const again = (driver: Driver): Driver => {
 };
 
 describe('a session', () => {
-  test('takes no revision, and neither do its answers', () => {
+  test('takes no revision when it is granted', () => {
     const driver = founded();
     const before = driver.state.revision;
     grant(driver, 4);
     expect(driver.state.revision).toBe(before);
   });
 
-  test('runs a request once, however often it comes, and says the same each time', () => {
+  test('runs a retried request once and returns the same reply each time', () => {
     const driver = founded();
     const session = grant(driver, 4);
     const count: Command = { kind: 'count', path: path('/n'), delta: 5, guard: -1 };
@@ -55,13 +55,13 @@ describe('a session', () => {
     expect(first).toMatchObject({ kind: 'counted', value: 5 });
     expect(driver.ask(count, session, 1)).toEqual(first);
     expect(driver.ask(count, session, 2)).toMatchObject({ value: 10 });
-    // Also on a node that began with a snapshot.
+    // The same holds on a node that started from a snapshot.
     const other = again(driver);
     expect(other.ask(count, session, 1)).toEqual(first);
     expect(digestText(other.state)).toBe(digestText(again(other).state));
   });
 
-  test('remembers that it refused, and does not change its mind', () => {
+  test('returns the cached refusal even if the retry would succeed', () => {
     const driver = founded();
     const session = grant(driver, 4);
     driver.set('/a', 'there');
@@ -73,7 +73,7 @@ describe('a session', () => {
     expect(fileAt(driver.state, path('/a'))).toBeNull();
   });
 
-  test('never runs what it was told is acknowledged, nor what is beyond its window', () => {
+  test('never runs a request that is acknowledged or beyond the window', () => {
     const driver = founded();
     const session = grant(driver, 2);
     driver.ask(set('/a', '1'), session, 1);
@@ -86,7 +86,7 @@ describe('a session', () => {
     expect(driver.ask(set('/a', '3'), session, 3, 2)).toMatchObject({ kind: 'applied' });
   });
 
-  test('takes its requests in any order', () => {
+  test('accepts requests in any order', () => {
     const driver = founded();
     const session = grant(driver, 4);
     const third = driver.ask(set('/c'), session, 3);
@@ -95,7 +95,7 @@ describe('a session', () => {
     expect(driver.ask(set('/a'), session, 1)).toEqual(first);
   });
 
-  test('that ended, or never was, runs nothing', () => {
+  test('runs no requests if it has ended or never existed', () => {
     const driver = founded();
     const session = grant(driver, 4);
     driver.command({ kind: 'revoke', lease: leaseId(session) });
@@ -103,11 +103,11 @@ describe('a session', () => {
     const lost = { kind: 'refused', code: 'ERR_SESSION_LOST', revision };
     expect(driver.ask(set('/a'), session, 1)).toMatchObject(lost);
     expect(driver.ask(set('/a'), 99, 1)).toMatchObject(lost);
-    // A lease that is no session answers nobody.
+    // A plain lease cannot be used as a session.
     expect(driver.ask(set('/a'), grant(driver), 1)).toMatchObject(lost);
   });
 
-  test('may end itself', () => {
+  test('can revoke itself', () => {
     const driver = founded();
     const session = grant(driver, 4);
     driver.ask(set('/mine', 'x', session), session, 1);
@@ -117,7 +117,7 @@ describe('a session', () => {
     expect(driver.ask(end, session, 2)).toMatchObject({ code: 'ERR_SESSION_LOST' });
   });
 
-  test('is not known to a cluster of behaviour version 1', () => {
+  test('is rejected under behaviour version 1', () => {
     const driver = new Driver();
     driver.found({});
     const { reply } = driver.command({ kind: 'grant', lengthMs: 5000, window: 4 });
@@ -125,7 +125,7 @@ describe('a session', () => {
     expect(driver.ask(set('/a'), 1, 1)).toMatchObject({ code: 'ERR_UNKNOWN_VERB' });
   });
 
-  test('keeps no more of what was read than its bound, and refuses the rest whole', () => {
+  test('rejects a whole transaction whose reads would exceed the reply cache limit', () => {
     const driver = new Driver();
     driver.found({}, { sessionReplyBytesMax: 10 }, 2);
     const session = grant(driver, 4);
@@ -148,7 +148,7 @@ describe('a session', () => {
 });
 
 describe('a lease', () => {
-  test('takes its files with it, in walk order, a revision each', () => {
+  test('deletes its files when revoked, in walk order, one revision each', () => {
     const driver = founded();
     const lease = grant(driver);
     for (const at of ['/b', '/a/2', '/a/1']) driver.command(set(at, 'x', lease));
@@ -162,7 +162,7 @@ describe('a lease', () => {
     expect(fileAt(driver.state, path('/stays'))).not.toBeNull();
   });
 
-  test('lets go of a file that is written without it, or with another', () => {
+  test('releases a file that is rewritten without it or with another lease', () => {
     const driver = founded();
     const [one, other] = [grant(driver), grant(driver)];
     driver.command(set('/a', 'x', one));
@@ -173,7 +173,7 @@ describe('a lease', () => {
     expect(again(driver).command({ kind: 'revoke', lease: leaseId(other) }).events).toHaveLength(1);
   });
 
-  test('for one file ends when that is deleted, moved to another lease, or written without', () => {
+  test('for a single file ends when the file is deleted, moved to another lease or rewritten without it', () => {
     const driver = new Driver();
     driver.found({}, {}, authorsVersion);
     const mine = () => grant(driver, fileLeaseWindow);
@@ -186,7 +186,7 @@ describe('a lease', () => {
     const next = mine();
     driver.command(set('/c', 'y', next));
     expect([...driver.state.leases.entries()].map(([, { id }]) => id)).toEqual([next]);
-    // A file that is renamed takes it along.
+    // A rename within a transaction keeps the lease.
     const [compares, ifFalse] = [[], []];
     const moved = driver.command({
       kind: 'transaction',
@@ -202,7 +202,7 @@ describe('a lease', () => {
     expect(driver.state.leases.size).toBe(0);
   });
 
-  test('of others stays without files, and so does every lease by the rules of earlier releases', () => {
+  test('outlives its files unless it is a single-file lease under behaviour version 3 or later', () => {
     const driver = new Driver();
     driver.found({}, {}, authorsVersion);
     const used = grant(driver, fileLeaseWindow);
@@ -217,14 +217,14 @@ describe('a lease', () => {
     expect(old.state.leases.size).toBe(1);
   });
 
-  test('must be there when a file is given to it', () => {
+  test('must exist when a file is attached to it', () => {
     const driver = founded();
     const { reply } = driver.command(set('/a', 'x', 77));
     expect(reply).toMatchObject({ kind: 'refused', code: 'ERR_NO_LEASE' });
     expect(fileAt(driver.state, path('/a'))).toBeNull();
   });
 
-  test('expires by the word of the leader of this term, and of no other', () => {
+  test('can be expired only by the leader of the current term', () => {
     const driver = founded();
     const lease = grant(driver);
     driver.command(set('/a', 'x', lease));
@@ -236,7 +236,7 @@ describe('a lease', () => {
     expect(events.map(({ path: at }) => at)).toEqual(['/a']);
   });
 
-  test('has a length within bounds, and so many files', () => {
+  test('is subject to the limits on length, lease count and file count', () => {
     const driver = new Driver();
     driver.found({}, { leaseFilesMax: 1, leasesMax: 1 }, 2);
     for (const lengthMs of [0, 999, 86_400_001]) {

@@ -13,13 +13,13 @@ function filled(count: number) {
 }
 
 describe('a sharded map', () => {
-  test('holds what a Map holds, before and after its first one is full', () => {
+  test('matches a Map before and after sharding starts', () => {
     const map = filled(unshardedMax - 50);
     const model = new Map(map);
     const { below } = prng(1);
     let each = numbered(0);
     for (let step = 0; step < 20_000; step++) {
-      // The same path often comes again at once.
+      // Often reuse the previous path.
       if (below(2) === 0)
         each = numbered(below(4) === 0 ? below(3000) : unshardedMax + below(4000));
       if (below(3) === 0) {
@@ -38,7 +38,7 @@ describe('a sharded map', () => {
     expect(all.filter(([at, value]) => model.get(at) !== value)).toEqual([]);
   });
 
-  test('loses nothing while the entries of its first Map are moved, or after that', () => {
+  test('loses no entries during or after the move into shards', () => {
     for (const count of [unshardedMax + 1000, 2 * unshardedMax + 1000]) {
       const map = filled(count);
       for (let i = 0; i < count; i += 2) map.delete(numbered(i));
@@ -50,7 +50,7 @@ describe('a sharded map', () => {
     }
   });
 
-  test('writes to small Maps once it is large', () => {
+  test('writes only to small Maps once it is large', () => {
     const map = filled(unshardedMax + 1);
     const set = vi.spyOn(Map.prototype, 'set');
     for (let i = 1; i <= 10_000; i++) map.set(numbered(unshardedMax + i + 1), i);
@@ -60,7 +60,7 @@ describe('a sharded map', () => {
     expect(Math.max(...sizes)).toBeLessThan(200);
   });
 
-  test('keeps an old state of a large tree as it was, and brings it back', () => {
+  test('preserves and restores an old version of a large PathMap', () => {
     const count = unshardedMax + 2000;
     let old = PathMap.empty<number>();
     for (let i = 0; i < count; i++) old = old.with(numbered(i), i);

@@ -44,7 +44,7 @@ function load(...chunks: readonly Uint8Array[]): TreeState {
   return decoder.finish();
 }
 
-/** A state that has something in every field of the format. */
+/** Returns a state that populates every field of the format. */
 function fullState(behaviourVersion = 1): TreeState {
   const driver = new Driver();
   driver.take({ kind: 'nothing' }, 7);
@@ -68,9 +68,10 @@ function fullState(behaviourVersion = 1): TreeState {
 const hexOf = (bytes: Uint8Array): string =>
   [...bytes].map((byte) => byte.toString(16).padStart(2, '0')).join('');
 
-// Literals, not snapshots of the test runner: no switch may rewrite what is on disks already.
+// Expected values are literals, so that no snapshot-update flag can change a format that is already
+// on disk.
 describe('the format', () => {
-  test('is that of version 1, byte by byte', () => {
+  test('matches format 1 byte for byte', () => {
     expect(hexOf(wholeOf(fullState())).match(/.{1,96}/g)).toEqual([
       '014f01000001070107040110434343434343434343434343434343430100056c6f63616ce80764011041414141414141',
       '414141414141414141000210424242424242424242424242424242421043434343434343434343434343434343000110',
@@ -84,7 +85,7 @@ describe('the format', () => {
     ]);
   });
 
-  test('has authors and owners from behaviour version 3 on', () => {
+  test('includes authors and lease owners from behaviour version 3', () => {
     expect(hexOf(wholeOf(fullState(3))).match(/.{1,96}/g)).toEqual([
       '017b010000030b0107070110434343434343434343434343434343430100056c6f63616ce807648001808040a08d0680',
       '08e80780b899298008808080040110414141414141414141414141414141410002104242424242424242424242424242',
@@ -101,14 +102,14 @@ describe('the format', () => {
     ]);
   });
 
-  test('of an empty tree is that of version 1, too', () => {
+  test('matches format 1 for an empty tree', () => {
     expect(hexOf(wholeOf(new Driver().state)).match(/.{1,96}/g)).toEqual([
       '011c00000000000000000000808040802000000000000000000000000000000000100000005cbe4d7d9dca05d337855f',
       'ede70a5cd9',
     ]);
   });
 
-  test('is the same whatever order the addresses of a membership came in', () => {
+  test('does not depend on the insertion order of member addresses', () => {
     const { state } = new Driver();
     const addresses = [
       [idOf('B'), 'b:1'],
@@ -131,14 +132,14 @@ describe('loading', () => {
   });
 
   test.each([1, 2, 3])(
-    'of behaviour version %d gives back everything, and goes on alike',
+    'restores every field under behaviour version %d, and later changes give the same digest',
     (version) => {
       const state = fullState(version);
       const loaded = load(wholeOf(state));
       checkTree(loaded);
       const lastEvent = must(state.lastEvent, 'something happened');
       expect(textOf(lastEvent.previous ?? noBytes)).toBe('body');
-      // In version 1 nobody who begins with it knows what was there before its last event.
+      // A behaviour version 1 snapshot does not store the last event's previous value.
       const known = version === 1 ? { ...plainEvent(lastEvent), previous: null } : lastEvent;
       expect(everything(loaded)).toEqual(everything({ ...state, lastEvent: known }));
       expect(digestText(loaded)).toBe(digestText(state));
@@ -160,7 +161,7 @@ describe('loading', () => {
     name: fc.constantFrom(null, '', 'deploy', 'web'),
   });
 
-  test('gives an equal digest whatever happened, and wherever the bytes are cut', () => {
+  test('restores the same digest for any history and any chunk boundaries', () => {
     fc.assert(
       fc.property(
         fc.array(command, { maxLength: 40 }),
@@ -189,18 +190,18 @@ describe('loading', () => {
     );
   });
 
-  test('takes texts in any letters', () => {
+  test('handles non-ASCII strings', () => {
     const state = { ...fullState(), name: 'a'.repeat(20).concat('ä𝄞b') };
     expect(load(wholeOf(state)).name).toBe(state.name);
   });
 
-  test('takes single bytes', () => {
+  test('accepts one byte at a time', () => {
     const whole = wholeOf(fullState());
     const loaded = load(...[...whole].map((byte) => new Uint8Array([byte])));
     expect(digestText(loaded)).toBe(digestText(fullState()));
   });
 
-  test('takes bodies of many pieces, and cuts none larger than 64 KiB', () => {
+  test('handles bodies that span chunks, and emits no chunk above 64 KiB', () => {
     const driver = new Driver(undefined, false);
     const body = new Uint8Array(1024 * 1024).map((_, i) => i * 7);
     driver.set('/large', body);
@@ -213,7 +214,7 @@ describe('loading', () => {
     expect(digestText(loaded)).toBe(digestText(driver.state));
   });
 
-  test('keeps no piece that was pushed', () => {
+  test('does not retain the pushed chunks', () => {
     const whole = wholeOf(fullState());
     const loaded = load(whole);
     whole.fill(0);
@@ -222,7 +223,7 @@ describe('loading', () => {
   });
 });
 
-describe.each([1, 2, 3])('damage of a snapshot of behaviour version %d', (version) => {
+describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version) => {
   const whole = wholeOf(fullState(version));
   const errorOf = (bytes: Uint8Array): ClusterError | null => {
     try {
@@ -234,7 +235,7 @@ describe.each([1, 2, 3])('damage of a snapshot of behaviour version %d', (versio
     }
   };
 
-  test('at any byte is found, whichever bit it hits', () => {
+  test('is detected after a bit flip in any byte', () => {
     for (let at = 0; at < whole.length; at++) {
       for (const bit of [1, 16, 128]) {
         const damaged = whole.slice();
@@ -244,7 +245,7 @@ describe.each([1, 2, 3])('damage of a snapshot of behaviour version %d', (versio
     }
   });
 
-  test('by a cut anywhere is found', () => {
+  test('is detected when truncated at any byte', () => {
     for (let length = 0; length < whole.length; length++) {
       expect(errorOf(whole.subarray(0, length))?.message).toContain('ends too early');
     }
@@ -256,7 +257,7 @@ describe.each([1, 2, 3])('damage of a snapshot of behaviour version %d', (versio
     ['a digest that is not the state', whole.length - 1, 0, /the digest is not that of/],
   ];
   for (const [name, at, byte, message] of table) {
-    test(`is told: ${name}`, () => {
+    test(`reports ${name}`, () => {
       const damaged = whole.slice();
       damaged[at] = damaged[at] === byte ? byte + 1 : byte;
       expect(errorOf(damaged)?.message).toMatch(message);
@@ -271,7 +272,7 @@ describe.each([1, 2, 3])('damage of a snapshot of behaviour version %d', (versio
     ...byNobody,
   };
   for (const paths of [['/a', '/a/b'], ['/a', '/a/b/c', '/b'], ['/a/b', '/a/b/c/d'], ['/']]) {
-    test(`is told: files where none can stand, as in ${paths.join(' ')}`, () => {
+    test(`reports an impossible set of files: ${paths.join(' ')}`, () => {
       let files = PathMap.empty<File>();
       for (const one of paths) files = files.with(path(one), file);
       const impossible = { ...fullState(), files };
@@ -279,7 +280,7 @@ describe.each([1, 2, 3])('damage of a snapshot of behaviour version %d', (versio
     });
   }
 
-  test('is told: paths out of order', () => {
+  test('reports paths out of order', () => {
     const files = PathMap.empty<File>().with(path('/a'), file).with(path('/b'), file);
     const bytes = wholeOf({ ...fullState(), files });
     const at = bytes.findIndex((_, i) => textOf(bytes.subarray(i, i + 3)) === '\x02/a');
@@ -287,13 +288,13 @@ describe.each([1, 2, 3])('damage of a snapshot of behaviour version %d', (versio
     expect(errorOf(bytes)?.message).toMatch(/paths are out of order/);
   });
 
-  test('is told: something follows', () => {
+  test('reports trailing data', () => {
     expect(errorOf(new Uint8Array([...whole, 0, 0, 0, 0]))?.message).toMatch(/follows the digest/);
     expect(errorOf(new Uint8Array([...whole, 0]))?.message).toMatch(/ends too early|follows/);
   });
 });
 
-test('a digest tells states apart by every one of their fields', () => {
+test('the digest covers every field of the state', () => {
   const base = fullState();
   const file = must(fileAt(base, path('/a/b')), 'a file');
   const other: TreeState[] = [

@@ -17,7 +17,7 @@ function founded() {
   const driver = new Driver();
   driver.members({ voters: 'A' });
   driver.found({}, usualLimits, 3);
-  // A refused command writes this file; create it up front with the longest note.
+  // A rejected command writes this file, so create it up front with the longest note.
   driver.set('/ctl/err', 'x'.repeat(100));
   return driver;
 }
@@ -62,7 +62,7 @@ test('commandGrowth bounds the real growth, and a snapshot restores the same usa
   );
 });
 
-test('overwriting or shrinking a file is no growth', () => {
+test('overwriting or shrinking a file does not count as growth', () => {
   const driver = founded();
   driver.set('/a', 'x'.repeat(100));
   const growth = [100, 1, 101].map((length) => commandGrowth(driver.state, set('/a', length)));
@@ -76,13 +76,13 @@ test('slots are exempt only up to their limit', () => {
   expect(commandGrowth(driver.state, set('/ctl/cal/new', 0))).toBeGreaterThan(0);
 });
 
-test('the undo log starts a new piece once its replaced values are large', () => {
+test('the undo log starts a new chunk once its replaced values are large', () => {
   const piece = new Undo();
   expect(piece.note(path('/a'), 1, undoBytesMax - 1)).toBe(piece);
   expect(piece.note(path('/a'), 2, 1)).not.toBe(piece);
 });
 
-test('old maps are found across pieces of different lengths', () => {
+test('later() finds old versions across chunks of different lengths', () => {
   const first = PathMap.empty((was) => (was % 3 === 0 ? undoBytesMax : 0)).with(path('/a'), 0);
   let map = first;
   for (let i = 1; i <= 20; i++) map = map.with(path('/a'), i);
