@@ -3,34 +3,38 @@ import { compileGlob } from '../core/paths/index.ts';
 import { operatorName } from '../core/tree/index.ts';
 
 /*
- * Secrets with rights. `/ctl/access/NAME` says what the client who shows NAME's secret may do:
+ * Per-client secrets and permissions. `/ctl/access/NAME` defines what a client that presents NAME's
+ * secret may do:
  *
- *   {"read":["/**"],"write":["/config/**"],"secrets":[{"salt":"...","sha256":"..."}]}
+ * `{"read":["/**"],"write":["/config/**"],"secrets":[{"salt":"...","sha256":"..."}]}`
  *
- * `sha256` is that of salt and secret, one after the other, in hexadecimal digits. A secret is NAME, a dot, and 32
- * random characters, so that it says whose it is.
+ * `sha256` is the hex digest of the salt followed by the secret. A secret consists of NAME, a dot
+ * and 32 random characters, so it identifies its owner.
  */
 
 export type SecretHash = { readonly salt: string; readonly sha256: string };
 
 export type AccessEntry = {
-  /** Patterns of paths. Who may write somewhere may read there too. */
+  /** Path globs. Write permission implies read permission. */
   readonly read: readonly string[];
   readonly write: readonly string[];
-  /** Any of them counts. */
+  /** Any of these secrets is accepted. */
   readonly secrets: readonly SecretHash[];
 };
 
-/** When and from where somebody was seen, by the clock of a node. */
+/** The time (by a node's clock) and address of a client's last connection. */
 export type Seen = { readonly at: string; readonly address: string };
 
-/** What `/ctl/seen/NAME` says. `old`: of who showed another secret than the newest; `null`: nobody. */
+/**
+ * The contents of `/ctl/seen/NAME`. `old` is the last use of a secret other than the latest, or
+ * `null` if there was none.
+ */
 export type LastSeen = Seen & { readonly old: Seen | null };
 
 export const formatSeen = ({ at, address, old }: LastSeen): string =>
   JSON.stringify({ at, address, ...(old && { old: { at: old.at, address: old.address } }) });
 
-/** `null`: nothing that can be relied on. */
+/** Returns `null` if the body is invalid. */
 export function parseSeen(body: Uint8Array): LastSeen | null {
   const value = parseRecord(decodeText(body) ?? '');
   const old = value?.['old'];
@@ -44,16 +48,19 @@ function isSeen(value: unknown): value is Seen {
   return typeof address === 'string' && typeof at === 'string' && msOf(at) > 0;
 }
 
-/** Since 1970. */
-// oxlint-disable-next-line no-restricted-globals -- It only reads a time that was written down.
+/** Parses a timestamp into Unix milliseconds. */
+// oxlint-disable-next-line no-restricted-globals -- Parses a stored time and does not read the clock.
 export const msOf = (at: string): number => Date.parse(at);
 
 const nameForm = /^[a-z0-9][a-z0-9_-]{0,62}$/;
 
-/** Lower case, so that no two names look alike. */
+/** Names must be lower case, so that no two differ only in case. */
 export const isAccessName = (text: string): boolean => nameForm.test(text) && text !== operatorName;
 
-/** Whose secret this is, by its own word; `null`: nobody's with a name. */
+/**
+ * Returns the client name that a secret claims, without verifying it, or `null` if it has no valid
+ * name.
+ */
 export function nameInSecret(secret: string): string | null {
   const end = secret.lastIndexOf('.');
   const name = secret.slice(0, Math.max(end, 0));
@@ -63,7 +70,10 @@ export function nameInSecret(secret: string): string | null {
 export const formatAccess = ({ read, write, secrets }: AccessEntry): string =>
   JSON.stringify({ read, write, secrets });
 
-/** What a file in `/ctl/access` says; `null`: nothing that can be relied on, and its name has no right. */
+/**
+ * Parses a file in `/ctl/access`. Returns `null` if it is invalid, in which case the client has no
+ * permissions.
+ */
 export function parseAccess(body: Uint8Array): AccessEntry | null {
   const entry = readAccess(body);
   return typeof entry === 'string' ? null : entry;

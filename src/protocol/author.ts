@@ -3,9 +3,9 @@ import { type Author, authorOf } from '../core/tree/index.ts';
 import { isAsciiAt, type Reader } from './reader.ts';
 import type { Writer } from './writer.ts';
 
-/* An author: name and address, each ASCII after its length as u8. */
+/* An author is encoded as its name and address, each as ASCII with a u8 length prefix. */
 
-/** No name is longer, and no address of a machine. */
+/** Longer than any client name or host address. */
 const lengthMax = 255;
 
 export function putAuthor(to: Writer, { name, address }: Author): void {
@@ -19,7 +19,10 @@ function putShort(to: Writer, text: string): void {
   to.ascii(short);
 }
 
-/** Authors that were read, each where its last bytes say: of a client that writes again and again no text is made. */
+/**
+ * Caches decoded authors by a hash of their last bytes, so that repeated writes by one client
+ * allocate no strings.
+ */
 const lastRead: Author[] = new Array(256).fill({ name: '', address: '' });
 
 export function readAuthor(from: Reader): Author {

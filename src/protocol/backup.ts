@@ -17,20 +17,22 @@ import { decodeEntry, decodeSnapshotMeta, encodeSnapshotMeta } from './entry.ts'
 import { digestPoint } from './peer/node-messages.ts';
 import { encode } from './writer.ts';
 
-/* What a backup holds, inside of what protects it. */
+/* The payloads of backup objects, before any encryption or checksum is applied. */
 
-/** Cluster time and what a clock on the wall showed, at one moment. */
+/** The cluster time and the wall-clock time at the same moment. */
 const clockPair = record({ clusterMs: whole, wallMs: whole });
 export type ClockPair = ReturnType<typeof clockPair.read>;
 
-/** Committed entries without a gap. */
+/** A contiguous range of committed entries. */
 const increment = fields({
-  /** The entry before the first one, and its hash; an empty one: not known. */
+  /** The position and hash of the preceding entry. The hash is empty if unknown. */
   before: position,
   beforeHash: shortBytes,
-  /** Rising. Between two of them time went evenly. */
+  /** In increasing order. Times between two pairs are interpolated linearly. */
   clocks: list(clockPair),
-  /** What a majority of the voters held, at indexes here or soon before. */
+  /**
+   * State digests that a majority of voters agreed on, at indexes in or shortly before this range.
+   */
   digests: list(digestPoint),
   entries: list(longBytes),
 });
@@ -50,17 +52,20 @@ export const decodeIncrement = (bytes: Uint8Array): Increment =>
     return value;
   });
 
-/** Stored last, it makes the pieces before it a full copy. */
+/** The manifest of a full copy. It is stored last, and completes the chunks stored before it. */
 const fullCopy = fields({
   meta: within(encodeSnapshotMeta, decodeSnapshotMeta),
-  /** Of the entry at `meta.index`; empty: not known. */
+  /** The hash of the entry at `meta.index`, or empty if unknown. */
   entryHash: shortBytes,
   revision: whole,
   wallMs: whole,
-  /** Of the state. */
+  /** The state digest. */
   digest: text,
   pieces: whole,
-  /** Made of the full copy and the increments before it, which is their proof. `false`: a node's state. */
+  /**
+   * True if this copy was rebuilt from the previous full copy and its increments, which verifies
+   * them. False if it was taken from a node's state.
+   */
   isRestored: flag,
 });
 export type FullCopy = ReturnType<typeof fullCopy.read>;
@@ -71,16 +76,19 @@ export const encodeFullCopy = (value: FullCopy): Uint8Array =>
 export const decodeFullCopy = (bytes: Uint8Array): FullCopy =>
   decode(bytes, 'a full copy', fullCopy.read);
 
-/** Who claims an epoch, and what is before it. */
+/** A cluster's claim to an epoch, and the position after which the epoch starts. */
 const epochClaim = fields({
   clusterName: text,
   lineage,
-  /** Everything of this epoch is after these. */
+  /** All entries and revisions of this epoch are higher than these. */
   index: logIndex,
   revision: whole,
-  /** Where the node is that begins it, for people. */
+  /** The address of the node that starts the epoch, for display. */
   address: text,
-  /** Somebody decided it, whoever may live: the members of before do not object. */
+  /**
+   * True if an operator forced the epoch, even if old members are still running. Those members do
+   * not object.
+   */
   isForced: flag,
 });
 export type EpochClaim = ReturnType<typeof epochClaim.read>;
@@ -91,7 +99,10 @@ export const encodeEpochClaim = (value: EpochClaim): Uint8Array =>
 export const decodeEpochClaim = (bytes: Uint8Array): EpochClaim =>
   decode(bytes, 'the claim of an epoch', epochClaim.read);
 
-/** What became of a claim: the epoch has begun, or whoever claimed it was given up. The first to say so decides. */
+/**
+ * The outcome of a claim: the epoch has started, or the claim was abandoned. The first outcome
+ * written wins.
+ */
 const epochOutcome = fields({ hasBegun: flag });
 
 export const encodeEpochOutcome = (hasBegun: boolean): Uint8Array =>

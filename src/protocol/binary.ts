@@ -14,13 +14,16 @@ import { Reader } from './reader.ts';
 import { type Part as AnyPart, tables } from './table.ts';
 import { bytesOf, type Writer } from './writer.ts';
 
-/* Parts of what nodes say to each other and keep: little-endian fields, one behind the other. */
+/*
+ * Field codecs for the binary formats that nodes exchange and store: consecutive little-endian
+ * fields.
+ */
 
 export type Part<T> = AnyPart<T, Writer, Reader>;
 
 export const { byKind, fields, kind, oneOf, record } = tables<Writer, Reader>();
 
-/** u64, a whole number from 0 to 2^53 - 1. */
+/** A u64 from 0 to 2^53 - 1. */
 const counting = <Count extends number>(): Part<Count> => ({
   write: (to, value) => to.whole(value),
   read: (from) => from.whole() as Count,
@@ -53,23 +56,23 @@ export const nodeId: Part<NodeId> = {
   write: (to, value) => to.ascii(value),
   read: (from) => from.nodeId(),
 };
-/** UTF-8 after its length as u16. */
+/** UTF-8 with a u16 length prefix. */
 export const text: Part<string> = {
   write: (to, value) => to.short(bytesOf(value)),
   read: (from) => from.text(),
 };
-/** After their length as u16. */
+/** Bytes with a u16 length prefix. */
 export const shortBytes: Part<Uint8Array> = {
   write: (to, value) => to.short(value),
   read: (from) => from.short(),
 };
-/** After their length as u32. */
+/** Bytes with a u32 length prefix. */
 export const longBytes: Part<Uint8Array> = {
   write: (to, value) => to.long(value),
   read: (from) => from.long(),
 };
 
-/** One of these words, as its place among them in u8; the first has the number `first`. */
+/** An enum, encoded as its u8 index in `words` plus `first`. */
 export const word = <const Word extends string>(words: readonly Word[], first = 0): Part<Word> => ({
   write: (to, value) => to.u8(first + words.indexOf(value)),
   read(from) {
@@ -80,7 +83,7 @@ export const word = <const Word extends string>(words: readonly Word[], first = 
   },
 });
 
-/** Behind a flag. */
+/** An optional value, preceded by a presence flag. */
 export const orNull = <T>({ write, read }: Part<T>): Part<T | null> => ({
   write(to, value) {
     to.u8(value === null ? 0 : 1);
@@ -89,7 +92,7 @@ export const orNull = <T>({ write, read }: Part<T>): Part<T | null> => ({
   read: (from) => (from.flag() ? read(from) : null),
 });
 
-/** After their count. */
+/** A list with a count prefix. */
 export const list = <T>(
   { write, read }: Part<T>,
   countMax = Infinity,
@@ -109,7 +112,7 @@ export const list = <T>(
   },
 });
 
-/** A whole encoding of its own, after its length as u32. */
+/** A nested encoding with a u32 length prefix. */
 export const within = <T>(
   encode: (value: T) => Uint8Array,
   decode: (bytes: Uint8Array) => T,
@@ -131,7 +134,7 @@ export const lineage: Part<Lineage> = record({
   epochId: text,
 });
 
-/** What `read` makes of `bytes`, all of them. @throws ERR_BAD_FRAME */
+/** Decodes `bytes` with `read`, which must consume all of them. @throws ERR_BAD_FRAME */
 export function decode<T>(bytes: Uint8Array, what: string, read: (from: Reader) => T): T {
   const from = new Reader(bytes, what);
   const value = read(from);

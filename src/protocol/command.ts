@@ -66,7 +66,7 @@ const sessionFlag = 0x80;
 const authorFlag = 0x40;
 
 const path: Part<Path> = { write: putAscii, read: (from) => from.path(false) as Path };
-/** As a path, but it may end with a slash: the rest of the last name is to come. */
+/** Like `path`, but may end with a slash, because `create` completes the last name. */
 const prefix: Part<string> = { write: putAscii, read: (from) => from.path(true) };
 
 function putAscii(to: Writer, value: string): void {
@@ -74,9 +74,12 @@ function putAscii(to: Writer, value: string): void {
   to.ascii(value);
 }
 
-/* Bodies are copied: they stay in the tree long after the entry, and a small one must not keep a large frame. */
+/*
+ * Bodies are copied, because they stay in the tree long after the entry and must not keep a large
+ * frame alive.
+ */
 
-/** To the end of the command. */
+/** Extends to the end of the command. */
 const body: Part<Uint8Array> = {
   write: (to, value) => to.raw(value),
   read: (from) => from.restCopied(),
@@ -90,7 +93,7 @@ type Readable = Exclude<Command, { kind: 'unreadable' }>;
 type PlainSet = Omit<Extract<Write, { kind: 'set' }>, 'lease'>;
 
 const writes = {
-  /** By hand, as it is most of what is written and read. */
+  /** Hand-written for speed, because most commands are sets. */
   set: {
     number: 1,
     write(to: Writer, command: PlainSet): void {
@@ -108,7 +111,7 @@ const writes = {
   count: kind(8, { guard: signed, delta: signed, path }),
 };
 
-/** A `set` with a lease is a kind of its own there, and a `create` always has one. */
+/** On the wire, a `set` with a lease is a separate kind, and `create` always has a lease field. */
 function withLease(it: Write): OneOf<typeof writes>;
 function withLease(it: Readable): OneOf<typeof writes> | Exclude<Readable, Write>;
 function withLease(it: Readable) {
@@ -120,7 +123,7 @@ function withLease(it: Readable) {
 
 const operations = byKind({ ...writes, get: kind(9, { path }) });
 
-/** u8 kind, u32 length, and its fields. */
+/** Encoded as a u8 kind, a u32 length and the operation's fields. */
 const operation: Part<Operation> = {
   write(to, value) {
     const it = value.kind === 'get' ? value : withLease(value);
@@ -138,7 +141,7 @@ const operation: Part<Operation> = {
 };
 
 const relation = word(['equal', 'unequal', 'less', 'greater']);
-/** u8 0: it is so, 1: it is not. */
+/** An inverted flag: 0 means true and 1 means false. */
 const isSo: Part<boolean> = {
   write: (to, value) => flag.write(to, !value),
   read: (from) => !flag.read(from),
@@ -164,7 +167,7 @@ const founding = fields({
 const commands = byKind({
   ...writes,
   nop: kind(3, {}),
-  /** With the limits that its behaviour version has. */
+  /** Includes only the limits that exist in its behaviour version. */
   found: {
     number: 4,
     write(to: Writer, command: Found): void {
@@ -210,14 +213,14 @@ const commands = byKind({
   checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: u32 })) }),
 });
 
-/** The origin of a command whose origin could not be read: no node has this id and boot 0. */
+/** The placeholder for an origin that cannot be decoded. No node has this id with boot 0. */
 export const nilOrigin: Origin = {
   node: 'AAAAAAAAAAAAAAAA' as NodeId,
   boot: bootNumber(0),
   n: 0,
 };
 
-/** The bytes of a command. An unreadable one has none. */
+/** Encodes a command and its metadata. An `unreadable` command cannot be encoded. */
 export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
   const { command, origin, session, by } = envelope;
   if (command.kind === 'unreadable') {
@@ -245,8 +248,8 @@ export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
 }
 
 /**
- * The command that `bytes` are. Never throws, since all nodes must decide alike: what cannot be
- * read is the command `unreadable`, with its origin if that could be read.
+ * Decodes a command. It never throws, because all nodes must reach the same result: malformed input
+ * becomes the `unreadable` command, with its origin if that could be decoded.
  */
 export function decodeEnvelope(bytes: Uint8Array): CommandEnvelope {
   const origin = originOf(bytes);
@@ -254,14 +257,14 @@ export function decodeEnvelope(bytes: Uint8Array): CommandEnvelope {
     try {
       return readEnvelope(bytes, origin);
     } catch {
-      // Reader's ERR_BAD_FRAME: which byte it was matters to nobody who applies the entry.
+      // The details of the ERR_BAD_FRAME are irrelevant to applying the entry.
     }
   }
   const command = { kind: 'unreadable' } as const;
   return { origin, session: noSession, seq: 0, ackedBelow: 0, by: null, wallSeconds: 0, command };
 }
 
-/** Whose command this is, without reading the rest; `nilOrigin` when that cannot be told. */
+/** Decodes only the origin of a command. Returns `nilOrigin` if it is malformed. */
 export function originOf(bytes: Uint8Array): Origin {
   if (bytes.length < commandAt) return nilOrigin;
   const node = nodeIdAt(bytes, originAt);

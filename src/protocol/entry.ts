@@ -24,20 +24,19 @@ const kinds = { noop: 0, command: 1, membership: 2 } as const satisfies Record<
   number
 >;
 
-/** Bytes of an entry before its payload. */
 export const entryHeaderBytes = 32;
 
-/** How long the entry is that begins at `at`, by its header; without a whole one no bytes are enough. */
+/** Returns the encoded length of the entry at `at`, or `Infinity` if its header is incomplete. */
 export function entryLengthAt(bytes: Uint8Array, at: number): number {
   if (at + entryHeaderBytes > bytes.length) return Infinity;
   return entryHeaderBytes + new DataView(bytes.buffer, bytes.byteOffset + at).getUint32(4, true);
 }
 
-/** How long `encodeEntry(entry)` is. */
+/** Returns the length of `encodeEntry(entry)`. */
 export const encodedEntryLength = (entry: EntryPayload): number =>
   entryHeaderBytes + (entry.kind === 'command' ? entry.bytes : payloadOf(entry)).length;
 
-/** The entry's bytes, fresh. */
+/** Encodes an entry into a new buffer. */
 export function encodeEntry(entry: Entry): Uint8Array {
   const bytes = new Uint8Array(encodedEntryLength(entry));
   putEntry(bytes, 0, entry);
@@ -51,8 +50,8 @@ export function putEntry(into: Uint8Array, at: number, entry: Entry): void {
 }
 
 /**
- * Writes all but the payload. Entries are kept without a header: what is written again each time costs
- * less than bytes that are kept twice.
+ * Writes an entry's header. Entries are held in memory without it, because re-encoding the header
+ * costs less than storing the bytes twice.
  */
 export function putEntryHeader(
   into: Uint8Array,
@@ -67,7 +66,10 @@ export function putEntryHeader(
   putWhole(into, at + 24, time);
 }
 
-/** What stands after the header. A command's own bytes: nobody may write into them. */
+/**
+ * Returns the bytes that follow the header. A command's bytes are not copied and must not be
+ * modified.
+ */
 export function payloadOf(entry: EntryPayload): Uint8Array {
   switch (entry.kind) {
     case 'noop':
@@ -80,15 +82,14 @@ export function payloadOf(entry: EntryPayload): Uint8Array {
 }
 
 /**
- * The entry that `bytes` are, whole and exactly. A command is a view of them, so whoever keeps the entry
- * keeps the buffer behind `bytes`.
+ * Decodes an entry. A command is a view of `bytes`, so the entry keeps the underlying buffer alive.
  *
- * @throws ERR_BAD_FRAME when they are not one.
+ * @throws ERR_BAD_FRAME unless `bytes` contains exactly one entry.
  */
 export const decodeEntry = (bytes: Uint8Array): Entry =>
   takeEntry(new Reader(bytes, 'an entry'), bytes.length);
 
-/** The same for the next `length` bytes of `reader`. */
+/** Like `decodeEntry`, for the next `length` bytes of `reader`. */
 export function takeEntry(reader: Reader, length: number): Entry {
   const at = reader.at;
   reader.form(formVersion);
@@ -122,7 +123,7 @@ export function takeEntry(reader: Reader, length: number): Entry {
   }
 }
 
-/** What a snapshot stands for, behind u8 1. */
+/** Snapshot metadata. It follows a u8 format version of 1. */
 const snapshotMeta = fields({
   index: logIndex,
   term,
@@ -137,7 +138,7 @@ const snapshotMeta = fields({
 export const encodeSnapshotMeta = (meta: SnapshotMeta): Uint8Array =>
   encode((to) => snapshotMeta.write(to, meta, formVersion));
 
-/** @throws ERR_BAD_FRAME when `bytes` are not exactly one. */
+/** @throws ERR_BAD_FRAME unless `bytes` contains exactly one metadata record. */
 export const decodeSnapshotMeta = (bytes: Uint8Array): SnapshotMeta =>
   decode(bytes, 'a snapshot meta', (from) => {
     from.form(formVersion);

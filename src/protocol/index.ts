@@ -1,3 +1,10 @@
+// The binary formats that nodes exchange and store: log entries, commands, memberships, peer
+// messages and backup objects, plus the JSON files under /ctl/access and /ctl/seen.
+//
+// Each format has an `encode*` and a `decode*` function, mostly derived from field tables
+// (`table.ts`). The module does no I/O. Decoders throw ERR_BAD_FRAME on malformed input, except
+// `decodeEnvelope`, which returns an `unreadable` command so that all nodes apply the same thing.
+// Released encodings never change, and golden tests pin their bytes.
 export {
   type KeySpace,
   leftIn,

@@ -39,7 +39,7 @@ export function encodeMembership(m: Membership): Uint8Array {
   });
 }
 
-/** @throws ERR_BAD_FRAME when `bytes` are not exactly one membership. */
+/** @throws ERR_BAD_FRAME unless `bytes` contains exactly one membership. */
 export function decodeMembership(bytes: Uint8Array): Membership {
   const reader = new Reader(bytes, 'a membership');
   reader.form(formVersion);

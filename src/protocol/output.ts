@@ -1,33 +1,39 @@
-/** Messages are cut from buffers of this size. An engine takes twenty times as long to make one for each. */
+/**
+ * Messages are sliced from shared buffers of this size. Allocating a buffer per message takes
+ * twenty times as long.
+ */
 const bufferBytes = 64 * 1024;
 
 /**
- * Where messages are written, one after the other, without knowing their size before. They share a buffer: this is for
- * what leaves soon, or together, not for what may stay alone for ever.
+ * An output buffer for consecutive messages of unknown size. Messages share memory, so use it for
+ * messages that are released soon or together, not for long-lived ones.
  */
 export class Output {
-  /** Another one when it is full: to be asked for again after each write. */
+  /** Replaced when it is full, so re-read this field after each write. */
   bytes = new Uint8Array(0);
-  /** Theirs. Asked of them each time it would cost a tenth of a small message. */
+  /**
+   * Caches `bytes.buffer`, because that getter would cost a tenth of the time of a small message.
+   */
   #buffer = this.bytes.buffer;
   protected at = 0;
   protected start = 0;
 
-  /** Begins a message. One that was not ended is forgotten. */
+  /** Starts a message, discarding any unfinished one. */
   begin(): this {
     this.at = this.start;
     return this;
   }
 
-  /** Of the message so far. */
+  /** The length of the current message. */
   get length(): number {
     return this.at - this.start;
   }
 
-  /** The message. Its bytes are the caller's and do not change any more. */
+  /** Returns the finished message. The caller owns the bytes. */
   end(): Uint8Array {
     const message = new Uint8Array(this.#buffer, this.start, this.at - this.start);
-    // The next begins at a multiple of eight, and does not keep a large one in memory.
+    // Align the next message to 8 bytes, and drop an oversized buffer so that the next message does
+    // not retain it.
     this.start = (this.at + 7) & ~7;
     if (this.bytes.length > bufferBytes || this.start > this.bytes.length) {
       this.#use(0);
@@ -46,7 +52,7 @@ export class Output {
     this.bytes[this.at++] = byte;
   }
 
-  /** @returns where the bytes begin that are passed over. */
+  /** Reserves `length` bytes and returns their offset. */
   skip(length: number): number {
     if (this.at + length > this.bytes.length) this.#grow(length);
     const { at } = this;
@@ -54,7 +60,7 @@ export class Output {
     return at;
   }
 
-  /** The message goes on in a buffer of its own, with room for `length` bytes more. */
+  /** Moves the current message to a new buffer with space for `length` more bytes. */
   #grow(length: number): void {
     const begun = this.bytes.subarray(this.start, this.at);
     this.#use(Math.max(bufferBytes, 2 * begun.length + length));

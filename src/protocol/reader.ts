@@ -6,13 +6,13 @@ const twoTo32 = 2 ** 32;
 const slash = 0x2f;
 
 /**
- * Reads little-endian fields, checking each against the end of the bytes. What it hands out are
- * views of `bytes`: whoever keeps one keeps the whole buffer.
+ * Reads little-endian fields with bounds checks. Returned byte arrays are views of `bytes`, so they
+ * keep the whole buffer alive.
  *
- * @throws ERR_BAD_FRAME from every method, naming `what` is read and the offset.
+ * @throws ERR_BAD_FRAME from every method, with the description `what` and the byte offset.
  */
 export class Reader {
-  /** All of them. For who looks at single ones in a place that was stepped over. */
+  /** The whole input, for callers that inspect a skipped range directly. */
   readonly bytes: Uint8Array;
   readonly #what: string;
   #at = 0;
@@ -53,13 +53,13 @@ export class Reader {
     return value === 1;
   }
 
-  /** A whole number from 0 to 2^53 - 1. */
+  /** Reads an integer from 0 to 2^53 - 1. */
   whole(): number {
     const at = this.#step(8);
     return wholeAt(this.bytes, at) ?? this.fail('a number is above 2^53 - 1', at);
   }
 
-  /** A whole number within +-(2^53 - 1). */
+  /** Reads an integer within +-(2^53 - 1). */
   signed(): number {
     const at = this.#step(8);
     const high = wordAt(this.bytes, at + 4) | 0;
@@ -76,19 +76,19 @@ export class Reader {
     return id ?? this.fail('a node id is 16 characters of A-Z2-7', at);
   }
 
-  /** @returns where the bytes begin that are passed over. */
+  /** Skips `length` bytes and returns the offset where they start. */
   skip(length: number): number {
     return this.#step(length);
   }
 
-  /** The next `length` bytes, as a view. */
+  /** Returns a view of the next `length` bytes. */
   take(length: number): Uint8Array {
     const at = this.#step(length);
-    // Half of what `subarray` costs, which looks for the kind of array to make.
+    // Twice as fast as `subarray`, which has to look up the array's species constructor.
     return new Uint8Array(this.bytes.buffer, this.bytes.byteOffset + at, length);
   }
 
-  /** A record has no mark in this format. */
+  /** Records have no header in this format. */
   list<T>(read: () => T): T {
     return read();
   }
@@ -97,14 +97,14 @@ export class Reader {
     return this.u8();
   }
 
-  /** The version of a form, which must be this one. */
+  /** Reads a format version and fails unless it equals `version`. */
   form(version: number): void {
     const at = this.#at;
     const found = this.u8();
     if (found !== version) this.fail(`form ${found} is not known`, at);
   }
 
-  /** The letters that a record begins with, to tell it from other things. */
+  /** Reads the magic string that identifies a record, and fails if it differs. */
   magic(letters: string): void {
     const at = this.#at;
     if (this.ascii(letters.length) !== letters) {
@@ -112,27 +112,27 @@ export class Reader {
     }
   }
 
-  /** Text of `length` bytes that are ASCII. */
+  /** Reads `length` bytes as ASCII. */
   ascii(length: number): string {
     return asciiAt(this.bytes, this.#step(length), length);
   }
 
-  /** A reader of the next `length` bytes alone. */
+  /** Returns a reader limited to the next `length` bytes. */
   within(length: number): Reader {
     return new Reader(this.take(length), this.#what);
   }
 
-  /** Bytes after their length as u16. */
+  /** Reads bytes with a u16 length prefix. */
   short(): Uint8Array {
     return this.take(this.u16());
   }
 
-  /** Bytes after their length as u32. */
+  /** Reads bytes with a u32 length prefix. */
   long(): Uint8Array {
     return this.take(this.u32());
   }
 
-  /** UTF-8 text after its length as u16. */
+  /** Reads UTF-8 with a u16 length prefix. */
   text(): string {
     const length = this.u16();
     const at = this.#step(length);
@@ -140,8 +140,9 @@ export class Reader {
   }
 
   /**
-   * A path, after its length as u16: `/`, or names of visible ASCII, none of them empty. Which letters a name may have is
-   * the business of others; this never changes, or two releases would read one command in two ways.
+   * Reads a path with a u16 length prefix: `/`, or non-empty names of visible ASCII. Stricter rules
+   * for names are enforced elsewhere. This check must never change, or two releases would decode
+   * the same command differently.
    */
   path(mayEndInSlash: boolean): string {
     const length = this.u16();
@@ -163,18 +164,21 @@ export class Reader {
     return this.take(this.left);
   }
 
-  /** A copy of everything that is left, for what stays when the buffer goes. */
+  /** Returns a copy of the remaining bytes, for data that outlives the buffer. */
   restCopied(): Uint8Array {
     const from = this.#step(this.left);
     return keptCopy(this.bytes, from, this.#at);
   }
 
-  /** There must be nothing more. */
+  /** Fails if any bytes remain. */
   end(): void {
     if (this.left > 0) this.fail(`${this.left} bytes too many`);
   }
 
-  /** How many things follow: a count that cannot be true, each being `sizeMin` or more, fails here. */
+  /**
+   * Returns `count`, or fails if that many items of at least `sizeMin` bytes cannot fit in the
+   * remaining input.
+   */
   count(count: number, sizeMin: number): number {
     if (count * sizeMin > this.left) this.fail(`${count} items cannot fit ${this.left} bytes`);
     return count;
@@ -191,8 +195,8 @@ export class Reader {
 }
 
 /**
- * Eight bytes, little-endian; `null` when they are above 2^53 - 1. Small numbers are not computed: the
- * engine would take them for fractions, and put each into a box of its own wherever it is kept.
+ * Reads a little-endian u64, or returns `null` if it exceeds 2^53 - 1. Small values bypass the
+ * arithmetic, because V8 would treat the result as a double and box it wherever it is stored.
  */
 export function wholeAt(bytes: Uint8Array, at: number): number | null {
   const high = wordAt(bytes, at + 4);
@@ -201,12 +205,12 @@ export function wholeAt(bytes: Uint8Array, at: number): number | null {
 }
 
 /**
- * Ids that were read, each where its last letter says: every entry names one of a few nodes. Nobody can
- * see them but by what it costs.
+ * Caches decoded ids by their last character, because every entry names one of a few nodes. This
+ * only affects performance.
  */
 const readIds: NodeId[] = new Array(32).fill('');
 
-/** Sixteen characters of A-Z2-7; `null` when they are others. */
+/** Reads a node id (sixteen characters of A-Z2-7), or returns `null` if it is invalid. */
 export function nodeIdAt(bytes: Uint8Array, at: number): NodeId | null {
   const place = (bytes[at + 15] ?? 0) & 31;
   const known = readIds[place] as NodeId;
@@ -220,7 +224,7 @@ export function nodeIdAt(bytes: Uint8Array, at: number): NodeId | null {
   return id;
 }
 
-/** Whether the `length` bytes there are `text`. */
+/** Returns true if the `length` bytes at `at` equal `text`. */
 export function isAsciiAt(bytes: Uint8Array, at: number, length: number, text: string): boolean {
   if (text.length !== length) return false;
   for (let i = 0; i < length; i++) if (bytes[at + i] !== text.charCodeAt(i)) return false;

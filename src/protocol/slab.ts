@@ -1,16 +1,16 @@
 import { copyBytes } from '../base/index.ts';
 
-/** Values of up to so many bytes share a buffer, so many of them. */
+/** Values up to `sharedBytesMax` share a buffer, `sharedCount` at a time. */
 const sharedBytesMax = 256;
 const sharedCount = 4;
 
-/** What values that come one after the other are cut from. */
+/** The buffer from which consecutive values are allocated. */
 const shared = { buffer: new ArrayBuffer(0), at: 0, left: 0 };
 
 /**
- * A copy of `bytes` from `from` to `to`, for a value that may stay for ever, or until it is written
- * over. A buffer costs as much time and memory as such a value (250 bytes, and the collector looks at
- * each), so four share one. Not more: all of it stays as long as one of them does.
+ * Copies `bytes` from `from` to `to` for a value that may be long-lived. A buffer costs as much
+ * time and memory as a small value (250 bytes, plus garbage collection work), so four values share
+ * one. Sharing more would waste memory, because one live value retains the whole buffer.
  */
 export function keptCopy(bytes: Uint8Array, from: number, to: number): Uint8Array {
   const length = to - from;

@@ -1,17 +1,17 @@
 import { assert } from '../base/index.ts';
 
 /*
- * Messages are described by tables: the fields of each in their order on the wire. Its type, its encoder and its
- * decoder all come from there.
+ * Each message is defined by a table of its fields in wire order. Its type, encoder and decoder are
+ * all derived from that table.
  */
 
-/** How a value is written and read. */
+/** Encodes and decodes one value. */
 export type Part<T, To, From> = {
   readonly write: (to: To, value: T) => void;
   readonly read: (from: From) => T;
 };
 
-/** A part at the end of a record, which may be left out. */
+/** A trailing field of a record, which may be omitted. */
 export type LastPart<T, To, From> = Part<T, To, From> & {
   readonly isLeftOut: (value: T, to: To) => boolean;
 };
@@ -24,7 +24,7 @@ type Fields = {
   };
 };
 
-/** The values that have these fields. */
+/** The object type that a field table describes. */
 export type Of<F extends Fields> = { readonly [Name in keyof F]: ReturnType<F[Name]['read']> };
 
 type Kinds = {
@@ -39,11 +39,11 @@ export type OneOf<K extends Kinds> = {
   [Kind in keyof K]: { readonly kind: Kind } & ReturnType<K[Kind]['read']>;
 }[keyof K];
 
-/** What a format has to mark records with. */
+/** The operations that a format needs for writing record headers. */
 type Target = {
-  /** `length` fields follow. */
+  /** Announces a record of `length` fields. */
   readonly list: (length: number) => void;
-  /** What a record begins with: its kind, or what tells it from other things. */
+  /** Writes the kind or magic string that starts a record. */
   readonly first: (it: number | string) => void;
 };
 type Source = {
@@ -52,11 +52,11 @@ type Source = {
   readonly fail: (reason: string) => never;
 };
 
-/** Tables for one format. */
+/** Creates the table helpers for one wire format. */
 export function tables<To extends Target, From extends Source>() {
   /**
-   * Reads a record by hand: to fill in an object from a table takes some 0.1 µs more, which is too much for
-   * what is read all the time.
+   * A hand-written record decoder. Filling an object from a table takes about 0.1 µs longer, which
+   * is too much on hot paths.
    */
   type ByHand<F extends Fields> = (from: From) => Of<F> & { readonly kind?: string };
 
@@ -66,13 +66,16 @@ export function tables<To extends Target, From extends Source>() {
       ...(part as unknown as Part<unknown, To, From> & Partial<LastPart<unknown, To, From>>),
     }));
     const last = parts.filter(({ isLeftOut }) => isLeftOut !== undefined).reverse();
-    /** How many are left out, all at the end. */
+    /** Returns the number of trailing fields to omit. */
     const leftOut = (value: Of<F>, to: To): number => {
       const first = last.findIndex(({ name, isLeftOut }) => isLeftOut?.(value[name], to) !== true);
       return first < 0 ? last.length : first;
     };
     return {
-      /** Writes them behind `first`, which their reader has passed over. */
+      /**
+       * Writes the fields after `first` and `second`. `read` expects that its caller has already
+       * consumed those.
+       */
       write(to: To, value: Of<F>, first?: string | number, second?: number): void {
         const length = parts.length - (last.length === 0 ? 0 : leftOut(value, to));
         to.list(length + (first === undefined ? 0 : 1) + (second === undefined ? 0 : 1));
@@ -92,7 +95,9 @@ export function tables<To extends Target, From extends Source>() {
     };
   }
 
-  /** For who writes and reads the number of a kind apart from its fields. */
+  /**
+   * Looks up codecs by kind, for callers that encode the kind's number separately from its fields.
+   */
   function byKind<K extends Kinds, Unknown = never>(
     kinds: K,
     unknown: (number: number, from: From) => Unknown = (number, from) =>
@@ -125,7 +130,7 @@ export function tables<To extends Target, From extends Source>() {
       return { write, read: (from) => from.list(() => read(from)) };
     },
 
-    /** A kind of record. No other one ever has its number. */
+    /** Defines a kind of record. Its number must never be reused. */
     kind: <F extends Fields>(number: number, table: F, byHand?: ByHand<F>) => ({
       number,
       ...fields(table, byHand),
@@ -133,7 +138,10 @@ export function tables<To extends Target, From extends Source>() {
 
     byKind,
 
-    /** A record of one of these kinds, behind its number. `unknown` makes something of other ones. */
+    /**
+     * A tagged union: the kind's number followed by its fields. `unknown` decodes unrecognised
+     * kinds.
+     */
     oneOf<K extends Kinds, Unknown = never>(
       kinds: K,
       unknown?: (number: number, from: From) => Unknown,

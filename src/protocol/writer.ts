@@ -19,43 +19,43 @@ export class Writer extends Output {
     putWord(this.bytes, at, value);
   }
 
-  /** A whole number from 0 to 2^53 - 1, in eight bytes. */
+  /** Writes an integer from 0 to 2^53 - 1 as a u64. */
   whole(value: number): void {
     const at = this.skip(8);
     putWhole(this.bytes, at, value);
   }
 
-  /** A whole number within +-(2^53 - 1), in eight bytes of two's complement. */
+  /** Writes a safe integer as an i64. */
   signed(value: number): void {
     assert(Number.isSafeInteger(value), 'a number on the wire is whole and safe');
     this.u32(value >>> 0);
     this.u32(Math.floor(value / twoTo32));
   }
 
-  /** Text that is known to be ASCII, without its length. */
+  /** Writes an ASCII string without a length prefix. */
   ascii(text: string): void {
     let at = this.skip(text.length);
     const { bytes } = this;
     for (let i = 0; i < text.length; i++) bytes[at++] = text.charCodeAt(i);
   }
 
-  /** Bytes after their length as u16. */
+  /** Writes bytes with a u16 length prefix. */
   short(bytes: Uint8Array): void {
     assert(bytes.length <= 0xffff, 'a short field holds at most 65535 bytes');
     this.u16(bytes.length);
     this.raw(bytes);
   }
 
-  /** Bytes after their length as u32. */
+  /** Writes bytes with a u32 length prefix. */
   long(bytes: Uint8Array): void {
     this.u32(bytes.length);
     this.raw(bytes);
   }
 
-  /** A record has no mark in this format. */
+  /** Records have no header in this format. */
   list(): void {}
 
-  /** A record's kind, or the letters that tell it from other things. */
+  /** Writes the kind or magic string that starts a record. */
   first(it: number | string): void {
     if (typeof it === 'string') this.ascii(it);
     else this.u8(it);
@@ -64,7 +64,10 @@ export class Writer extends Output {
 
 let idle: Writer | null = null;
 
-/** What `write` writes. Its bytes are the caller's and do not change any more. It may be called within `write`. */
+/**
+ * Returns the bytes that `write` produces. The caller owns them. Reentrant: `write` may call
+ * `encode`.
+ */
 export function encode(write: (to: Writer) => void): Uint8Array {
   const writer = idle ?? new Writer();
   idle = null;
@@ -73,7 +76,10 @@ export function encode(write: (to: Writer) => void): Uint8Array {
   return writer.end();
 }
 
-/** Four bytes. Written one by one: a DataView would cost as much as the rest of a small message. */
+/**
+ * Writes a u32 byte by byte, because creating a DataView would cost as much as the rest of a small
+ * message.
+ */
 export function putWord(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value;
   bytes[at + 1] = value >>> 8;
@@ -81,13 +87,13 @@ export function putWord(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value >>> 24;
 }
 
-/** A whole number from 0 to 2^53 - 1, in eight bytes. */
+/** Writes an integer from 0 to 2^53 - 1 as a u64. */
 export function putWhole(bytes: Uint8Array, at: number, value: number): void {
   putWord(bytes, at, value >>> 0);
   putWord(bytes, at + 4, value < twoTo32 ? 0 : Math.floor(value / twoTo32));
 }
 
-/** `text` in UTF-8; short ASCII, the usual case, without leaving the engine. */
+/** Encodes `text` as UTF-8. ASCII, the usual case, avoids a call into native code. */
 export function bytesOf(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i++) {

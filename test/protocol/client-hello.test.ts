@@ -27,7 +27,7 @@ describe('native hellos', () => {
     ],
   };
 
-  test("a later client's hello is read, so that the node can answer with its own version", () => {
+  test("decodes a newer client's hello, so that the node can reply with its own version", () => {
     const later = packed(['doozer', nativeProtocol.newest + 1, 'local', '', 'x', 'more']);
     expect(decodeClientHello(later)).toMatchObject({
       version: nativeProtocol.newest + 1,
@@ -37,14 +37,14 @@ describe('native hellos', () => {
     expect(failureOf(() => decodeClientHello(present))).toContain('a list has 1 values too many');
   });
 
-  test('a welcome in a version the client does not speak is refused, naming both', () => {
+  test('rejects a welcome with an unsupported version, naming both versions', () => {
     const hello = encodeServerHello({ ...welcome, version: nativeProtocol.newest + 1 });
     expect(failureOf(() => decodeServerHello(hello))).toBe(
       'ERR_BAD_FRAME Cannot speak version 12 of the native protocol: this client speaks 4 to 11',
     );
   });
 
-  test('something else is not taken for a hello', () => {
+  test('rejects a message that is not a hello', () => {
     expect(failureOf(() => decodeClientHello(packed(['other', 1, null, '', ''])))).toContain(
       'it does not begin with "doozer"',
     );

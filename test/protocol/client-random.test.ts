@@ -117,8 +117,8 @@ const anyReply: fc.Arbitrary<NativeReply> = fc.oneof(
   }),
 );
 
-describe('native messages at random', () => {
-  test('every request reads back as it was written, and is what msgpackr would write', () => {
+describe('random native messages', () => {
+  test("every request round-trips and matches msgpackr's encoding", () => {
     fc.assert(
       fc.property(fc.array(anyRequest, { minLength: 1, maxLength: 5 }), (some) => {
         const bytes = encodeRequests(some);
@@ -129,7 +129,7 @@ describe('native messages at random', () => {
     );
   });
 
-  test('every reply reads back as it was written, and is what msgpackr would write', () => {
+  test("every reply round-trips and matches msgpackr's encoding", () => {
     fc.assert(
       fc.property(fc.array(anyReply, { minLength: 1, maxLength: 5 }), (some) => {
         const bytes = encodeReplies(some);
@@ -140,7 +140,7 @@ describe('native messages at random', () => {
     );
   });
 
-  test('a verb that is not known is passed over, whatever stands in it', () => {
+  test('skips an unknown verb regardless of its fields', () => {
     const { any } = fc.letrec<{ any: unknown; list: unknown }>((tie) => ({
       any: fc.oneof(
         { maxDepth: 6 },

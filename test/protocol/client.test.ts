@@ -22,21 +22,21 @@ const set: NativeRequest = {
 };
 
 describe('the native protocol', () => {
-  test('bodies are plain bytes, not Buffers, and views of the message', () => {
+  test('decodes bodies as plain Uint8Array views of the message', () => {
     const message = Buffer.from(encodeRequests([set]));
     const [request] = decodeRequests(message);
     expect(request.body.constructor).toBe(Uint8Array);
     expect(request.body.buffer).toBe(message.buffer);
   });
 
-  test('messages written one after the other do not disturb each other', () => {
+  test('encoding a message does not overwrite earlier ones', () => {
     const first = encodeReplies([{ kind: 'pong', tag: 1 }]);
     const copy = first.slice();
     for (let tag = 0; tag < 10_000; tag++) encodeReplies([{ kind: 'pong', tag }]);
     expect(first).toEqual(copy);
   });
 
-  test('a verb that is not known gets its answer; the requests beside it are read', () => {
+  test('decodes an unknown verb with its tag, and still decodes the other requests', () => {
     const message = packed([
       [77, 5, 'what', ['ever', 1]],
       [18, 6],
@@ -48,7 +48,7 @@ describe('the native protocol', () => {
     expect(() => encodeRequests([{ kind: 'unknown', tag: 5, verb: 77 }])).toThrow('never written');
   });
 
-  test('an error code of a later release says at least what may have happened', () => {
+  test('maps an unknown error code to one with the same effect', () => {
     const error = (effect: number) => packed([[0, 1, 'ERR_NEW', 'why', effect, null, null, null]]);
     expect(decodeReplies(error(0))).toMatchObject([
       { code: 'ERR_BAD_ARGUMENT', effect: 'none', detail: 'ERR_NEW: why' },
@@ -58,7 +58,7 @@ describe('the native protocol', () => {
     ]);
   });
 
-  test('numbers that another writer put into eight bytes are numbers', () => {
+  test('accepts small integers encoded in eight bytes', () => {
     const ping = new Uint8Array([
       0x91, 0x92, 0xcf, 0, 0, 0, 0, 0, 0, 0, 18, 0xd3, 0, 0, 0, 0, 0, 0, 0, 6,
     ]);
@@ -85,7 +85,7 @@ describe('the native protocol', () => {
     ['operations in no list', [[21, 1, [], 5, [], 0, 0, 0]], 'expected a list, not type 0x5'],
     ['a get with too much', [[1, 1, '/a', null, 5, 5]], 'a list has 1 values too many'],
     ['a negative least', [[1, 1, '/a', null, -5]], 'a number is negative: -5'],
-  ])('requests with %s are refused', (_, value, message) => {
+  ])('rejects requests with %s', (_, value, message) => {
     expect(failureOf(() => decodeRequests(packed(value)))).toContain(message);
   });
 
@@ -111,18 +111,18 @@ describe('the native protocol', () => {
     ['a list longer than its bytes', '91 dd ffffffff', 'at byte 6: 1 bytes wanted, 0 left'],
     ['bytes after the end', '91 92 12 01 00', 'at byte 4: 1 bytes too many'],
     ['nothing', '', 'at byte 0: 1 bytes wanted, 0 left'],
-  ])('%s in the place of requests is refused, naming the byte', (_, hex, message) => {
+  ])('rejects %s in a request message and reports the byte offset', (_, hex, message) => {
     expect(failureOf(() => decodeRequests(fromHex(hex)))).toBe(
       `ERR_BAD_FRAME Cannot read a request ${message}`,
     );
   });
 
-  test('more requests in one message than may be in flight are refused', () => {
+  test('rejects a message with more requests than may be in flight', () => {
     const many = Array.from({ length: 4097 }, (_, tag): NativeRequest => ({ kind: 'ping', tag }));
     expect(failureOf(() => decodeRequests(encodeRequests(many)))).toContain('at most 4096');
   });
 
-  test('a membership with a stray or missing address is refused', () => {
+  test('rejects a membership with an extra or missing address', () => {
     const message = (addresses: unknown) =>
       packed([[10, 1, 'local', null, [[nodeA], null, [], [], [], addresses], [1, 1]]]);
     expect(decodeReplies(message([[nodeA, 'a:1']]))).toHaveLength(1);

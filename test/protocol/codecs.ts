@@ -49,7 +49,7 @@ const codec = <T>(
   decode: (bytes: Uint8Array) => unknown,
 ): Codec => ({ encode, decode });
 
-/** What requests may go without. */
+/** Defaults for optional request fields. */
 const usual = { least: null, lease: 0, previous: false, replica: null };
 const body = (frame: Uint8Array) => frame.subarray(4);
 export const codecs: Record<string, Codec> = {
@@ -88,7 +88,7 @@ export const codecs: Record<string, Codec> = {
   ),
 };
 
-/** Only the fields that are there. */
+/** Returns the message without its `null` fields. */
 export const present = (message: object | null) =>
   message === null
     ? null
@@ -96,7 +96,7 @@ export const present = (message: object | null) =>
 
 const folder = new URL('../scenarios/protocol/', import.meta.url);
 
-/** Every message whose bytes stand in the scenarios: the name of its codec, and the bytes. */
+/** The codec name and bytes of every message in the golden scenarios. */
 export const written: [string, Uint8Array][] = readdirSync(folder).flatMap((file) =>
   [
     ...readFileSync(new URL(file, folder), 'utf8').matchAll(

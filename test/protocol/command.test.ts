@@ -19,7 +19,7 @@ const found: Command = {
 };
 
 describe('commands', () => {
-  test('a body is a copy, so that a file does not keep the frame it came in', () => {
+  test('copies the body, so that a file does not retain its frame', () => {
     const bytes = encodeEnvelope(envelopeOf(set));
     const { command } = decodeEnvelope(bytes);
     if (command.kind !== 'set') throw new Error('no set');
@@ -27,7 +27,7 @@ describe('commands', () => {
     expect(command.body.buffer.byteLength).toBeLessThanOrEqual(1024);
   });
 
-  test('guards of either sign keep their value up to 2^53 - 1', () => {
+  test('round-trips guards of either sign up to 2^53 - 1', () => {
     const most = Number.MAX_SAFE_INTEGER;
     for (const guard of [0, -1, -2, 2 ** 32, -(2 ** 32), -(2 ** 32) - 1, most, -most]) {
       const envelope = envelopeOf({ kind: 'delete', path: path('/a'), guard });
@@ -35,7 +35,7 @@ describe('commands', () => {
     }
   });
 
-  test('a command that is not known keeps its origin, so that whoever asked gets an answer', () => {
+  test('keeps the origin of an unknown command, so that the proposer gets a reply', () => {
     const envelope = envelopeOf({ kind: 'nop' });
     const bytes = encodeEnvelope(envelope);
     const unreadable = envelopeOf({ kind: 'unreadable' });
@@ -44,7 +44,7 @@ describe('commands', () => {
     expect(decodeEnvelope(new Uint8Array([...bytes, 0]))).toEqual(unreadable);
   });
 
-  test('without a readable origin it has the nil one, which no node has', () => {
+  test('uses the nil origin if the origin is malformed', () => {
     const bytes = encodeEnvelope(envelopeOf({ kind: 'nop' }));
     for (const broken of [
       new Uint8Array(0),
@@ -67,7 +67,7 @@ describe('commands', () => {
   });
 
   test.each(['', 'a', '//', '/a/', '/a//b', '/a b', '/a\n', '/ä'])(
-    'a path %j, which no request brings in, makes a command unreadable',
+    'decodes a command with the invalid path %j as unreadable',
     (text) => {
       const bytes = encodeEnvelope(
         envelopeOf({ kind: 'delete', path: path(text.replace('ä', '\xe4')), guard: 0 }),
@@ -76,11 +76,11 @@ describe('commands', () => {
     },
   );
 
-  test('an unreadable command is never written', () => {
+  test('cannot encode an unreadable command', () => {
     expect(() => encodeEnvelope(envelopeOf({ kind: 'unreadable' }))).toThrow('never written');
   });
 
-  test('whatever the bytes are, reading them gives a command and never throws', () => {
+  test('decodes arbitrary bytes without throwing', () => {
     const whole = encodeEnvelope(envelopeOf(found));
     fc.assert(
       fc.property(
@@ -100,7 +100,7 @@ describe('commands', () => {
     );
   });
 
-  test('any set reads back as it was written', () => {
+  test('round-trips any set command', () => {
     const name = fc.stringMatching(/^[A-Za-z0-9.-]{1,12}$/);
     fc.assert(
       fc.property(

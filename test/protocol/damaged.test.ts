@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import { codecs, written } from './codecs.ts';
 import { failureOf, withByte } from './support.ts';
 
-/** Others read as something whatever their bytes are. */
+/** Commands and legacy messages are excluded, because their decoders never throw. */
 const strict = written.filter(([name]) => name !== 'command' && !name.startsWith('doozer'));
 
-test('no cut of a message reads as a message, and none with a byte more', () => {
+test('rejects every truncated message, and every message with a trailing byte', () => {
   expect(strict.length).toBeGreaterThan(100);
   for (const [name, bytes] of strict) {
     const { decode } = codecs[name];
@@ -17,7 +17,7 @@ test('no cut of a message reads as a message, and none with a byte more', () => 
   }
 });
 
-test('whatever bytes are changed, reading gives a message or ERR_BAD_FRAME', () => {
+test('a corrupted message either decodes or throws ERR_BAD_FRAME', () => {
   fc.assert(
     fc.property(fc.constantFrom(...written), fc.nat(), fc.nat(255), ([name, bytes], at, value) => {
       const changed = withByte(bytes, at % bytes.length, value);

@@ -6,7 +6,7 @@ const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta
 const page = read('docs/reference/protocol.md');
 const story = (name: string) => read(`test/scenarios/protocol/${name}.txt`);
 
-/** Every `kind` that stands in a golden scenario. */
+/** Returns every `kind` that occurs in a golden scenario. */
 const kindsIn = (name: string) => [
   ...new Set([...story(name).matchAll(/"kind":"(\w+)"/g)].map(([, kind]) => kind ?? '')),
 ];

@@ -33,7 +33,7 @@ const response: fc.Arbitrary<DoozerResponse> = fc.record({
   errDetail: optional(fc.string({ unit: 'grapheme' })),
 });
 
-/** The same request as the protobuf library writes it. */
+/** Encodes the request with the protobuf library. */
 function referenceRequest(r: DoozerRequest): Uint8Array {
   const writer = new BinaryWriter();
   if (r.tag !== null) writer.tag(1, WireType.Varint).int32(r.tag);
@@ -58,7 +58,7 @@ function referenceResponse(r: DoozerResponse): Uint8Array {
   return writer.finish();
 }
 
-/** A request as the protobuf library reads it; `null` when it throws. */
+/** Decodes a request with the protobuf library. Returns `null` if that throws. */
 function readByReference(bytes: Uint8Array): DoozerRequest | null {
   const types: Record<number, WireType> = { 1: 0, 2: 0, 4: 2, 5: 2, 6: 0, 7: 0, 9: 0 };
   const r: { -readonly [key in keyof DoozerRequest]: DoozerRequest[key] } = {
@@ -95,8 +95,8 @@ function readByReference(bytes: Uint8Array): DoozerRequest | null {
 const lengthOf = (frame: Uint8Array) => new DataView(frame.buffer, frame.byteOffset).getInt32(0);
 const body = (frame: Uint8Array) => frame.subarray(4);
 
-describe("doozer's wire format", () => {
-  test('requests are the bytes the protobuf library writes, and read back', () => {
+describe('the legacy wire format', () => {
+  test("requests match the protobuf library's encoding and round-trip", () => {
     fc.assert(
       fc.property(request, (r) => {
         const frame = encodeDoozerRequest(r);
@@ -108,7 +108,7 @@ describe("doozer's wire format", () => {
     );
   });
 
-  test('responses are the bytes the protobuf library writes, and read back', () => {
+  test("responses match the protobuf library's encoding and round-trip", () => {
     fc.assert(
       fc.property(response, (r) => {
         const frame = encodeDoozerResponse(r);
@@ -120,7 +120,7 @@ describe("doozer's wire format", () => {
     );
   });
 
-  test('bytes that are nearly a request are read as the protobuf library reads them', () => {
+  test('decodes malformed requests the same way as the protobuf library', () => {
     const soup = fc.array(
       fc.constantFrom(0x08, 0x10, 0x22, 0x2a, 0x30, 0x38, 0x48, 0x00, 0x01, 0x03, 0x7f, 0x80, 0xff),
       { maxLength: 24 },
@@ -147,18 +147,18 @@ describe("doozer's wire format", () => {
     );
   });
 
-  test('a rev beyond 2^53 is held at the bound, so that it stays a whole number', () => {
+  test('clamps a rev beyond 2^53 to a safe integer', () => {
     const most = Number.MAX_SAFE_INTEGER;
     expect(decodeDoozerRequest(fromHex('48 ffffffffffffffff7f'))?.rev).toBe(most);
     expect(decodeDoozerRequest(fromHex('48 80808080808080808001'))?.rev).toBe(-most);
     expect(decodeDoozerRequest(fromHex('48 ffffffffffffffffff01'))?.rev).toBe(-1);
   });
 
-  test('groups nested without end do not decode, and do not exhaust the stack', () => {
+  test('rejects deeply nested groups without overflowing the stack', () => {
     expect(decodeDoozerRequest(new Uint8Array(1_000_000).fill(0x5b))).toBeNull();
   });
 
-  test('a revision that is no safe whole number is an assertion, not bytes', () => {
+  test('asserts when encoding a revision that is not a safe integer', () => {
     expect(() => encodeDoozerResponse({ ...emptyDoozerResponse, rev: 2 ** 53 })).toThrow(
       'a rev is a safe whole number',
     );

@@ -31,17 +31,14 @@ const payloads: EntryPayload[] = [
 ];
 
 describe('entries', () => {
-  test.each(payloads)(
-    'a $kind entry that was read gives the very bytes it was read from',
-    (payload) => {
-      const bytes = encodeEntry(entryOf(42, 3, payload));
-      const read = decodeEntry(bytes);
-      expect(encodeEntry(read)).toEqual(bytes);
-      expect(encodedEntryLength(read)).toBe(bytes.length);
-    },
-  );
+  test.each(payloads)('re-encodes a decoded $kind entry to identical bytes', (payload) => {
+    const bytes = encodeEntry(entryOf(42, 3, payload));
+    const read = decodeEntry(bytes);
+    expect(encodeEntry(read)).toEqual(bytes);
+    expect(encodedEntryLength(read)).toBe(bytes.length);
+  });
 
-  test('a command is a view of the bytes it was read from', () => {
+  test('decodes a command as a view of the input', () => {
     const bytes = encodeEntry(commandEntry(1, 1, 'abc'));
     const read = decodeEntry(bytes);
     if (read.kind !== 'command') throw new Error('not a command');
@@ -49,7 +46,7 @@ describe('entries', () => {
     expect(read.bytes.byteOffset).toBe(bytes.byteOffset + entryHeaderBytes);
   });
 
-  test('numbers go up to 2^53 - 1 and no further', () => {
+  test('accepts numbers up to 2^53 - 1 and rejects larger ones', () => {
     const most = Number.MAX_SAFE_INTEGER;
     const bytes = encodeEntry(entryOf(0, most, { kind: 'noop' }));
     expect(decodeEntry(bytes).term).toBe(most);
@@ -58,7 +55,7 @@ describe('entries', () => {
     );
   });
 
-  test('a view in the middle of a buffer is read like any other', () => {
+  test('decodes a view at an offset in its buffer', () => {
     const bytes = encodeEntry(commandEntry(9, 2, 'payload'));
     const room = new Uint8Array(bytes.length + 10).fill(0xff);
     room.set(bytes, 5);
@@ -77,17 +74,17 @@ describe('entries', () => {
       2,
       'at byte 4: the payload has 1 bytes, its header says 2',
     ],
-  ])('%s is refused', (_, at, value, message) => {
+  ])('rejects %s', (_, at, value, message) => {
     const bytes = encodeEntry(commandEntry(1, 1, 'x'));
     expect(failureOf(() => decodeEntry(withByte(bytes, at, value)))).toContain(message);
   });
 
-  test('an entry with bytes after its end is refused', () => {
+  test('rejects an entry with trailing bytes', () => {
     const longer = new Uint8Array([...encodeEntry(commandEntry(1, 1, 'x')), 0]);
     expect(failureOf(() => decodeEntry(longer))).toContain('has 2 bytes, its header says 1');
   });
 
-  test('a no-op with a payload is refused', () => {
+  test('rejects a no-op with a payload', () => {
     const bytes = withByte(encodeEntry(commandEntry(1, 1, 'x')), 1, 0);
     expect(failureOf(() => decodeEntry(bytes))).toContain('1 bytes too many');
   });
@@ -96,11 +93,11 @@ describe('entries', () => {
 describe('memberships', () => {
   const final = { ...jointMembership, outgoing: null, learnersNext: [], learners: [nodeB] };
 
-  test('an empty one reads back as it was written', () => {
+  test('round-trips an empty membership', () => {
     expect(decodeMembership(encodeMembership(emptyMembership))).toEqual(emptyMembership);
   });
 
-  test('equal memberships are equal bytes, whatever order their maps have', () => {
+  test('encodes equal memberships identically, regardless of map order', () => {
     const turned = {
       ...jointMembership,
       addresses: new Map([...jointMembership.addresses].reverse()),
@@ -108,13 +105,13 @@ describe('memberships', () => {
     expect(encodeMembership(turned)).toEqual(encodeMembership(jointMembership));
   });
 
-  test('an address that is no ASCII keeps its letters', () => {
+  test('round-trips a non-ASCII address', () => {
     const addresses = new Map([[nodeA, 'höst.例:8046']]);
     const membership = { ...final, voters: [nodeA], learners: [], parked: [], addresses };
     expect(decodeMembership(encodeMembership(membership))).toEqual(membership);
   });
 
-  test('a member without an address is an assertion, not bytes', () => {
+  test('asserts when encoding a member without an address', () => {
     const addresses = addressesOf(nodeA, nodeC);
     expect(() => encodeMembership({ ...jointMembership, addresses })).toThrow(
       'a membership has one address for each member',
@@ -125,12 +122,12 @@ describe('memberships', () => {
     [1, 2, 'flags 2 are not known'],
     [1, 0, 'a final membership has no outgoing voters'],
     [4, 0x61, 'a node id is 16 characters of A-Z2-7'],
-  ])('byte %i as %i is refused', (at, value, message) => {
+  ])('rejects byte %i set to %i', (at, value, message) => {
     const bytes = withByte(encodeMembership(jointMembership), at, value);
     expect(failureOf(() => decodeMembership(bytes))).toContain(message);
   });
 
-  test('a place nobody has, a member twice in a list, and a stray address are refused', () => {
+  test('rejects an out-of-range index, a duplicate member and an extra address', () => {
     const bytes = encodeMembership(jointMembership);
     const parkedAt = bytes.length - 1;
     expect(failureOf(() => decodeMembership(withByte(bytes, parkedAt, 3)))).toContain(
@@ -146,7 +143,7 @@ describe('memberships', () => {
   });
 });
 
-describe('snapshot metas', () => {
+describe('snapshot metadata', () => {
   const meta = {
     index: logIndex(100),
     term: term(4),
@@ -155,7 +152,7 @@ describe('snapshot metas', () => {
     membershipAt: { index: logIndex(97), term: term(3) },
   };
 
-  test('another version is refused', () => {
+  test('rejects an unknown format', () => {
     const bytes = withByte(encodeSnapshotMeta(meta), 0, 7);
     expect(failureOf(() => decodeSnapshotMeta(bytes))).toContain('form 7 is not known');
   });

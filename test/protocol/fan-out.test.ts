@@ -7,7 +7,7 @@ const by = { name: 'deploy', address: '10.0.0.7', time: 1_798_153_610_000 };
 const eventAt = (revision: number) =>
   ({ kind: 'set', path: '/a', body: utf8('é'), revision, previous: null, by, lease: 0 }) as const;
 
-test('an event for many watches reads as if each was written for itself', () => {
+test('the fan-out encoding decodes to the same values as the regular encoding', () => {
   const numbers = [1, 127, 128, 255, 65_536, 2 ** 32 - 1, 2 ** 32, 2 ** 53 - 1];
   for (const count of [1, 15, 16, 300]) {
     const replies = Array.from({ length: count }, (_, i) => {
@@ -21,7 +21,7 @@ test('an event for many watches reads as if each was written for itself', () => 
       } as const;
     });
     for (const version of [4, 7, 10]) {
-      // A message with any other reply is written by msgpackr.
+      // Adding any other kind of reply forces the msgpackr path.
       const plain = unpack(encodeReplies([...replies, { kind: 'pong', tag: 1 }], version));
       const together = encodeReplies(replies, version);
       expect(unpack(together)).toEqual(plain.slice(0, -1));

@@ -13,7 +13,7 @@ const framed = (body: Uint8Array): Uint8Array => {
 const joined = (parts: readonly Uint8Array[]) => new Uint8Array(Buffer.concat(parts));
 
 describe('DoozerFramer', () => {
-  test('gives the same frames however the stream is cut', () => {
+  test('returns the same frames for any chunk boundaries', () => {
     fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 5000, size: 'max' }), { maxLength: 8 }),
@@ -34,20 +34,20 @@ describe('DoozerFramer', () => {
     );
   });
 
-  test('gives a frame of no bytes, also when its length comes byte by byte', () => {
+  test('returns an empty frame, even if its length arrives byte by byte', () => {
     const framer = new DoozerFramer();
     expect(framer.push(fromHex('00000000'))).toEqual([new Uint8Array(0)]);
     const seen = [...fromHex('00000000 00000000')].flatMap((b) => framer.push(new Uint8Array([b])));
     expect(seen).toEqual([new Uint8Array(0), new Uint8Array(0)]);
   });
 
-  test('a frame that lies whole in a chunk is not copied', () => {
+  test('does not copy a frame that lies within one chunk', () => {
     const chunk = framed(utf8('abc'));
     const [frame] = new DoozerFramer().push(chunk);
     expect(frame?.buffer).toBe(chunk.buffer);
   });
 
-  test('hands out what came before a negative length, and nothing after', () => {
+  test('returns the frames before a negative length, and none after it', () => {
     const framer = new DoozerFramer();
     const frames = framer.push(joined([framed(utf8('a')), fromHex('ffffffff'), framed(utf8('b'))]));
     expect(frames).toEqual([utf8('a')]);
@@ -55,7 +55,7 @@ describe('DoozerFramer', () => {
     expect(framer.push(framed(utf8('c')))).toEqual([]);
   });
 
-  test('refuses a length above the limit before any of the frame has come', () => {
+  test('rejects a length above the limit before the body arrives', () => {
     const framer = new DoozerFramer(10);
     expect(framer.push(fromHex('0000000a'))).toEqual([]);
     expect(framer.broken).toBeNull();
@@ -65,7 +65,7 @@ describe('DoozerFramer', () => {
     expect(other.broken).toBe('A frame has 11 bytes, at most 10 are allowed');
   });
 
-  test('takes a frame of exactly the limit, in pieces', () => {
+  test('accepts a frame of exactly the limit, split across chunks', () => {
     const framer = new DoozerFramer(3000);
     const stream = framed(new Uint8Array(3000).fill(7));
     expect(framer.push(stream.slice(0, 2999))).toEqual([]);

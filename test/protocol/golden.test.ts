@@ -7,9 +7,9 @@ import { describeScenarios } from '../support/datadriven.ts';
 import { type Codec, codecs, present } from './codecs.ts';
 import { fromHex, hexOf } from './support.ts';
 
-// The bytes of every message of every protocol, so that none changes unseen. Each directive is given
-// a message as JSON, bytes as {"text": ...} and maps as {"map": [...]}, and answers its bytes; that
-// they read back as the same message is checked on the way.
+// Pins the bytes of every message of every protocol. Each directive takes a message as JSON, with
+// bytes as {"text": ...} and maps as {"map": [...]}, and outputs its encoding. It also checks that
+// the bytes decode to the same message.
 
 function revive(_: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
@@ -23,7 +23,7 @@ const inLines = (bytes: Uint8Array): string =>
     .replaceAll(/(.{8})(?=.)/g, '$1 ')
     .replaceAll(/(.{71}) /g, '$1\n');
 
-/** `whole` holds what `part` does, and perhaps more. */
+/** Returns true if `whole` contains everything in `part`. */
 function holds(whole: unknown, part: unknown): boolean {
   if (typeof part !== 'object' || part === null || part instanceof Uint8Array) {
     return isDeepStrictEqual(whole, part);

@@ -61,11 +61,11 @@ const digest: Extract<NodeMessage, { kind: 'digest' }> = {
     { node: nodeId('BBBBBBBBBBBBBBBB'), boot: bootNumber(1), n: 0, points: [] },
   ],
 };
-/** As the receiver sees it: entries carry their bytes. */
+/** Round-trips a frame, giving what the receiver would see. */
 const received = (frame: PeerFrame) => decodePeerFrame(encodePeerFrame(frame));
 
 describe('peer frames', () => {
-  test('what was received is passed on with the very bytes it came in', () => {
+  test('re-encodes a received frame to identical bytes', () => {
     const frame = received({
       messages: [appendRequest(commandEntry(11, 3, 'x'))],
       nodeMessages: [],
@@ -75,7 +75,7 @@ describe('peer frames', () => {
     );
   });
 
-  test('entries with a gap, of a falling term, or of a term to come are refused', () => {
+  test('rejects entries with a gap, a decreasing term or a future term', () => {
     const refused = (...entries: ReturnType<typeof commandEntry>[]) =>
       failureOf(() => received({ messages: [appendRequest(...entries)], nodeMessages: [] }));
     expect(refused(commandEntry(12, 3, 'x'))).toContain('entry 12 follows 10');
@@ -88,7 +88,7 @@ describe('peer frames', () => {
     expect(refused(commandEntry(11, 4, 'x'))).toContain('an entry of term 4 between 2 and 3');
   });
 
-  test('counts that cannot be true are refused before anything is made for them', () => {
+  test('rejects impossible counts before allocating', () => {
     const bytes = encodePeerFrame({ messages: [], nodeMessages: [] });
     expect(failureOf(() => decodePeerFrame(withByte(bytes, 3, 0xff)))).toContain(
       'items cannot fit',
@@ -98,7 +98,7 @@ describe('peer frames', () => {
     );
   });
 
-  test('a frame above the limit is refused, and a piece that is too large or too far', () => {
+  test('rejects an oversized frame, and a chunk that is too large or out of range', () => {
     const large = new Uint8Array(limits.frameBytesMax + 1);
     expect(failureOf(() => decodePeerFrame(large))).toContain('at most 8388608');
     const bytes = new Uint8Array(limits.snapshotPieceBytesMax + 1);
@@ -122,7 +122,7 @@ describe('peer frames', () => {
     );
   });
 
-  test('a frame that is too long is cut between its messages, in order', () => {
+  test('splits a frame between messages, in order', () => {
     const messages = [appendRequest(), appendRequest(commandEntry(11, 2, 'one'))];
     const frame = { messages, nodeMessages: [piece, digest] };
     const parts = splitPeerFrame(frame);
@@ -145,12 +145,12 @@ describe('peer hellos', () => {
     nonce: new Uint8Array(0),
   };
 
-  test('a nonce is of one length, or absent', () => {
+  test('rejects a nonce of the wrong length', () => {
     const short = encodePeerHello({ ...hello, nonce: new Uint8Array(31) });
     expect(failureOf(() => decodePeerHello(short))).toContain('a nonce is 32 bytes, or none');
   });
 
-  test('one of a later version is read, so that it can be refused with both versions', () => {
+  test('decodes a newer hello, so that a rejection can name both versions', () => {
     const later = { ...hello, version: peerProtocol.newest + 1 };
     const bytes = new Uint8Array([...encodePeerHello(later), 1, 2, 3]);
     expect(decodePeerHello(bytes)).toEqual(later);
@@ -158,7 +158,7 @@ describe('peer hellos', () => {
     expect(failureOf(() => decodePeerHello(present))).toContain('3 bytes too many');
   });
 
-  test('something else is not taken for one', () => {
+  test('rejects input that is not a hello', () => {
     expect(failureOf(() => decodePeerHello(utf8('GET / HTTP/1.1')))).toContain(
       'does not begin with "dzp1"',
     );

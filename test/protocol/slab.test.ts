@@ -4,7 +4,7 @@ import { keptCopy } from '../../src/protocol/slab.ts';
 const some = (length: number, first: number): Uint8Array =>
   new Uint8Array(length).map((_, i) => first + i);
 
-test('values that are kept are copies, each of its own bytes', () => {
+test('long-lived values are independent copies', () => {
   const lengths = [100, 0, 7, 256, 1, 64, 65, 257, 5000, 3, 256, 256, 256, 256, 256, 200];
   const source = lengths.map((length, i) => some(length + 2, i));
   const copies = source.map((bytes) => keptCopy(bytes, 1, bytes.length - 1));
@@ -13,7 +13,7 @@ test('values that are kept are copies, each of its own bytes', () => {
   expect(copies).toEqual(wanted);
 });
 
-test('four small values share a buffer, and none keeps more than a kibibyte in memory', () => {
+test('four small values share a buffer, and none retains more than 1 KiB', () => {
   const values = Array.from({ length: 4000 }, (_, i) => keptCopy(some(256, i), 0, (i * 7) % 257));
   const buffers = new Set(values.map(({ buffer }) => buffer));
   expect(Math.max(...[...buffers].map(({ byteLength }) => byteLength))).toBeLessThanOrEqual(1024);

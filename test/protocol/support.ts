@@ -14,7 +14,7 @@ import {
 import type { Entry, EntryPayload } from '../../src/core/raft/index.ts';
 import type { Command, CommandEnvelope } from '../../src/core/tree/index.ts';
 
-// As another client may write, without records.
+// Encodes plain msgpack, as a third-party client would.
 const packr = new Packr({ useRecords: false });
 export const packed = (value: unknown) => new Uint8Array(packr.pack(value));
 
@@ -59,7 +59,7 @@ export const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString(
 export const fromHex = (hex: string): Uint8Array =>
   new Uint8Array(Buffer.from(hex.replaceAll(/\s/g, ''), 'hex'));
 
-/** What `act` throws: its code and message. */
+/** Returns the code and message of the error that `act` throws. */
 export function failureOf(act: () => unknown): string {
   try {
     act();
@@ -70,7 +70,7 @@ export function failureOf(act: () => unknown): string {
   return 'nothing was thrown';
 }
 
-/** `bytes` with the byte at `at` replaced. */
+/** Returns a copy of `bytes` with the byte at `at` replaced. */
 export function withByte(bytes: Uint8Array, at: number, value: number): Uint8Array {
   const copy = bytes.slice();
   copy[at] = value;

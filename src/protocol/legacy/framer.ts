@@ -4,16 +4,16 @@ const lengthBytes = 4;
 const heldBytesMin = 1024;
 
 /**
- * Cuts a stream of bytes into frames: four bytes of big-endian length, then so many bytes. A frame
- * of no bytes is a valid empty message.
+ * Splits a byte stream into frames, each with a 4-byte big-endian length prefix. An empty frame is
+ * a valid message.
  *
- * Holds at most one unfinished frame, and only as much memory as twice what of it has arrived, and never
- * more than the whole of it. Frames
- * handed out are views of the chunk, or of a buffer made for them; either way they are the caller's.
+ * It buffers at most one incomplete frame, using at most twice the bytes received and never more
+ * than the frame's size. Returned frames are views of the chunk or of a dedicated buffer, and
+ * belong to the caller.
  */
 export class DoozerFramer {
   readonly #frameBytesMax: number;
-  /** Bytes of the unfinished frame, from its length on; `#size` of them count. */
+  /** The incomplete frame, including its length prefix. The first `#size` bytes are valid. */
   #held: Uint8Array = noBytes;
   #size = 0;
   #broken: string | null = null;
@@ -22,19 +22,22 @@ export class DoozerFramer {
     this.#frameBytesMax = frameBytesMax;
   }
 
-  /** Why the stream cannot be read any further, or `null`. The connection is to be closed. */
+  /**
+   * The reason why the stream is unreadable, or `null`. If it is set, the caller must close the
+   * connection.
+   */
   get broken(): string | null {
     return this.#broken;
   }
 
-  /** Bytes of memory that the unfinished frame takes; 0: there is none. */
+  /** The memory allocated for the incomplete frame, in bytes, or 0 if there is none. */
   get held(): number {
     return this.#held.length;
   }
 
   /**
-   * The frames that end in this chunk, in order, without their lengths. Frames before the point
-   * where the stream breaks are still handed out; look at `broken` afterwards.
+   * Returns the frames that this chunk completes, without their length prefixes. Frames before an
+   * error are still returned, so check `broken` afterwards.
    */
   push(chunk: Uint8Array): readonly Uint8Array[] {
     const frames: Uint8Array[] = [];
@@ -49,7 +52,9 @@ export class DoozerFramer {
     return frames;
   }
 
-  /** Adds to the unfinished frame what belongs to it; returns where the next frame begins. */
+  /**
+   * Appends to the incomplete frame, and returns the offset in `chunk` where the next frame starts.
+   */
   #finishHeld(chunk: Uint8Array, frames: Uint8Array[]): number {
     let at = Math.min(chunk.length, Math.max(0, lengthBytes - this.#size));
     this.#hold(chunk, 0, at);
@@ -79,7 +84,9 @@ export class DoozerFramer {
     assert(size <= lengthBytes + this.#frameBytesMax, 'an unfinished frame is within its bound');
   }
 
-  /** Twice what has arrived, so that a frame in many pieces is not copied for each; at most all of it. */
+  /**
+   * Doubles the capacity, up to the frame's size, so that a frame is not copied for every chunk.
+   */
   #roomFor(size: number, chunk: Uint8Array, from: number): number {
     const room = Math.max(heldBytesMin, size * 2);
     if (size < lengthBytes || (this.#size > 0 && this.#size < lengthBytes)) return room;

@@ -6,9 +6,10 @@ import type { DoozerRequest, DoozerResponse } from './types.ts';
 const writer = new ProtoWriter();
 
 /**
- * The request in one frame (without its length), or `null` when it does not decode: then the
- * connection is closed without a word. A field that is given twice counts as given last; unknown
- * ones are passed over; a known one of another wire type does not decode, as in doozerd.
+ * Decodes a request frame without its length prefix. Returns `null` if it is malformed, in which
+ * case the server closes the connection without a response. As in the legacy doozerd, the last of
+ * repeated fields wins, unknown fields are skipped, and a known field with the wrong wire type is
+ * an error.
  */
 export function decodeDoozerRequest(frame: Uint8Array): DoozerRequest | null {
   const reader = new ProtoReader(frame);
@@ -48,7 +49,7 @@ export function decodeDoozerRequest(frame: Uint8Array): DoozerRequest | null {
   return reader.broken ? null : { tag, verb, path, value, offset, rev };
 }
 
-/** The whole frame, its length in front, ready for one write. */
+/** Encodes a request as a complete frame, including the length prefix. */
 export function encodeDoozerRequest(request: DoozerRequest): Uint8Array {
   writer.begin().beginFrame();
   writer.number(1, request.tag);
@@ -61,11 +62,14 @@ export function encodeDoozerRequest(request: DoozerRequest): Uint8Array {
   return writer.end();
 }
 
-/** The whole frame, its length in front, ready for one write. */
+/** Encodes a response as a complete frame, including the length prefix. */
 export const encodeDoozerResponse = (response: DoozerResponse): Uint8Array =>
   encodeDoozerResponses([response], 0, 1).bytes;
 
-/** The frames of `count` responses from the `first` on: all, or as many as it takes to reach `bytesEnough`. */
+/**
+ * Encodes responses from index `first` until all are done or the output reaches `bytesEnough`.
+ * Returns the frames and their count.
+ */
 export function encodeDoozerResponses(
   responses: readonly DoozerResponse[],
   first: number,
@@ -79,7 +83,7 @@ export function encodeDoozerResponses(
   return { bytes: writer.end(), count: next - first };
 }
 
-/** Fields stand in ascending number, as doozerd writes them. */
+/** Writes fields in ascending order, like the legacy doozerd. */
 function putResponse(response: DoozerResponse): void {
   const { rev } = response;
   assert(rev === null || Number.isSafeInteger(rev), 'a rev is a safe whole number');
@@ -95,7 +99,7 @@ function putResponse(response: DoozerResponse): void {
   writer.endFrame();
 }
 
-/** The response in one frame (without its length), or `null` when it does not decode. */
+/** Decodes a response frame without its length prefix. Returns `null` if it is malformed. */
 export function decodeDoozerResponse(frame: Uint8Array): DoozerResponse | null {
   const reader = new ProtoReader(frame);
   let tag: number | null = null;

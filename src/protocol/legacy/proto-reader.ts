@@ -3,19 +3,21 @@ import { textAt } from '../../base/index.ts';
 const wire = { varint: 0, fixed64: 1, bytes: 2, groupStart: 3, groupEnd: 4, fixed32: 5 } as const;
 const safeMax = Number.MAX_SAFE_INTEGER;
 
-/** Groups within groups that are skipped; deeper ones do not decode. Nobody sends any. */
+/**
+ * The maximum nesting of skipped groups. Deeper nesting is an error; real clients send no groups.
+ */
 const groupDepthMax = 32;
 
 /**
- * Reads proto2 fields by hand, for the two message types of doozer's wire format. Once something
- * does not decode `broken` stays true and every further read gives nothing.
+ * A minimal proto2 reader for the two message types of the legacy protocol. After a decoding error,
+ * `broken` stays true and further results are meaningless.
  */
 export class ProtoReader {
   broken = false;
   readonly #bytes: Uint8Array;
   readonly #end: number;
   #at = 0;
-  /** The last varint, as two words. */
+  /** The last varint, as two 32-bit words. */
   #low = 0;
   #high = 0;
   #wireType = 0;
@@ -25,7 +27,7 @@ export class ProtoReader {
     this.#end = bytes.length;
   }
 
-  /** The next field's number; 0 at the end, or when broken. */
+  /** Returns the next field's number, or 0 at the end or after an error. */
   field(): number {
     if (this.broken || this.#at >= this.#end) return 0;
     this.#varint();
@@ -35,14 +37,17 @@ export class ProtoReader {
     return this.broken ? 0 : number;
   }
 
-  /** An int32 or enum: a longer varint is cut to its low 32 bits, so five and ten bytes are alike. */
+  /**
+   * Reads an int32 or enum. Longer varints are truncated to 32 bits, so the 5-byte and 10-byte
+   * encodings are equivalent.
+   */
   int32(): number {
     if (this.#wireType !== wire.varint) this.broken = true;
     else this.#varint();
     return this.#low | 0;
   }
 
-  /** An int64, held within +-(2^53 - 1). */
+  /** Reads an int64, clamped to +-(2^53 - 1). */
   int64(): number {
     if (this.#wireType !== wire.varint) this.broken = true;
     else this.#varint();
@@ -50,7 +55,7 @@ export class ProtoReader {
     return Math.min(safeMax, Math.max(-safeMax, value));
   }
 
-  /** A view of the bytes. */
+  /** Returns a view, not a copy. */
   bytes(): Uint8Array {
     const from = this.#span();
     return this.#bytes.subarray(from, this.#at);
@@ -61,7 +66,7 @@ export class ProtoReader {
     return textAt(this.#bytes, from, this.#at - from);
   }
 
-  /** Passes over a field nobody asked for. */
+  /** Skips an unknown field. */
   skip(number: number): void {
     const open: number[] = [];
     let current = number;
@@ -76,7 +81,7 @@ export class ProtoReader {
       }
       if (open.length === 0 || this.broken) return;
       current = this.field();
-      // A group that the message's end cuts short.
+      // The message ended inside a group.
       if (current === 0) this.broken = true;
     }
   }
@@ -97,7 +102,7 @@ export class ProtoReader {
     }
   }
 
-  /** Passes over length and bytes; returns where the bytes began. */
+  /** Skips a length-delimited field and returns the offset of its contents. */
   #span(): number {
     if (this.#wireType !== wire.bytes) this.broken = true;
     else this.#varint();
@@ -112,7 +117,9 @@ export class ProtoReader {
     else if (!this.broken) this.#at += count;
   }
 
-  /** Up to ten bytes of seven bits, the lowest first. Bits beyond the 64th are lost, as in doozerd. */
+  /**
+   * Reads a varint of up to ten bytes. Bits above the 64th are dropped, as in the legacy doozerd.
+   */
   #varint(): void {
     const bytes = this.#bytes;
     let low = 0;

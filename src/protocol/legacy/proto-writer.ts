@@ -1,9 +1,9 @@
 import { Output } from '../output.ts';
 import { bytesOf } from '../writer.ts';
 
-/** Writes frames: a message behind its length in four bytes, the highest first. */
+/** Writes proto2 messages, each with a 4-byte big-endian length prefix. */
 export class ProtoWriter extends Output {
-  /** How many bytes were written before the frame that is begun. */
+  /** The number of bytes written before the current frame. */
   #before = 0;
 
   beginFrame(): void {
@@ -17,7 +17,7 @@ export class ProtoWriter extends Output {
     for (let i = 0; i < 4; i++) this.bytes[at + i] = length >>> (24 - 8 * i);
   }
 
-  /* A field that is `null` is not written. */
+  /* `null` fields are omitted. */
 
   number(field: number, value: number | null): void {
     if (value === null) return;
@@ -46,7 +46,7 @@ export class ProtoWriter extends Output {
     this.put(left);
   }
 
-  /** Two's complement of 64 bits: int32 is written as int64, as proto2 says. */
+  /** Writes a 64-bit two's complement value. proto2 encodes a negative int32 as an int64. */
   #negative(value: number): void {
     let low = value >>> 0;
     let high = Math.floor(value / 2 ** 32) >>> 0;

@@ -1,6 +1,6 @@
 /**
- * The messages of doozer's wire format of 2011: proto2 behind a 4-byte big-endian length. `null` is
- * "absent", which is not the same as zero or empty.
+ * The messages of the legacy protocol: proto2 with a 4-byte big-endian length prefix. `null` means
+ * that a field is absent, which differs from zero or empty.
  */
 
 /** Client to node. */
@@ -8,10 +8,10 @@ export type DoozerRequest = {
   readonly tag: number | null;
   readonly verb: number | null;
   readonly path: string | null;
-  /** A view of the frame it was read from. */
+  /** A view of the frame. */
   readonly value: Uint8Array | null;
   readonly offset: number | null;
-  /** Beyond +-(2^53 - 1): that bound. No revision ever gets there. */
+  /** Clamped to +-(2^53 - 1), which no real revision reaches. */
   readonly rev: number | null;
 };
 
@@ -27,7 +27,7 @@ export type DoozerResponse = {
   readonly errDetail: string | null;
 };
 
-/** A request with nothing in it, to spread from. */
+/** A request without fields, to use as a base for spreading. */
 export const emptyDoozerRequest: DoozerRequest = {
   tag: null,
   verb: null,
@@ -37,7 +37,7 @@ export const emptyDoozerRequest: DoozerRequest = {
   rev: null,
 };
 
-/** A response with nothing in it, to spread from. */
+/** A response without fields, to use as a base for spreading. */
 export const emptyDoozerResponse: DoozerResponse = {
   tag: null,
   flags: null,
@@ -49,7 +49,7 @@ export const emptyDoozerResponse: DoozerResponse = {
   errDetail: null,
 };
 
-/** Numbers of the verbs. Any other number, or none, is an unknown verb. */
+/** Verb numbers. Any other or missing number is an unknown verb. */
 export const doozerVerbs = {
   GET: 1,
   SET: 2,
@@ -64,7 +64,7 @@ export const doozerVerbs = {
   ACCESS: 99,
 } as const;
 
-/** Numbers of the errors. `err_detail` goes with OTHER only. */
+/** Error numbers. Only OTHER has an `err_detail`. */
 export const doozerErrors = {
   TAG_IN_USE: 1,
   UNKNOWN_VERB: 2,

@@ -1,4 +1,5 @@
-// One event for each of many watches. msgpackr would write the event anew for each, which costs more than all the rest.
+// Encodes an event once for many watches. msgpackr would re-encode it for each watch, which would
+// dominate the cost of delivery.
 import { must } from '../../base/index.ts';
 import { pack } from './parts.ts';
 import type { NativeEvent } from './types.ts';
@@ -10,12 +11,12 @@ export type Told = {
   readonly events: readonly NativeEvent[];
 };
 
-/** Heads of two lists, the kind, tag and progress. */
+/** Maximum bytes before an event: two list headers, the kind, the tag and the progress. */
 const beforeMax = 1 + 1 + 9 + 9 + 1;
-/** The head of the message. */
+/** Maximum size of the message's list header. */
 const headMax = 5;
 
-/** By event, for the version that asked last. */
+/** Caches each event's encoding for the most recently used protocol version. */
 const packed = new WeakMap<NativeEvent, { readonly version: number; readonly bytes: Uint8Array }>();
 
 function bytesOf(event: NativeEvent, version: number): Uint8Array {
@@ -26,7 +27,7 @@ function bytesOf(event: NativeEvent, version: number): Uint8Array {
   return bytes;
 }
 
-/** The message of these replies of kind `kind`, each with one event. */
+/** Encodes a message of replies of the given kind, each with exactly one event. */
 export function fanOut(kind: number, replies: readonly Told[], version: number): Uint8Array {
   const events = replies.map(({ events: [event] }) =>
     bytesOf(must(event, 'each has an event'), version),
@@ -45,7 +46,7 @@ export function fanOut(kind: number, replies: readonly Told[], version: number):
   return to.end();
 }
 
-/** The little of msgpack that stands around an event. */
+/** Writes the small subset of msgpack that surrounds an event. */
 class HeadWriter {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -63,7 +64,7 @@ class HeadWriter {
     this.#at += 4;
   }
 
-  /** From 2^32 on as msgpackr does it. */
+  /** Like msgpackr, encodes values from 2^32 upwards as floats. */
   whole(value: number): void {
     if (value < 0x80) return this.#byte(value);
     if (value < 2 ** 32) {

@@ -32,20 +32,20 @@ export const nativeProtocol = { newest: 11, oldest: 4 } as const;
 /** The first version with `after` and empty pages. */
 export const resumablePagesVersion = 11;
 
-/** First field of either hello, so that nobody takes another protocol for this one. */
+/** The first field of both hellos, so that other protocols are not mistaken for this one. */
 const magic = 'doozer';
 
-/* Hellos of all versions begin alike; later ones append. */
+/* Hellos start with the same fields in all versions. Later versions only append fields. */
 
 /** The client's first message. */
 const clientHello = fields({
-  /** The newest version the client speaks. The node answers with the one to be used. */
+  /** The newest version that the client supports. The node replies with the version to use. */
   version: whole,
-  /** The cluster the client means, or `null` for whichever is there. */
+  /** The expected cluster name, or `null` to accept any cluster. */
   clusterName: orNull(text),
-  /** Empty when there is none. */
+  /** Empty if the client has no secret. */
   secret: text,
-  /** Name and version of the client, for people. */
+  /** The client's name and version, for display. */
   client: text,
 });
 export type ClientHello = ReturnType<typeof clientHello.read>;
@@ -76,7 +76,7 @@ const spoken: Part<number> = {
 
 /** The node's first message. */
 const welcome = fields({
-  /** At most the client's; the client closes when it does not speak it any more. */
+  /** At most the client's version. The client disconnects if it no longer supports this one. */
   version: spoken,
   clusterName: text,
   /** `null` while the node is still joining. */
@@ -86,11 +86,14 @@ const welcome = fields({
   boot: bootNumber,
   leaderAddress: orNull(text),
   members: list(memberAddress, limits.membersMax),
-  /** Of this epoch; empty in the first. */
+  /** Empty in the cluster's first epoch. */
   epochId: text,
 });
 
-/** The same, after which it closes the connection. `version`: the newest that the node speaks. */
+/**
+ * Sent instead of a welcome, after which the node closes the connection. `version` is the newest
+ * that the node supports.
+ */
 const refused = fields({ version: whole, code: text, detail: text });
 
 export type ServerHello =
@@ -110,8 +113,8 @@ export const encodeServerHello = (hello: ServerHello): Uint8Array =>
   );
 
 /**
- * @throws ERR_BAD_FRAME when `bytes` are not a node's hello, or its version is one this client does
- *   not speak.
+ * @throws ERR_BAD_FRAME if `bytes` is not a node's hello, or this client does not support its
+ * version.
  */
 export const decodeServerHello = (bytes: Uint8Array): ServerHello =>
   unpackHello(bytes, "a node's hello", (from) => {
@@ -123,7 +126,7 @@ export const decodeServerHello = (bytes: Uint8Array): ServerHello =>
     return { kind: 'refused', ...rest, code: isErrorCode(code) ? code : 'ERR_BAD_FRAME' };
   });
 
-/** What `read` makes of the fields behind the first one. */
+/** Checks the magic string, then decodes the remaining fields with `read`. */
 const unpackHello = <T>(bytes: Uint8Array, what: string, read: (from: Unpacker) => T): T =>
   unpack(bytes, what, (from) =>
     from.list(() => {

@@ -1,3 +1,9 @@
+// The native client protocol: hellos, requests and replies, encoded as msgpack over WebSockets.
+//
+// Start at `encodeRequests`, `decodeRequests`, `encodeReplies` and `decodeReplies`. The tables in
+// `requests.ts` and `replies.ts` define every message, and `nativeProtocol` lists the versions.
+// Decoders accept untrusted input and throw ERR_BAD_FRAME if it is malformed. Released encodings
+// never change; newer versions only append fields.
 export type { ClientHello, ServerHello } from './hello.ts';
 export {
   decodeClientHello,

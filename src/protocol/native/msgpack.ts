@@ -2,35 +2,35 @@ import { Packr } from 'msgpackr';
 import { assert, ClusterError, limits, textAt } from '../../base/index.ts';
 
 /*
- * Our messages are lists of lists in msgpack: nil, booleans, whole numbers, texts, bytes. msgpackr writes them. Reading
- * is our own: anybody's bytes come in here, so what is not needed is refused before anything is made of it, and a length
- * is believed only as far as bytes are left.
+ * Messages are nested msgpack arrays of nil, booleans, integers, strings and binary. msgpackr
+ * encodes them. The decoder is hand-written because its input is untrusted: it rejects other types
+ * before allocating anything, and checks every length against the remaining bytes.
  */
 
 type Value = null | boolean | number | string | Uint8Array | Value[];
 
-/** `outer`: the list in which it stands. */
+/** `outer` is the enclosing list. */
 type OpenList = { readonly items: Value[]; filled: number; readonly outer: OpenList | null };
 
-// Plain msgpack, without msgpackr's own records.
+// Plain msgpack, without msgpackr's record extension.
 const packr = new Packr({ useRecords: false });
 
 /**
- * Types are checked, since a program in JavaScript may hand on anything, and a node closes the connection on what it
- * cannot read.
+ * Builds one message. It checks types at run time, because JavaScript callers can pass anything and
+ * a node closes the connection on a message that it cannot decode.
  */
 export class Packer {
-  /** Of the protocol, as both sides speak it. */
+  /** The negotiated protocol version. */
   readonly version: number;
   #value: Value = null;
-  /** The list that was written to last. */
+  /** The list that was last written to. */
   #open: OpenList | null = null;
 
   constructor(version: number) {
     this.version = version;
   }
 
-  /** The message. Its bytes are the caller's and do not change any more. */
+  /** Returns the encoded message. The caller owns the bytes. */
   end(): Uint8Array {
     const packed = packr.pack(this.#value);
     return new Uint8Array(packed.buffer, packed.byteOffset, packed.length);
@@ -60,12 +60,12 @@ export class Packer {
     this.#add(value);
   }
 
-  /** What begins a record, or tells its kind. */
+  /** Writes the kind or magic string that starts a record. */
   first(it: number | string): void {
     this.#add(it);
   }
 
-  /** A list of `length` items, which are written next. */
+  /** Starts a list. The next `length` values become its items. */
   list(length: number): void {
     const items = new Array<Value>(length);
     this.#add(items);
@@ -82,9 +82,10 @@ export class Packer {
 }
 
 /**
- * Reads one message, value by value. Bytes are views of it: whoever keeps them keeps its buffer.
+ * Decodes one message, value by value. Binary values are views of the message, so they keep its
+ * buffer alive.
  *
- * @throws ERR_BAD_FRAME from every method, naming what is read and the offset.
+ * @throws ERR_BAD_FRAME from every method, with the message type and byte offset.
  */
 export class Unpacker {
   readonly #bytes: Uint8Array;
@@ -106,12 +107,12 @@ export class Unpacker {
     );
   }
 
-  /** How many values follow in the list that is read. */
+  /** The number of values remaining in the current list. */
   get left(): number {
     return this.#left;
   }
 
-  /** Whether the next value is nil, which is then passed over. */
+  /** Returns true and consumes the next value if it is nil. */
   isNull(): boolean {
     if (this.#left === 0 || this.#bytes[this.#at] !== 0xc0) return false;
     this.#type();
@@ -123,13 +124,13 @@ export class Unpacker {
     return type === 0xc3 || (type !== 0xc2 && this.#wrong('true or false', type));
   }
 
-  /** A whole number from 0 to 2^53 - 1. */
+  /** Reads an integer from 0 to 2^53 - 1. */
   whole(): number {
     const value = this.signed();
     return value >= 0 ? value : this.fail(`a number is negative: ${value}`);
   }
 
-  /** A whole number within +-(2^53 - 1), in any of msgpack's widths, also as a float. */
+  /** Reads a safe integer in any msgpack width, including floats. */
   signed(): number {
     const type = this.#type();
     if (type < 0x80) return type;
@@ -158,7 +159,7 @@ export class Unpacker {
     return this.whole();
   }
 
-  /** What `read` makes of the values in the list that is next; it must take them all. */
+  /** Decodes the next list with `read`, which must consume all of its values. */
   list<T>(read: () => T, lengthMax = Infinity): T {
     const length = this.#openList(lengthMax);
     const outer = this.#left;
@@ -169,14 +170,14 @@ export class Unpacker {
     return value;
   }
 
-  /** Passes over the values that are left in this list. */
+  /** Skips the remaining values of the current list. */
   skipRest(): void {
     while (this.#left > 0) {
       this.#skipShortValues();
       if (this.#left === 0) return;
       const type = this.#type();
       const items = this.#listLength(type);
-      // Lists within it are as if they had no bounds.
+      // Flatten nested lists by adding their items to the remaining count.
       if (items !== null) this.#left += items;
       else if (type >= 0x80 && type < 0xe0 && type !== 0xc0 && type !== 0xc2 && type !== 0xc3) {
         const length = this.#textLength(type) ?? this.#bytesLength(type);
@@ -217,7 +218,7 @@ export class Unpacker {
     return length;
   }
 
-  /** The message must end here. */
+  /** Fails unless the message ends here. */
   end(): void {
     const { length } = this.#bytes;
     if (this.#at < length) this.fail(`${length - this.#at} bytes too many`);
@@ -261,7 +262,9 @@ export class Unpacker {
     return width === 4 ? view.getFloat32(0) : view.getFloat64(0);
   }
 
-  /** The next `width` bytes, the highest first, behind `above`. */
+  /**
+   * Reads `width` big-endian bytes. `signExtension` is -1 for a negative number and 0 otherwise.
+   */
   #integer(width: number, above: number): number {
     const at = this.#skip(width);
     let value = above;

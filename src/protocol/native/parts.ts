@@ -12,13 +12,13 @@ import { assert, parseClusterId, parseNodeId } from '../../base/index.ts';
 import { type LastPart as AnyLastPart, type Part as AnyPart, tables } from '../table.ts';
 import { Packer, Unpacker } from './msgpack.ts';
 
-/** How a value is written and read. */
+/** Encodes and decodes one value as msgpack. */
 export type Part<T> = AnyPart<T, Packer, Unpacker>;
 export type LastPart<T> = AnyLastPart<T, Packer, Unpacker>;
 
 export const { fields, kind, oneOf, record } = tables<Packer, Unpacker>();
 
-/** A whole number from 0 to 2^53 - 1. */
+/** An integer from 0 to 2^53 - 1. */
 const counting = <Count extends number>(): Part<Count> => ({
   write: (to, value) => to.number(value),
   read: (from) => from.whole() as Count,
@@ -30,7 +30,7 @@ export const logIndex = counting<LogIndex>();
 export const revision = counting<Revision>();
 export const sessionId = counting<SessionId>();
 export const term = counting<Term>();
-/** A whole number within +-(2^53 - 1). */
+/** An integer within +-(2^53 - 1). */
 export const signed: Part<number> = {
   write: (to, value) => to.number(value),
   read: (from) => from.signed(),
@@ -43,7 +43,7 @@ export const text: Part<string> = {
   write: (to, value) => to.text(value),
   read: (from) => from.text(),
 };
-/** Read as a view of the message. */
+/** Decoded as a view of the message. */
 export const bytes: Part<Uint8Array> = {
   write: (to, value) => to.binary(value),
   read: (from) => from.binary(),
@@ -57,7 +57,7 @@ export const clusterId: Part<ClusterId> = {
   read: (from) => parseClusterId(from.text()) ?? from.fail('no cluster id'),
 };
 
-/** One of these words, as its place among them. */
+/** An enum, encoded as its index in `words`. */
 export const word = <const Word extends string>(words: readonly Word[]): Part<Word> => ({
   write: (to, value) => to.number(words.indexOf(value)),
   read: (from) => words[from.whole()] ?? from.fail(`none of ${words.join(', ')}`),
@@ -68,14 +68,14 @@ export const orNull = <T>({ write, read }: Part<T>): Part<T | null> => ({
   read: (from) => (from.isNull() ? null : read(from)),
 });
 
-/** Left out where it is `usual`. */
+/** A trailing field that is omitted when it has its default value. */
 export const unless = <T>(usual: T, { write, read }: Part<T>): LastPart<T> => ({
   write,
   read: (from) => (from.left === 0 ? usual : read(from)),
   isLeftOut: (value) => value === usual,
 });
 
-/** Left out before version `since`. */
+/** A trailing field that is omitted before protocol version `since`. */
 export const later = <T>(since: number, part: Part<T>): LastPart<T | null> => ({
   ...unless(null, orNull(part)),
   isLeftOut: (_, { version }) => version < since,
@@ -95,14 +95,14 @@ export const list = <T>({ write, read }: Part<T>, lengthMax?: number): Part<read
     }, lengthMax),
 });
 
-/** What `write` writes, for whoever speaks `version`. Its bytes are the caller's and do not change any more. */
+/** Encodes a message for protocol `version`. The caller owns the returned bytes. */
 export function pack(version: number, write: (to: Packer) => void): Uint8Array {
   const packer = new Packer(version);
   write(packer);
   return packer.end();
 }
 
-/** @throws ERR_BAD_FRAME when `bytes` are not exactly one value that `read` takes. */
+/** @throws ERR_BAD_FRAME unless `bytes` contains exactly one value that `read` accepts. */
 export function unpack<T>(bytes: Uint8Array, what: string, read: (from: Unpacker) => T): T {
   const from = new Unpacker(bytes, what);
   const value = read(from);
@@ -111,8 +111,9 @@ export function unpack<T>(bytes: Uint8Array, what: string, read: (from: Unpacker
 }
 
 /**
- * A list whose receiver refuses it, by its length, when it has more than `decodedMax` items. Further items are
- * skipped and leave holes, so the refusal can state the length without millions of objects being created first.
+ * A list that the receiver rejects if it has more than `decodedMax` items. Further items are
+ * skipped and leave holes, so that the error can report the length without first allocating
+ * millions of objects.
  */
 export const countedList = <T>(part: Part<T>, decodedMax: number): Part<readonly T[]> => ({
   write: list(part).write,

@@ -38,9 +38,9 @@ import {
 } from './values.ts';
 
 /**
- * `at`: the revision of the state that was read. `ageMs`, only when the request had a `least`: for how
- * long the node has not heard of a leader in office or, as the leader, of a majority; `null`: it knows of none,
- * or has not caught up with it.
+ * Common fields of read replies. `at` is the revision that was read. `ageMs` is set only if the
+ * request had `least`: it is the time since the node last heard from a current leader or, on the
+ * leader, from a majority. It is `null` if the node knows no leader or has not caught up with it.
  */
 const read = { tag: whole, at: revision };
 const ageMs = orNull(whole);
@@ -50,19 +50,19 @@ const tag = whole;
 const error = kind(0, {
   tag,
   code: text,
-  /** For people. */
+  /** A human-readable description. */
   detail: text,
-  /** May differ from the code's usual one: what is certain is said here. */
+  /** Whether the request may have taken effect. This overrides the code's default. */
   effect: word(['none', 'unknown']),
-  /** Where a leader is, if that helps. */
+  /** The leader's address, if that is useful to the client. */
   leaderAddress: orNull(text),
-  /** The oldest revision that can still be read, with ERR_COMPACTED. */
+  /** With ERR_COMPACTED, the oldest revision that can still be read. */
   oldest: orNull(revision),
-  /** The revision a refused write took, or the one the answer is true at. */
+  /** The revision that a rejected write took, or the revision at which the error applies. */
   revision: orNull(revision),
 });
 
-/** To get. A missing file: revisions 0, no lease and no bytes. */
+/** Reply to `get`. A missing file has revisions of 0, no lease and an empty body. */
 const value = kind(
   1,
   { ...read, revision, body: bytes, created: revision, lease: leaseId, ageMs, by },
@@ -79,7 +79,7 @@ const value = kind(
   }),
 );
 
-/** By hand, since by the table it takes a node a twentieth of a get. */
+/** Hand-written, because the table-driven encoder takes 5 % of the time of a `get`. */
 const writeValue: typeof value.write = (to, it) => {
   const author = by.isLeftOut(it.by, to) ? null : it.by;
   to.list(author === null ? 8 : 9);
@@ -94,19 +94,25 @@ const writeValue: typeof value.write = (to, it) => {
   if (author !== null) by.write(to, author);
 };
 
-/** The replies: [kind, tag, ...]. */
+/** Each reply is encoded as [kind, tag, ...]. */
 const kinds = {
-  /** Also the end of a watch. */
+  /** An error also ends a watch. */
   error: { ...error, read: (...from: Parameters<typeof error.read>) => known(error.read(...from)) },
   value: { ...value, write: writeValue },
-  /** To set, delete, nop, revoke: the tree's after it. To rev: the present one. */
+  /**
+   * Reply to `set`, `delete`, `nop` and `revoke` (the revision afterwards), and to `rev` (the
+   * current revision).
+   */
   revision: kind(2, { tag, revision }, (from) => ({
     kind: 'revision',
     tag: from.whole(),
     revision: revision.read(from),
   })),
   self: kind(3, { tag, nodeId }),
-  /** To stat. `count`: a file's bytes, a directory's names, 0 for nothing. `revision`, `created`: of a file, else 0. */
+  /**
+   * Reply to `stat`. `count` is a file's size, a directory's number of children, or 0 for a missing
+   * path. `revision` and `created` are 0 except for files.
+   */
   stat: kind(4, {
     ...read,
     what: word(['missing', 'file', 'directory']),
@@ -117,19 +123,23 @@ const kinds = {
     ageMs,
     by,
   }),
-  /** To list. `more`: names may follow these. */
+  /** Reply to `list`. `more` is true if further names may follow. */
   names: kind(5, { ...read, names: list(text), more: flag, ageMs }),
-  /** To walk. */
+  /** Reply to `walk`. */
   files: kind(6, { ...read, files: list(file), more: flag, ageMs }),
-  /** To wait. */
+  /** Reply to `wait`. */
   event: kind(7, { tag, event }),
   /**
-   * To watch, many times. All matching events up to `progress` have been sent with or before this. No
-   * events: a mark, sent now and then while others change, so that the client may go on from there.
+   * Sent repeatedly for a `watch`. All matching events up to `progress` have been sent, in this or
+   * an earlier reply. A reply without events is a progress notification, sent periodically while
+   * other paths change, from which the client can resume.
    */
   events: kind(8, { tag, progress: revision, events: list(event) }),
   status: kind(9, { tag, report }),
-  /** To members, join, change, transfer and finishUpgrade: the membership in force afterwards, and whose it is. */
+  /**
+   * Reply to `members`, `join`, `change`, `transfer` and `finishUpgrade`: the resulting membership
+   * and the cluster's identity.
+   */
   members: kind(10, {
     tag,
     clusterName: text,
@@ -137,26 +147,34 @@ const kinds = {
     membership,
     membershipAt: position,
   }),
-  /** To ping. */
   pong: kind(11, { tag }),
-  /** To create: the file it made. */
+  /** Reply to `create`: the new file. */
   created: kind(12, { tag, path: text, revision }),
-  /** To count: what the file holds now. */
+  /** Reply to `count`: the counter's new value. */
   counted: kind(13, { tag, value: signed, revision }),
-  /** To transact. `succeeded`: all compares held. One result an operation of the branch, in order. */
+  /**
+   * Reply to `transact`. `succeeded` is true if all comparisons matched. There is one result per
+   * operation of the branch, in order.
+   */
   decided: kind(14, { tag, succeeded: flag, revision, results: list(result) }),
-  /** To grant. `leftMs`: what the client may rely on from the moment it first sent the request. */
+  /**
+   * Reply to `grant`. `leftMs` is the guaranteed lifetime, measured from when the client first sent
+   * the request.
+   */
   lease: kind(15, { tag, lease: leaseId, lengthMs: whole, leftMs: whole }),
-  /** To keepAlive: for each lease, in order, how long it lasts from the sending on; 0: it is not there. */
+  /**
+   * Reply to `keepAlive`: each lease's lifetime from when the request was sent, in request order,
+   * or 0 if the lease does not exist.
+   */
   leases: kind(16, { tag, leftMs: list(whole) }),
-  /** To lease. `more`: paths follow these. */
+  /** Reply to `lease`. `more` is true if further paths follow. */
   leaseFiles: kind(17, { ...read, lengthMs: whole, paths: list(text), more: flag }),
   health: kind(18, { tag, report, health }),
-  /** To logLevel: the one in force. */
+  /** Reply to `logLevel`: the current level. */
   logLevel: kind(19, { tag, level }),
-  /** To home: `NodeHome`. */
+  /** Reply to `home`. See `NodeHome`. */
   home: kind(20, { tag, nodeId, belongs: flag, seeds: list(text, limits.votersMax) }),
-  /** To entries: `LogEntries` of the client library. */
+  /** Reply to `entries`. See `LogEntries` in the client library. */
   entries: kind(21, {
     tag,
     outcome: word(['entries', 'compacted', 'diverged']),
@@ -168,14 +186,17 @@ const kinds = {
     clusterName: text,
     lineage: orNull(lineage),
     leads: flag,
-    /** Who leads, as far as it is known. */
+    /** The leader, if known. */
     leader: later(9, nodeId),
-    /** The replicas through which the log came here, this node first. */
+    /** The replicas that relayed the log, starting with this node. */
     via: later(9, list(nodeId)),
   }),
-  /** To state, until all `size` bytes were sent. `meta`: what the snapshot stands for, with the first piece. */
+  /**
+   * Sent repeatedly for `state`, until all `size` bytes are transferred. The first chunk carries
+   * the snapshot metadata in `meta`.
+   */
   piece: kind(22, { tag, position: whole, size: whole, meta: orNull(bytes), bytes }),
-  /** To keys: `KeySet` of the client library. */
+  /** Reply to `keys`. See `KeySet` in the client library. */
   keys: kind(23, {
     tag,
     revision,
@@ -184,17 +205,18 @@ const kinds = {
     random: whole,
     count: whole,
   }),
-  /** To relay: the tree's own answer, as a snapshot has it. */
+  /** Reply to `relay`: the tree's reply, in snapshot encoding. */
   relayed: kind(24, { tag, reply: bytes }),
-  /** To connections: all there are. To disconnect: those that it closed. */
+  /** Reply to `connections` (all connections) and `disconnect` (the closed ones). */
   connections: kind(25, { tag, connections: list(connection) }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;
 
 /**
- * A code of a newer release is taken for what its effect says: the caller learns whether the request
- * may have been applied, and reads the rest in the detail.
+ * Maps an unknown error code from a newer release to a known code with the same effect. The caller
+ * still learns whether the request may have been applied, and the original code is kept in the
+ * detail.
  */
 function known({ code, detail, ...reply }: ReturnType<typeof error.read>) {
   if (isErrorCode(code)) return { ...reply, code, detail };
@@ -206,9 +228,8 @@ function known({ code, detail, ...reply }: ReturnType<typeof error.read>) {
 const message = list(oneOf(kinds), limits.batchRepliesMax);
 
 /**
- * One message of these replies, in this order, for a client that speaks `version`: the one of its
- * welcome. Whoever batches keeps a message within `limits.batchBytesMax`; a single reply is always
- * within a frame.
+ * Encodes replies as one message for the protocol `version` that was sent in the welcome. The
+ * caller must keep a batch within `limits.batchBytesMax`. A single reply always fits in a frame.
  */
 export const encodeReplies = (
   replies: readonly NativeReply[],
@@ -222,10 +243,10 @@ const tellsOneEvent = (reply: NativeReply): reply is Extract<NativeReply, { kind
   reply.kind === 'events' && reply.events.length === 1;
 
 /**
- * The replies of one message, in order. Bodies are views of `bytes`, whose buffer belongs to the
- * receiver from here on.
+ * Decodes the replies of one message. Bodies are views of `bytes`, so the caller must not reuse its
+ * buffer.
  *
- * @throws ERR_BAD_FRAME when they are not a list of replies: the connection is to be closed.
+ * @throws ERR_BAD_FRAME if the message is malformed. The caller must then close the connection.
  */
 export const decodeReplies = (bytes: Uint8Array): readonly NativeReply[] =>
   unpack(bytes, 'a reply', message.read);

@@ -26,29 +26,30 @@ import {
 import { change, compare, level, lineage, operation, position } from './values.ts';
 
 /**
- * How fresh a read has to be.
+ * The consistency level of a read:
  *
- * `rev: null`, `least: null`: the newest state, behind a read barrier (linearizable). A `rev`: that
- * state, waited for when it is still to come. A `least` (then `rev` is `null`): the node alone answers
- * from its newest state, as soon as that holds revision `least`; 0 takes whatever is there.
+ * - `rev` and `least` both `null`: linearizable, using a read barrier.
+ * - `rev` set: the state at that revision, waiting for it if necessary.
+ * - `least` set (and `rev` `null`): the node's local state, once it has reached revision `least`. 0
+ *   accepts any state.
  */
 const freshness = { rev: orNull(signed), least: unless(null, orNull(whole)) };
 
-/** What makes a repeated write harmless. All 0: no session. */
+/** The fields that make a retried write idempotent. All are 0 without a session. */
 const inSession = { session: sessionId, seq: whole, ackedBelow: whole };
 export type InSession = Of<typeof inSession>;
 
 const tag = whole;
 
-/** The last item that the client has. It takes the place of `offset`, which only older nodes use. */
+/** The last item that the client received. It replaces `offset`, which only older nodes use. */
 const after: LastPart<string | null> = {
   ...unless(null, orNull(text)),
   isLeftOut: (value, { version }) => (value ?? null) === null || version < resumablePagesVersion,
 };
 
 /**
- * The requests: [verb, tag, ...]. Paths and globs are as the client sent them, unchecked: a bad one is
- * answered, not a reason to close. So are sizes within a frame.
+ * Each request is encoded as [verb, tag, ...]. Paths, globs and sizes are not validated here,
+ * because an invalid one gets an error reply and must not close the connection.
  */
 const requests = {
   get: kind(1, { tag, path: text, ...freshness }, (from) => ({
@@ -58,7 +59,7 @@ const requests = {
     rev: freshness.rev.read(from),
     least: freshness.least.read(from),
   })),
-  /** `lease`: the one that the file goes with from now on; 0: none. */
+  /** `lease` is the lease to attach the file to, or 0 for none. */
   set: kind(
     2,
     { tag, path: text, body: bytes, rev: signed, ...inSession, lease: unless(noLease, leaseId) },
@@ -79,15 +80,15 @@ const requests = {
   rev: kind(5, { tag }),
   self: kind(6, { tag }),
   stat: kind(7, { tag, path: text, ...freshness }),
-  /** Names in a directory, from the `offset`-th on, at most `limit`. */
+  /** Lists up to `limit` names in a directory, starting at `offset`. */
   list: kind(8, { tag, path: text, offset: signed, limit: whole, ...freshness, after }),
-  /** Files a glob matches, in walk order, from the `offset`-th on, at most `limit`. */
+  /** Lists up to `limit` files that match a glob, in walk order, starting at `offset`. */
   walk: kind(9, { tag, glob: text, offset: signed, limit: whole, ...freshness, after }),
-  /** The first matching event at or after `rev`. */
+  /** Waits for the first matching event at or after `rev`. */
   wait: kind(10, { tag, glob: text, rev: signed }),
   /**
-   * Every matching event from `from` on. The node sends at most `credits` events until given more.
-   * `previous`: each with the body that the file had before it.
+   * Streams every matching event from revision `from`. The node sends at most `credits` events
+   * until the client grants more. With `previous`, each event includes the file's previous body.
    */
   watch: kind(11, {
     tag,
@@ -96,13 +97,22 @@ const requests = {
     credits: whole,
     previous: unless(false, flag),
   }),
-  /** `more` credits for the watch or state `tag`. Has no reply; nothing happens when that has ended. */
+  /**
+   * Grants `more` credits to the `watch` or `state` request `tag`. It has no reply, and is ignored
+   * if that request has ended.
+   */
   credit: kind(12, { tag, more: whole }),
-  /** Ends the wait or watch `tag`, which is answered ERR_CANCELLED. No reply of its own, nor for one that has ended. */
+  /**
+   * Cancels the wait or watch `tag`, which then fails with ERR_CANCELLED. It has no reply, and is
+   * ignored if that request has ended.
+   */
   cancel: kind(13, { tag }),
   status: kind(14, { tag }),
   members: kind(15, { tag }),
-  /** Take this node in as a learner. `membershipIndexSeen`: refused as stale unless the membership stands there. */
+  /**
+   * Adds the given node as a learner. The request is rejected as stale unless the membership is at
+   * `membershipIndexSeen`.
+   */
   join: kind(16, {
     tag,
     nodeId,
@@ -113,11 +123,11 @@ const requests = {
   }),
   change: kind(17, { tag, change, ifMembershipAt: orNull(position) }),
   ping: kind(18, { tag }),
-  /** A new file whose name is `prefix` and the revision it takes, in 16 digits. */
+  /** Creates a file named `prefix` plus its creation revision in 16 digits. */
   create: kind(19, { tag, prefix: text, body: bytes, lease: leaseId, ...inSession }),
-  /** Adds `delta` to a file that holds a whole number; a missing one counts as 0. */
+  /** Adds `delta` to a file that contains an integer. A missing file counts as 0. */
   count: kind(20, { tag, path: text, delta: signed, rev: signed, ...inSession }),
-  /** One of two branches, whole or not at all. */
+  /** Applies one of two branches atomically. */
   transact: kind(21, {
     tag,
     compares: countedList(compare, limits.requestItemsMax),
@@ -125,24 +135,32 @@ const requests = {
     ifFalse: countedList(operation, limits.requestItemsMax),
     ...inSession,
   }),
-  /** A lease; with a `window` of requests whose answers are kept it is a session, 0: it is none. */
+  /** Grants a lease. A nonzero `window` makes it a session that caches that many replies. */
   grant: kind(22, { tag, lengthMs: whole, window: whole, ...inSession }),
-  /** Ends a lease, and with it its files. */
+  /** Ends a lease and deletes its files. */
   revoke: kind(23, { tag, lease: leaseId, ...inSession }),
-  /** A sign of life for leases, at most `limits.keepAliveLeasesMax`; without `renew` only the question. */
+  /**
+   * Renews up to `limits.keepAliveLeasesMax` leases. With `renew` false, it only queries their
+   * remaining time.
+   */
   keepAlive: kind(24, { tag, leases: countedList(leaseId, limits.requestItemsMax), renew: flag }),
-  /** A lease's length and its files, from the `offset`-th on, at most `limit`. Linearizable. */
+  /**
+   * Returns a lease's length and up to `limit` of its files, starting at `offset`. Linearizable.
+   */
   lease: kind(25, { tag, lease: leaseId, offset: signed, limit: whole }),
   health: kind(26, { tag }),
-  /** Leadership goes to `to`, or to the best voter. Only the leader does it. */
+  /**
+   * Transfers leadership to `to`, or to the best voter if it is `null`. Only the leader handles it.
+   */
   transfer: kind(27, { tag, to: orNull(nodeId) }),
-  /** How much this process logs from now on; `null`: only the question. */
+  /** Sets the node's log level, or only returns it if `level` is `null`. */
   logLevel: kind(28, { tag, level: orNull(level) }),
-  /** Which cluster this very node belongs to, if any yet. Answered at once. */
+  /** Returns whether this node belongs to a cluster yet. The node replies immediately. */
   home: kind(29, { tag }),
   /**
-   * Committed entries after a position in the log of epoch `epochId`, `bytesMax` of them or a single larger one, as
-   * soon as there are any; none after `waitMs`. `replica`: where others reach the replica that asks.
+   * Returns the committed entries after a position in the log of epoch `epochId`: up to `bytesMax`
+   * bytes, or a single larger entry. It waits up to `waitMs` for entries. A replica passes its
+   * advertised address in `replica`.
    */
   entries: kind(30, {
     tag,
@@ -152,13 +170,16 @@ const requests = {
     bytesMax: whole,
     replica: unless(null, orNull(text)),
   }),
-  /** The newest snapshot, of which at most `credits` pieces are sent until given more. */
+  /**
+   * Streams the latest snapshot. The node sends at most `credits` chunks until the client grants
+   * more.
+   */
   state: kind(31, { tag, credits: whole }),
-  /** The cluster follows the newest rules from now on, if all members know them. */
+  /** Raises the cluster to the newest behaviour version, if all members support it. */
   finishUpgrade: kind(32, { tag }),
   /**
-   * The next `count` keys of a space. `form`, `start`, `skip`: of a new one. `begin`: where it goes on, whatever was given;
-   * for operators.
+   * Takes the next `count` keys of a space. `form`, `start` and `skip` configure a new space.
+   * Operators use `begin` to set where the space continues.
    */
   keys: kind(33, {
     tag,
@@ -170,15 +191,20 @@ const requests = {
     begin: orNull(whole),
     ...inSession,
   }),
-  /** What a client asked of the replica that asks here: an encoded `CommandEnvelope`, of which the origin counts for nothing. */
+  /** A write forwarded by a replica, as an encoded `CommandEnvelope` whose origin is ignored. */
   relay: kind(34, { tag, command: bytes }),
-  /** The connections of clients to this very node, but for the one that asks. */
+  /** Lists this node's client connections, except the caller's. */
   connections: kind(35, { tag }),
-  /** Closes those from an address, or the one from its `port`, but never the one that asks. */
+  /**
+   * Closes the connections from an address, or only the one from `port`. It never closes the
+   * caller's.
+   */
   disconnect: kind(36, { tag, address: text, port: orNull(whole) }),
 };
 
-/** A request this version does not know: answered ERR_UNKNOWN_VERB. Never encoded. */
+/**
+ * A request that this release does not recognise. It gets ERR_UNKNOWN_VERB and is never encoded.
+ */
 type UnknownRequest = { readonly kind: 'unknown'; readonly tag: number; readonly verb: number };
 export type NativeRequest = OneOf<typeof requests> | UnknownRequest;
 
@@ -190,21 +216,24 @@ const request = oneOf(requests, (verb, from): UnknownRequest => {
 
 const message = list(request, limits.requestsPerConnectionMax);
 
-/** One message of these requests, in this order. */
+/** Encodes requests as one message. */
 export const encodeRequests = (
   requests: readonly NativeRequest[],
   version: number = nativeProtocol.newest,
 ): Uint8Array => pack(version, (to) => message.write(to, requests));
 
 /**
- * The requests of one message, in order. Bodies are views of `bytes`, whose buffer belongs to the
- * receiver from here on.
+ * Decodes the requests of one message. Bodies are views of `bytes`, so the caller must not reuse
+ * its buffer.
  *
- * @throws ERR_BAD_FRAME when they are not a list of requests: the connection is to be closed.
+ * @throws ERR_BAD_FRAME if the message is malformed. The caller must then close the connection.
  */
 export const decodeRequests = (bytes: Uint8Array): readonly NativeRequest[] =>
   unpack(bytes, 'a request', message.read);
 
-/** Like `decodeRequests`, but each request is decoded by calling its function, in order, which may throw the same. */
+/**
+ * Like `decodeRequests`, but returns one decoding function per request. They must be called in
+ * order and may throw ERR_BAD_FRAME.
+ */
 export const decodeRequestsLazily = (bytes: Uint8Array): readonly (() => NativeRequest)[] =>
   unpackLazily(bytes, 'a request', request, limits.requestsPerConnectionMax);

@@ -3,7 +3,7 @@ import type { NativeCompare, NativeEvent, NativeOperation } from './types.ts';
 
 const overheadBytes = 32;
 
-/** About the bytes of a reply in a message: exact enough to end the message in time. */
+/** Estimates the encoded size of a reply, accurately enough to limit the size of a batch. */
 export function sizeHint(reply: NativeReply): number {
   switch (reply.kind) {
     case 'value':
@@ -44,7 +44,7 @@ export function sizeHint(reply: NativeReply): number {
   }
 }
 
-/** Bytes of the paths and bodies in a transaction, which its cluster bounds. */
+/** Returns the total size of the paths and bodies in a transaction, which the cluster limits. */
 export const transactionBytes = (parts: readonly (NativeCompare | NativeOperation)[]): number =>
   parts.reduce((sum, part) => {
     const path = part.kind === 'create' ? part.prefix : part.path;

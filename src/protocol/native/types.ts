@@ -10,24 +10,27 @@ import type {
 import type { Alarm } from '../../core/health/index.ts';
 
 /*
- * Values that the client library hands on as they came. What else stands in messages has its type from the
- * tables in `requests.ts` and `replies.ts`.
+ * Types that the client library exposes exactly as they were decoded. Other message types are
+ * derived from the tables in `requests.ts` and `replies.ts`.
  */
 
 /**
- * A position of raft's log, and a change of the membership, as the client sees them. Equal to raft's
- * own types; the client library does not pull those in.
+ * A position in the Raft log. This type and `MemberChange` duplicate Raft's types, so that the
+ * client library does not depend on that module.
  */
 export type LogPosition = { readonly index: LogIndex; readonly term: Term };
-/** What the trees of a majority of the voters held at `index`, by the rules of behaviour `version`. */
+/** The state digest that a majority of voters agreed on at `index`, under behaviour `version`. */
 export type LogDigest = {
   readonly index: LogIndex;
   readonly version: number;
   readonly digest: string;
 };
-/** Cluster time, as entries are stamped with it, and what the node's machine showed at that moment, since 1970. */
+/**
+ * The cluster time (as in entry timestamps) and the node's Unix time at the same moment, in
+ * milliseconds.
+ */
 export type ClockPair = { readonly clusterMs: number; readonly wallMs: number };
-/** A change of who belongs to a cluster. */
+/** A change to the cluster's membership. */
 export type MemberChange =
   | { readonly kind: 'add'; readonly id: NodeId; readonly address: string }
   | { readonly kind: 'promote'; readonly id: NodeId }
@@ -36,7 +39,7 @@ export type MemberChange =
   | { readonly kind: 'replace'; readonly out: NodeId; readonly in: NodeId; readonly keep: boolean }
   | { readonly kind: 'setAddress'; readonly id: NodeId; readonly address: string };
 
-/** What must hold for a transaction's first branch, as in the tree; paths are unchecked. */
+/** A condition for a transaction's first branch. Paths are not yet validated. */
 export type NativeCompare =
   | {
       readonly kind: 'changed' | 'created';
@@ -60,7 +63,7 @@ export type NativeCompare =
 
 export type NativeRelation = 'equal' | 'unequal' | 'less' | 'greater';
 
-/** How they are written where people read them. */
+/** Maps comparison operators to relations. */
 export const relations = {
   '=': 'equal',
   '!=': 'unequal',
@@ -68,14 +71,14 @@ export const relations = {
   '>': 'greater',
 } as const satisfies Readonly<Record<string, NativeRelation>>;
 
-/** What a transaction does, as in the tree; paths are unchecked, `rev` is the guard. */
+/** An operation in a transaction. `rev` is the guard, and paths are not yet validated. */
 export type NativeOperation =
   | {
       readonly kind: 'set';
       readonly path: string;
       readonly body: Uint8Array;
       readonly rev: number;
-      /** 0: none. */
+      /** 0 for no lease. */
       readonly lease: LeaseId;
     }
   | { readonly kind: 'delete'; readonly path: string; readonly rev: number }
@@ -93,31 +96,40 @@ export type NativeOperation =
     }
   | { readonly kind: 'get'; readonly path: string };
 
-/** Who wrote something, and when. */
+/** The author and time of a write. */
 export type WrittenBy = {
-  /** Whose secret it was: `operator`, or a name of `doozer access`. Empty: none was shown. */
+  /**
+   * The name under which the client authenticated: `operator`, or a name from `doozer access`.
+   * Empty if it presented no secret.
+   */
   readonly name: string;
-  /** Of the machine, without a port. */
+  /** The client's address, without the port. */
   readonly address: string;
-  /** Of the clock of the node that was asked: ms since 1970, in whole seconds. */
+  /** Unix time in milliseconds on the node that received the write, truncated to whole seconds. */
   readonly time: number;
 };
 
-/** An event on the native wire. `path` is `/` for a nop. */
+/** An event in the native protocol. `path` is `/` for a nop. */
 export type NativeEvent = {
   readonly kind: 'set' | 'delete' | 'nop';
   readonly path: string;
   readonly body: Uint8Array;
   readonly revision: Revision;
-  /** What the file held before; `null`: there was none, it was not asked for, or it is not known. */
+  /**
+   * The file's previous value, or `null` if the file did not exist or the value was not requested
+   * or is unknown.
+   */
   readonly previous: Uint8Array | null;
-  /** `null`: the cluster itself, or it is not known. */
+  /** `null` if the cluster made the change itself or the author is unknown. */
   readonly by?: WrittenBy | null;
-  /** Of a `set`: the lease that the file goes with; 0: none. Not given: the node does not tell. */
+  /** For a `set`, the file's lease, or 0 for none. Absent if the node does not report it. */
   readonly lease?: LeaseId;
 };
 
-/** `revision`, `by`: of its last write. `created`: of the one that made it. `lease`: 0 is none. */
+/**
+ * A file. `revision` and `by` describe its last write, `created` is the revision that created it,
+ * and `lease` is 0 if it has none.
+ */
 export type NativeFile = {
   readonly path: string;
   readonly body: Uint8Array;
@@ -127,7 +139,10 @@ export type NativeFile = {
   readonly by?: WrittenBy | null;
 };
 
-/** What one operation of a transaction came to. A `create` made its prefix and `revision`. */
+/**
+ * The result of one operation in a transaction. The path of a `create` is its prefix plus
+ * `revision`.
+ */
 export type NativeResult =
   | { readonly kind: 'written'; readonly revision: Revision }
   | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
@@ -136,18 +151,21 @@ export type NativeResult =
 /** Whether a node belongs to a cluster. */
 export type NodeHome = {
   readonly nodeId: NodeId;
-  /** `false`: it holds nothing and has never been taken in anywhere. */
+  /** False if the node has no data and has never joined a cluster. */
   readonly belongs: boolean;
-  /** The addresses with which it would found a cluster, sorted; empty: it was told none. */
+  /**
+   * The sorted addresses with which the node would bootstrap a cluster. Empty if none are
+   * configured.
+   */
   readonly seeds: readonly string[];
 };
 
-/** Where a node is in its life, and what it knows. For people and tools. */
+/** A node's lifecycle state and Raft status, for operators and tools. */
 export type NodeReport = {
   readonly nodeId: NodeId;
   readonly boot: BootNumber;
   readonly address: string;
-  /** doozerd's own version. */
+  /** The version of doozerd. */
   readonly version: string;
   /** `joining`, `ready`, `draining`, `removed`, `stopped`. */
   readonly life: string;
@@ -160,142 +178,178 @@ export type NodeReport = {
   readonly revision: Revision;
 };
 
-/** A client's connection, as its node knows it. */
+/** A client connection, as reported by its node. */
 export type ConnectionReport = {
-  /** Of the other end: numeric, with the port apart. */
+  /** The client's numeric address, without the port. */
   readonly address: string;
   readonly port: number;
-  /** `native`, `doozer` (of 2011), `http`, or `web` for the web view; empty: it has said nothing yet. */
+  /**
+   * `native`, `doozer` (the legacy protocol), `http`, or `web` for the web view. Empty if the
+   * client has sent nothing yet.
+   */
   readonly protocol: string;
-  /** What the program calls itself, cut short; empty: it does not say. */
+  /** The program name that the client reported, truncated. Empty if it reported none. */
   readonly program: string;
-  /** Whose secret it showed: `operator`, or a name of `doozer access`; empty: nobody's. */
+  /**
+   * The name under which the client authenticated: `operator`, or a name from `doozer access`.
+   * Empty if it has none.
+   */
   readonly name: string;
-  /** For how long it has been open. */
+  /** How long the connection has been open. */
   readonly openMs: number;
-  /** How many it has sent since, without pings. */
+  /** The number of requests received on the connection, excluding pings. */
   readonly requests: number;
-  /** Waits and watches that hang on it now. */
+  /** The number of active waits and watches. */
   readonly waits: number;
-  /** What waits here for it to be read. */
+  /** Bytes queued on the node that the client has not read yet. */
   readonly unsentBytes: number;
 };
 
-/** A member, as one node knows it. */
+/** A member, as reported by one node. */
 export type MemberHealth = {
   readonly id: NodeId;
   readonly address: string;
-  /** `parked`: a spare that votes again only if a slot names it. */
+  /** A `parked` member is a spare that is promoted again only if it is assigned to a slot. */
   readonly part: 'voter' | 'spare' | 'parked';
-  /** The slot in which it stands, as the tree of this node has it; `null`: in none. */
+  /** The member's slot according to this node's tree, or `null` if it has none. */
   readonly slot: string | null;
-  /** Since anything was heard of it; 0 for this node itself, `null`: not known. */
+  /** The time since the last message from the member. 0 for this node, and `null` if unknown. */
   readonly silentMs: number | null;
-  /** How far its log is known to go; only a leader knows it of others. */
+  /**
+   * The last index known to be in the member's log. Only the leader knows this for other members.
+   */
   readonly matchedIndex: LogIndex | null;
-  /** For how long it has lacked something that is committed, and how it is fed; only a leader knows. */
+  /**
+   * How long the member has been missing committed entries, and (`flow`) its replication mode. Only
+   * the leader reports these.
+   */
   readonly behindMs: number | null;
   readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
 };
 
-/** How the cluster's backup is, as the copier beside one node knows it. */
+/** The status of the cluster's backup, as reported by one node's copier. */
 export type BackupHealth = {
-  /** Where it is. */
+  /** The location of the backup store. */
   readonly store: string;
-  /** Of the key that encrypts it; `null`: it is not encrypted. */
+  /** The fingerprint of the encryption key, or `null` if the backup is not encrypted. */
   readonly keyFingerprint: string | null;
-  /** `standby`: another one copies. `stopped`: the cluster has a successor, and takes no writes. */
+  /**
+   * `standby` means that another node is copying. `stopped` means that the cluster has a successor
+   * and accepts no writes.
+   */
   readonly state: 'starting' | 'standby' | 'copying' | 'failing' | 'stopped';
-  /** When the newest stored change was committed, in ms since 1970; `null`: not known here. */
+  /**
+   * The commit time of the latest stored change in Unix milliseconds, or `null` if this node does
+   * not know it.
+   */
   readonly newestMs: number | null;
-  /** For how long something committed has not been stored, or may not have been; 0: all is. */
+  /**
+   * How long committed changes have been, or may have been, missing from the store. 0 if all are
+   * stored.
+   */
   readonly behindMs: number;
-  /** What is in the way, and what to do. */
+  /** The current error and how to resolve it. */
   readonly trouble: string | null;
-  /** When a restore last gave the right state, how long it took, and why none did; `null`: not known here, or none. */
+  /**
+   * The time of the last successful restore test, its duration (`restoreMs`), and the reason for a
+   * failed one (`proofTrouble`). Each is `null` if there is none or this node does not know it.
+   */
   readonly provedMs: number | null;
   readonly restoreMs: number | null;
   readonly proofTrouble: string | null;
 };
 
-/** A program, or a node, that has shown an old secret. */
+/** A client or node that has presented an old secret. */
 export type OldSecretUser = {
-  /** Its name and version, as it says; empty: it does not say. */
+  /** The name and version that it reported, or empty. */
   readonly program: string;
   readonly address: string;
-  /** Open now. */
+  /** The number of currently open connections. */
   readonly connections: number;
-  /** Since it was there. */
+  /** The time since it was last connected. */
   readonly agoMs: number;
 };
 
-/** What the secret that lets write, or read, replaces: it is still accepted. */
+/** A previous read-write or read-only secret that the node still accepts. */
 export type OldSecret = {
   readonly secret: 'rw' | 'ro';
-  /** Since the node was started. */
+  /** The users of this secret since the node started. */
   readonly users: readonly OldSecretUser[];
 };
 
-/** How a node is, beyond its report. */
+/** A node's health, in addition to its `NodeReport`. */
 export type NodeHealth = {
   readonly clusterName: string;
   readonly uptimeMs: number;
   readonly logLevel: LogLevel;
-  /** Newest version of the native protocol it speaks. */
+  /** The newest native protocol version that the node supports. */
   readonly protocol: number;
-  /** A member is being added, promoted, or taken away. */
+  /** True while a member is being added, promoted or removed. */
   readonly changePending: boolean;
-  /** A state of this node that it may show to others. */
+  /** True if the node has a state that it may serve. */
   readonly serves: boolean;
   readonly members: readonly MemberHealth[];
-  /** Slots that nobody stands in. */
+  /** The names of the unoccupied slots. */
   readonly emptySlots: readonly string[];
   readonly alarms: readonly Alarm[];
-  /** Bytes that the disk has left, and that the data folder takes; `null`: nobody can say. */
+  /** Free disk space, and (`dataBytes`) the size of the data directory. `null` if unknown. */
   readonly diskFreeBytes: number | null;
   readonly dataBytes: number | null;
-  /** Only a leader knows: for how long something has waited to be committed, and since something was. */
+  /**
+   * How long an entry has been waiting to commit, and (`sinceCommitMs`) the time since the last
+   * commit. Only the leader reports these.
+   */
   readonly uncommittedMs: number | null;
   readonly sinceCommitMs: number | null;
-  /** What it took lately to make its log durable, in the mean; `null`: nothing was saved, or nobody measures it. */
+  /**
+   * The mean duration of recent log syncs, or `null` if there were none or they are not measured.
+   */
   readonly syncMs: number | null;
-  /** What the clock of its machine shows, since 1970. */
+  /** The node's wall clock, in Unix milliseconds. */
   readonly clockMs: number | null;
-  /** `null`: nothing is copied from here. */
+  /** `null` if this node has no backup configured. */
   readonly backup: BackupHealth | null;
-  /** All members know newer rules than the cluster follows: `finishUpgrade` is to be asked for. */
+  /**
+   * True if all members support a newer behaviour version than the cluster uses, so `finishUpgrade`
+   * should be called.
+   */
   readonly upgradeWaits: boolean | null;
-  /** `null`: it is a member. */
+  /** `null` if the node is a member rather than a replica. */
   readonly replica: ReplicaHealth | null;
-  /** Replicas that read the log of this node now. `null`: an older node. */
+  /**
+   * The replicas that are currently reading this node's log. `null` if the node is too old to
+   * report them.
+   */
   readonly replicas: readonly ReplicaReader[] | null;
-  /** `null`: it accepts none, or tells only operators. */
+  /** `null` if the node accepts no old secrets, or the caller is not an operator. */
   readonly oldSecrets: readonly OldSecret[] | null;
-  /** `null`: the node runs a release without a memory quota. */
+  /** `null` if the node runs a release without a memory quota. */
   readonly memory?: MemoryHealth | null;
 };
 
 /** The data's estimated memory usage, and its quota. */
 export type MemoryHealth = {
   readonly usedBytes: number;
-  /** The smallest quota of all members. On a replica: the size at which it stops reading the log. */
+  /**
+   * The smallest quota of all members. On a replica, the size at which it stops reading the log.
+   */
   readonly quotaBytes: number;
   /** The node that has this quota. */
   readonly limitedBy: NodeId;
 };
 
-/** How a replica is fed. */
+/** A replica's replication status. */
 export type ReplicaHealth = {
-  /** The node that it reads from; `null`: none answers. */
+  /** The node that the replica reads from, or `null` if none responds. */
   readonly source: string | null;
-  /** How old its state may be; `null`: not known. */
+  /** The maximum staleness of the replica's state, or `null` if unknown. */
   readonly ageMs: number | null;
 };
 
-/** A replica, as the node sees it that feeds it. */
+/** A replica, as reported by the node that it reads from. */
 export type ReplicaReader = {
-  /** Where others reach it. */
+  /** The replica's advertised address. */
   readonly address: string;
-  /** How far it has the log. */
+  /** The last log index that the replica has. */
   readonly index: LogIndex;
 };

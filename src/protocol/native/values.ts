@@ -54,13 +54,14 @@ import type {
   WrittenBy,
 } from './types.ts';
 
-/** Values within messages. */
-
 export const lineage: Part<Lineage> = record({ clusterId, epoch: whole, epochId: text });
 
 export const position: Part<LogPosition> = record({ index: logIndex, term });
 
-/** Encoded entries, one after the other: each tells its length. As values of their own they took ten times as long. */
+/**
+ * Concatenated entries, each of which contains its length. Encoding them as separate msgpack values
+ * took ten times as long.
+ */
 export const entries: Part<readonly Uint8Array[]> = {
   write(to, values) {
     to.binary(joined(values));
@@ -78,7 +79,7 @@ export const entries: Part<readonly Uint8Array[]> = {
   },
 };
 
-/** What a majority of the voters' trees held at an index, by the rules of a behaviour version. */
+/** The state digest that a majority of voters agreed on at an index, under a behaviour version. */
 export const digest: Part<LogDigest> = record({ index: logIndex, version: whole, digest: text });
 
 export const clockPair: Part<ClockPair> = record({ clusterMs: whole, wallMs: whole });
@@ -96,7 +97,7 @@ const memberships = record({
   addresses: list(memberAddress, limits.membersMax),
 });
 
-/** Addresses in the order of the members, so that equal memberships are equal bytes. */
+/** Addresses are written in member order, so that equal memberships have identical encodings. */
 export const membership: Part<Membership> = {
   write(to, m) {
     const addresses = membersOf(m).map((id) => ({ id, address: m.addresses.get(id) ?? '' }));
@@ -148,12 +149,12 @@ export const result: Part<NativeResult> = oneOf({
   }),
 });
 
-/** In whole seconds, which take half of the room. */
+/** Encoded in whole seconds, which takes half the space. */
 const time: Part<number> = {
   write: (to, value) => to.number(value / 1000),
   read: (from) => from.whole() * 1000,
 };
-/** By hand, as it goes with every file that is read. */
+/** Hand-written for speed, because it accompanies every file that is read. */
 const writtenBy: Part<WrittenBy> = {
   write(to, value) {
     to.list(3);
@@ -164,19 +165,22 @@ const writtenBy: Part<WrittenBy> = {
   read: (from) =>
     from.list(() => ({ name: from.text(), address: from.text(), time: time.read(from) })),
 };
-/** Left out before version 7, and where nobody is known. */
+/** Omitted before version 7, and if the author is unknown. */
 export const by: LastPart<WrittenBy | null> = {
   ...later(7, writtenBy),
   isLeftOut: (value, { version }) => version < 7 || !value,
 };
 
-/** The same before version 8, and where there is none. */
+/** Omitted before version 8, and if the file has no lease. */
 const leaseOfEvent: LastPart<LeaseId> = {
   ...unless(noLease, leaseId),
   isLeftOut: (value, { version }) => version < 8 || !value,
 };
 
-/* `by` is always read. That programs may leave it out, where they make up such values, is for those of before. */
+/*
+ * The decoder always sets `by`. It is optional in the type only so that older programs that
+ * construct such values still compile.
+ */
 
 export const file = record({
   path: text,

@@ -5,15 +5,15 @@ import { encode } from '../writer.ts';
 import { message } from './messages.ts';
 import { type NodeMessage, nodeMessage } from './node-messages.ts';
 
-/** Everything one turn has for one peer. */
+/** All messages for one peer from one loop iteration. */
 export type PeerFrame = {
   readonly messages: readonly Message[];
   readonly nodeMessages: readonly NodeMessage[];
 };
 
 /*
- * A peer frame: u32 count of messages, u32 count of node messages, then the messages, then the node messages. Which
- * versions both sides speak was settled by their hellos.
+ * A peer frame is a u32 count of Raft messages and a u32 count of node messages, followed by the
+ * messages in that order. The protocol version was negotiated in the hellos.
  */
 export const encodePeerFrame = ({ messages, nodeMessages }: PeerFrame): Uint8Array =>
   encode((to) => {
@@ -24,10 +24,10 @@ export const encodePeerFrame = ({ messages, nodeMessages }: PeerFrame): Uint8Arr
   });
 
 /**
- * The frame that `bytes` are. Entries, commands and pieces inside are views of `bytes`: the buffer
- * belongs to the receiver from here on and may not be written to.
+ * Decodes a peer frame. Entries, commands and snapshot chunks are views of `bytes`, so the caller
+ * must not modify or reuse its buffer.
  *
- * @throws ERR_BAD_FRAME with the offset when they are not one.
+ * @throws ERR_BAD_FRAME with the byte offset if the frame is malformed.
  */
 export const decodePeerFrame = (bytes: Uint8Array): PeerFrame =>
   decode(bytes, 'a peer frame', (from) => {
@@ -43,7 +43,7 @@ export const decodePeerFrame = (bytes: Uint8Array): PeerFrame =>
     return { messages, nodeMessages };
   });
 
-/** `frame` as frames of one message each, in the same order. */
+/** Splits a frame into one frame per message, in the same order. */
 export const splitPeerFrame = ({ messages, nodeMessages }: PeerFrame): readonly PeerFrame[] => [
   ...messages.map((it) => ({ messages: [it], nodeMessages: [] })),
   ...nodeMessages.map((it) => ({ messages: [], nodeMessages: [it] })),

@@ -15,17 +15,18 @@ import { encode } from '../writer.ts';
 import { proofBytes } from './proof.ts';
 
 /**
- * The peer protocol's versions. A link speaks the newest that both ends know. A node says that it speaks none before the
- * one whose speakers know the rules of its cluster.
+ * Versions of the peer protocol. A link uses the newest version that both ends support. A node does
+ * not offer versions that are too old for its cluster's behaviour version.
  *
- * 2: the first that was released.
- * 3: after hellos and proofs each end says what it knows of starts (`starts.ts`), and from time to time that it runs.
- * 4: as 3; who speaks it knows behaviour version 3.
- * 5: adds the message `backup`; a node that speaks it knows behaviour version 4.
+ * - 2: the first released version.
+ * - 3: after the hellos and proofs, each end sends its start report (`starts.ts`), and then
+ *   periodic heartbeats.
+ * - 4: the same messages as 3; implies support for behaviour version 3.
+ * - 5: adds the `backup` message; implies support for behaviour version 4.
  */
 export const peerProtocol = { newest: 5, oldest: 2 } as const;
 
-/** Who speaks this version, or a later one, knows the rules of `behaviourVersion`. */
+/** Returns the oldest peer protocol version that implies support for `behaviourVersion`. */
 export const peerVersionFor = (behaviourVersion: number): number => {
   if (behaviourVersion >= deadlinesVersion) return 5;
   return behaviourVersion >= authorsVersion ? 4 : peerProtocol.oldest;
@@ -42,24 +43,26 @@ const nonce: Part<Uint8Array> = {
 };
 
 /**
- * The first message of either end of a link: who I am, before anything else is said. Later versions only append, so a
- * hello of any version can be read, and refused with both versions in the reason.
+ * Each end of a link first identifies itself with a hello. Later versions only append fields, so a
+ * hello of any version can be decoded, and a rejection can name both versions.
  */
 const magic = 'dzp1';
 const hello = fields({
-  /** The newest and the oldest version of the peer protocol the sender speaks. */
+  /** The newest and oldest peer protocol versions that the sender supports. */
   version: u16,
   oldestVersion: u16,
   nodeId,
   boot: bootNumber,
   clusterName: text,
-  /** host:port where the sender can be dialled. */
+  /** The sender's advertised host:port. */
   address: text,
-  /** Empty; version 1 had a hash of the peers' secret here. */
+  /** Always empty. Version 1 sent a hash of the peer secret here. */
   secretHash: shortBytes,
-  /** `null` on a node that is still joining and has not heard of its cluster. */
+  /** `null` if the sender is still joining and does not know its cluster yet. */
   lineage: orNull(lineage),
-  /** Fresh random bytes, `proofBytes` of them, that the other end's proof must cover; empty without a secret. */
+  /**
+   * `proofBytes` random bytes that the other end's proof must cover. Empty if there is no secret.
+   */
   nonce,
 });
 export type PeerHello = ReturnType<typeof hello.read>;
@@ -67,7 +70,7 @@ export type PeerHello = ReturnType<typeof hello.read>;
 export const encodePeerHello = (it: PeerHello): Uint8Array =>
   encode((to) => hello.write(to, it, magic));
 
-/** @throws ERR_BAD_FRAME when `bytes` are not a hello. */
+/** @throws ERR_BAD_FRAME if `bytes` is not a hello. */
 export const decodePeerHello = (bytes: Uint8Array): PeerHello =>
   decode(bytes, 'a peer hello', (from) => {
     from.magic(magic);

@@ -24,7 +24,10 @@ import { putWord, type Writer } from '../writer.ts';
 
 type Vote = { readonly term: Term } & VoteAnswer;
 
-/** The answer is u8 0: refused, 1: granted, 2: granted in doubt, and the position in doubt. */
+/**
+ * The result is a u8: 0 for rejected, 1 for granted, or 2 for granted in doubt, followed by the
+ * position in doubt.
+ */
 const voteReply = (number: number) => ({
   number,
   write(to: Writer, { term, granted, doubt }: Vote): void {
@@ -42,7 +45,7 @@ const voteReply = (number: number) => ({
   },
 });
 
-/* By hand, as these are most of what nodes say to each other. */
+/* These codecs are hand-written for speed, because they make up most peer traffic. */
 
 type Append = Extract<Message, { kind: 'appendRequest' }>;
 const appendRequest = {
@@ -63,7 +66,7 @@ const appendRequest = {
       at += 4 + length;
     }
   },
-  /** Entries stand one after the other in the log: checked here, so that the core may trust it. */
+  /** Checks that the entries are consecutive, so that Raft can rely on it. */
   read(from: Reader): Append {
     const ofTerm = term.read(from);
     const previous = position.read(from);
@@ -117,7 +120,7 @@ const heartbeat = {
     }) as const,
 };
 
-/** The core's messages in a peer frame. */
+/** The codec for Raft messages in a peer frame. */
 export const message: Part<Message> = oneOf({
   preVoteRequest: kind(1, { term, last: position, memberIndex: logIndex }),
   preVoteReply: voteReply(2),

@@ -44,7 +44,7 @@ const reason: Part<RefusalReason> = word(
   1,
 );
 
-/** 32 hexadecimal digits, in 16 bytes. */
+/** 32 hexadecimal digits, encoded in 16 bytes. */
 const digest: Part<string> = {
   write(to, value) {
     for (let at = 0; at < 32; at += 8) to.u32(Number.parseInt(value.slice(at, at + 8), 16));
@@ -56,32 +56,32 @@ const digest: Part<string> = {
   },
 };
 
-/** What a tree held at an index, under which behaviour version. */
+/** A tree's digest at an index, and the behaviour version under which it was computed. */
 export const digestPoint = record({ index: logIndex, version: u32, digest });
 export type DigestPoint = ReturnType<typeof digestPoint.read>;
 
-/** What a node says its tree held. Others may hand it on as it is. */
+/** The digests that a node reports for its tree. Other nodes may forward the claim unchanged. */
 const digestClaim = record({
   node: nodeId,
-  /** The node's boot, and its own count in it: of two claims the later one counts. */
+  /** `boot` and the counter `n` order a node's claims. The later claim wins. */
   boot: bootNumber,
   n: whole,
   points: list(digestPoint, limits.digestPointsMax),
 });
 export type DigestClaim = ReturnType<typeof digestClaim.read>;
 
-/** What a copier knows about the backup. */
+/** A copier's view of the backup. */
 const backupProgress = record({
   lineage,
-  /** Of the copier's node. */
+  /** The address of the copier's node. */
   address: text,
   /** The store contains every entry through this one that a restore needs. */
   storedIndex: whole,
-  /** `null` unless it is copying and reaches the store. */
+  /** `null` unless the copier is active and can reach the store. */
   active: orNull(
     record({
       leads: flag,
-      /** Since its latest successful check for a takeover began. */
+      /** The time since the start of its last successful takeover check. */
       checkedAgoMs: whole,
       /** The name of the object with the last stored entry. */
       lastObject: text,
@@ -102,9 +102,9 @@ const snapshotPiece = kind(3, {
   term,
   index: logIndex,
   position: whole,
-  /** Of the whole. */
+  /** The total size of the snapshot. */
   size: whole,
-  /** With the first piece, `null` on the others. */
+  /** Set on the first chunk, and `null` on the others. */
   meta,
   bytes: longBytes,
 });
@@ -118,34 +118,47 @@ function readPiece(from: Reader, start: { kind: string }) {
   return piece;
 }
 
-/** What nodes say to each other beside the core's messages. */
+/** Messages between nodes that are not part of Raft. */
 const nodeMessages = {
   /**
-   * Proposals for the leader of `term` and for no other; each is an encoded `CommandEnvelope`.
-   * `batch` is the sender's own count of forwards, never the same in two of its boots, so that one
-   * that arrives twice is appended once.
+   * Forwards proposals, each an encoded `CommandEnvelope`, to the leader of `term` only. `batch` is
+   * a counter that is unique across the sender's boots, so a duplicate batch is appended only once.
    */
   forward: kind(1, { term, batch: whole, commands: list(longBytes) }),
-  /** None of this batch was or will be appended. What was appended is seen when it is applied. */
+  /**
+   * No command of this batch was or will be appended. Success has no reply: the sender sees its
+   * commands when they are applied.
+   */
   forwardRefused: kind(2, { term, batch: whole, reason }),
-  /** A piece of the snapshot whose `snapshot` message (same index and term) follows the last one. */
+  /**
+   * A chunk of a snapshot. The `snapshot` message with the same index and term follows the last
+   * chunk.
+   */
   snapshotPiece: { ...snapshotPiece, read: readPiece },
-  /** The receiver has everything before `position`; the sender may go on. */
+  /** Acknowledges all bytes before `position`, so that the sender can continue. */
   snapshotAck: kind(4, { term, index: logIndex, position: whole }),
-  /** The sender's own claim first; from a leader also those of the voters it heard. */
+  /** The sender's claim comes first. A leader adds the claims that it received from voters. */
   digest: kind(5, { term, claims: list(digestClaim, limits.membersMax) }),
-  /** The sender's state is condemned: it asks for one of `index` or later, without the core. */
+  /**
+   * The sender's state has diverged, so it requests a snapshot at `index` or later, bypassing Raft.
+   */
   snapshotWanted: kind(6, { term, index: logIndex }),
-  /** A sign of life for leases, or with `renew` false a question. `n`: never the same in two boots. */
+  /**
+   * Renews leases, or only queries them if `renew` is false. `n` is unique across the sender's
+   * boots.
+   */
   keepAlive: kind(7, {
     term,
     n: whole,
     renew: flag,
     leases: list(leaseId, limits.keepAliveLeasesMax),
   }),
-  /** How long each lease lasts from when the leader was asked, in ms; 0: it is not there, or ends. */
+  /**
+   * Each lease's lifetime from when the leader received the request, or 0 if it does not exist or
+   * is ending.
+   */
   keptAlive: kind(8, { term, n: whole, leftMs: list(whole, limits.keepAliveLeasesMax) }),
-  /** The sender's present start still runs. Only for who speaks version 3 or later. */
+  /** A heartbeat for the sender's current start. Since version 3. */
   beat: kind(9, { term, start }),
   /** A report of the sender's copier, or with `isUrgent` a request to upload now. Since version 5. */
   backup: kind(10, { term, hasCopier: flag, isUrgent: flag, progress: orNull(backupProgress) }),

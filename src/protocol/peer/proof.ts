@@ -1,23 +1,23 @@
 import { decode } from '../binary.ts';
 import { encode } from '../writer.ts';
 
-/** How long a proof is, and the nonce of a hello that asks for one. */
+/** The length of a proof, and of the nonce in a hello that requests one. */
 export const proofBytes = 32;
 
 /*
- * The second message of either end of a link between nodes with a secret: "dzq1", 32 bytes. They are an HMAC over
- * both hellos, nonces and all, keyed by the secret; the transport has it.
+ * If the nodes have a secret, each end's second message is "dzq1" followed by a 32-byte proof. The
+ * transport computes it as an HMAC of both hellos, including their nonces, keyed by the secret.
  */
 const magic = 'dzq1';
 
-/** `proof` is `proofBytes` long. */
+/** `proof` must be `proofBytes` long. */
 export const encodePeerProof = (proof: Uint8Array): Uint8Array =>
   encode((to) => {
     to.ascii(magic);
     to.raw(proof);
   });
 
-/** @throws ERR_BAD_FRAME when `bytes` are not a proof. */
+/** @throws ERR_BAD_FRAME if `bytes` is not a proof. */
 export const decodePeerProof = (bytes: Uint8Array): Uint8Array =>
   decode(bytes, 'a peer proof', (from) => {
     from.magic(magic);

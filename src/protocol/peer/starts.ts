@@ -18,45 +18,57 @@ import { encode } from '../writer.ts';
 
 const nonceLength = 16;
 
-/** One start of a node on its data folder. */
+/** Identifies one start of a node on its data directory. */
 export const start = record({
   boot: bootNumber,
-  /** Sixteen random characters: two copies of a folder may begin the same boot. */
+  /**
+   * Sixteen random characters, because two copies of a data directory can start with the same boot
+   * number.
+   */
   nonce: {
     write: (to, value: string) => to.ascii(value),
     read: (from) => from.ascii(nonceLength),
   } satisfies Part<string>,
-  /** Raised durably from time to time while the node runs: tells a copy that was made meanwhile. */
+  /**
+   * A counter that the running node periodically increments on disk. It reveals a copy taken during
+   * this start.
+   */
   beats: whole,
 });
 export type Start = ReturnType<typeof start.read>;
 
 const starts = list(start, limits.startsKept, 'u16');
 
-/** As a list of one, or of none. */
+/** Encoded as a list of zero or one items. */
 const startOrNull: Part<Start | null> = {
   write: (to, value) => starts.write(to, value === null ? [] : [value]),
   read: (from) => starts.read(from)[0] ?? null,
 };
 
-/** What each end of a link tells the other before any frame, from version 3 of the peer protocol on. */
+/** Sent by each end of a link before any frame, since peer protocol version 3. */
 const report = fields({
-  /** As `KnownStarts.own`. */
+  /** See `KnownStarts.own`. */
   own: starts,
-  /** What the sender knows of the receiver's starts. */
+  /** The receiver's latest start, as known to the sender. */
   yours: startOrNull,
-  /** The start that has a link with the receiver's id at another address, while it waits for the word of others too. */
+  /**
+   * A start with the receiver's id that is linked from another address and is also waiting for
+   * confirmation.
+   */
   waitingElsewhere: startOrNull,
-  /** The sender has a link with the receiver's id at another address now. */
+  /** The sender currently has a link to the receiver's id at another address. */
   isElsewhere: flag,
-  /** The sender's own data folder is an older copy: what it does not know says nothing. */
+  /** The sender's data directory is an older copy, so gaps in its knowledge prove nothing. */
   isOlderCopy: flag,
   /** The sender may have acknowledged more than its log shows. */
   isInDoubt: flag,
-  /** The sender waits for the word of others, and has promised nothing since it started. */
+  /**
+   * The sender is waiting for peers to confirm its start, and has made no promises since it
+   * started.
+   */
   isWaiting: flag,
   term,
-  /** Where the membership in force at the sender stands in its log. */
+  /** The log position of the sender's current membership. */
   membershipAt: position,
   membership: within(encodeMembership, decodeMembership),
 });
@@ -66,18 +78,18 @@ export type StartsReport = ReturnType<typeof report.read>;
 export const encodeStartsReport = (it: StartsReport): Uint8Array =>
   encode((to) => report.write(to, it, magic));
 
-/** @throws ERR_BAD_FRAME when `bytes` are not a report. */
+/** @throws ERR_BAD_FRAME if `bytes` is not a report. */
 export const decodeStartsReport = (bytes: Uint8Array): StartsReport =>
   decode(bytes, "a report of a node's starts", (from) => {
     from.magic(magic);
     return report.read(from);
   });
 
-/** What a data folder says of starts. */
+/** The start history stored in a data directory. */
 export type KnownStarts = {
-  /** The node's own, oldest first, `limits.startsKept` at most. The last one is running. */
+  /** This node's starts, oldest first, at most `limits.startsKept`. The last is the current one. */
   readonly own: readonly Start[];
-  /** The newest start of each other node, as that node itself told. */
+  /** The latest start that each peer has reported for itself. */
   readonly peers: ReadonlyMap<NodeId, Start>;
 };
 
@@ -92,7 +104,7 @@ export const encodeKnownStarts = (known: KnownStarts): Uint8Array =>
     );
   });
 
-/** @throws ERR_BAD_FRAME when `bytes` are something else. */
+/** @throws ERR_BAD_FRAME if `bytes` is malformed. */
 export const decodeKnownStarts = (bytes: Uint8Array): KnownStarts =>
   decode(bytes, 'the starts that a node knows', (from) => {
     const own = starts.read(from);

@@ -2,10 +2,10 @@ import { joined } from '../../../base/index.ts';
 import { dnsTypes } from './numbers.ts';
 import type { DnsQuery } from './query.ts';
 
-/** Records as they stand in an answer, one after the other. */
+/** Encoded resource records, concatenated. */
 export type DnsRecords = {
   readonly bytes: Uint8Array;
-  /** Where each of them ends. */
+  /** The end offset of each record. */
   readonly ends: readonly number[];
 };
 
@@ -16,31 +16,36 @@ export function recordsOf(records: readonly Uint8Array[]): DnsRecords {
 
 const noRecords = recordsOf([]);
 
-/** What is said to a question, whoever asks it. */
+/** The contents of a DNS response, independent of the client. */
 export type DnsAnswer = {
   /** One of `dnsCodes`. */
   readonly code: number;
-  /** The name is of our own zone. */
+  /** True if the name is in this server's zone. Sets the AA flag. */
   readonly isOurs: boolean;
   readonly records: DnsRecords;
-  /** Why there are none, or nothing. */
+  /** The authority section, which explains an empty answer. */
   readonly authority: DnsRecords;
-  /** What will be asked next: all of it where there is room, else none. */
+  /** Records that the client is likely to need next. They are included only if all of them fit. */
   readonly additional: DnsRecords;
 };
 
 const headBytes = 12;
 const optionBytes = 11;
-/** What everybody takes, and what is sent over UDP at most: more would be cut in pieces on its way (RFC 9715). */
+/**
+ * The size that every client accepts, and the maximum UDP size that avoids fragmentation (RFC
+ * 9715).
+ */
 const plainBytes = 512;
 const datagramBytesMax = 1232;
 
 /**
- * The answer to `message`, which was read as `query`. The letters of its name stay as they were typed.
+ * Encodes the response to `message`, which was parsed as `query`. The case of the question's name
+ * is preserved.
  *
- * @param first the record to begin with; those before it follow the last.
- * @param isDatagram what has no room in one is left out, and the other side told to ask over TCP.
- * @param allocate gives the bytes to write on, whatever stands there.
+ * @param first the index of the first record to write. Earlier records wrap around to the end.
+ * @param isDatagram if true, a response that does not fit is truncated, so that the client retries
+ * over TCP.
+ * @param allocate returns the output buffer, which need not be zeroed.
  */
 export function writeAnswer(
   message: Uint8Array,
@@ -63,7 +68,7 @@ export function writeAnswer(
   const additional = hasRoom ? answer.additional : noRecords;
   const bytes = allocate(size + additional.bytes.length);
   let at = copy(message, 0, end, bytes, 0);
-  // It is an answer, and RD is as it was; nobody is asked for anything here.
+  // Set QR and echo RD. RA stays clear because this server does not recurse.
   const cut = isCut && isDatagram ? 0x02 : 0;
   bytes[2] = 0x80 | ((message[2] ?? 0) & 0x79) | (isOurs ? 0x04 : 0) | cut;
   bytes[3] = code & 0x0f;
@@ -80,14 +85,14 @@ export function writeAnswer(
     bytes[at + 2] = dnsTypes.OPT;
     put(bytes, at + 3, datagramBytesMax);
     put(bytes, at + 5, (code >> 4) << 8);
-    // Of the flags, DO is said back (RFC 3225, 3).
+    // Echo only the DO flag (RFC 3225, 3).
     put(bytes, at + 7, edns.flags & 0x8000);
     put(bytes, at + 9, 0);
   }
   return bytes;
 }
 
-/** Those that have room: the bytes from `from` to `to`, and then those from the beginning to `before`. */
+/** The records that fit: the bytes from `from` to `to`, followed by those from 0 to `before`. */
 type Fitting = {
   readonly from: number;
   readonly to: number;
@@ -107,10 +112,10 @@ function fitting({ bytes, ends }: DnsRecords, first: number, room: number): Fitt
   return { from, to, before: endOf(before), count: last - first + before };
 }
 
-/** A view costs as much as so many bytes that are copied by hand. */
+/** Creating a view costs as much as copying this many bytes in a loop. */
 const viewBytes = 200;
 
-/** @returns where the copy ends. */
+/** @returns the offset after the copied bytes. */
 function copy(from: Uint8Array, start: number, end: number, bytes: Uint8Array, at: number): number {
   if (end - start > viewBytes) bytes.set(from.subarray(start, end), at);
   else for (let i = start; i < end; i++) bytes[at + i - start] = from[i] as number;
@@ -122,7 +127,7 @@ function put(bytes: Uint8Array, at: number, number: number): void {
   bytes[at + 1] = number & 0xff;
 }
 
-/** Without a record. */
+/** Returns a response without records. */
 export const bareAnswer = (code: number): DnsAnswer => ({
   code,
   isOurs: false,

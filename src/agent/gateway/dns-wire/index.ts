@@ -1,3 +1,8 @@
+// The DNS wire format (RFC 1035, with EDNS from RFC 6891), as far as an authoritative server needs
+// it.
+//
+// `readQuery` parses an untrusted query without throwing, the `*Record` functions encode resource
+// records, and `writeAnswer` assembles the response within the client's size limit.
 export type { DnsAnswer } from './answer.ts';
 export { bareAnswer, recordsOf, writeAnswer } from './answer.ts';
 export { dnsClasses, dnsCodes, dnsTypes } from './numbers.ts';

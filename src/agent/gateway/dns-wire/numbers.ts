@@ -1,4 +1,4 @@
-/** Outcomes of a question (RFC 1035, 4.1.1; RFC 6891, 9). */
+/** Response codes (RFC 1035, 4.1.1; RFC 6891, 9). */
 export const dnsCodes = {
   NOERROR: 0,
   FORMERR: 1,
@@ -6,11 +6,11 @@ export const dnsCodes = {
   NXDOMAIN: 3,
   NOTIMP: 4,
   REFUSED: 5,
-  /** Its upper part stands in the OPT record. */
+  /** The upper bits are stored in the OPT record. */
   BADVERS: 16,
 } as const;
 
-/** Types of records, and of questions. */
+/** Record and query types. */
 export const dnsTypes = {
   A: 1,
   NS: 2,
@@ -24,5 +24,5 @@ export const dnsTypes = {
   ANY: 255,
 } as const;
 
-/** The classes that are answered: IN, and any. */
+/** The supported query classes. */
 export const dnsClasses = { IN: 1, ANY: 255 } as const;

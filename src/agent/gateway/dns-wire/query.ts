@@ -1,25 +1,28 @@
 import { dnsCodes, dnsTypes } from './numbers.ts';
 
-/** What somebody asks. */
+/** A parsed DNS query. */
 export type DnsQuery = {
-  /** What is wrong with it, as a code; 0: nothing. */
+  /** The response code for a malformed query, or 0 if it is valid. */
   readonly fault: number;
-  /** Lower case, without the last dot; what is no letter, digit, `-` or `_` stands as `\DDD`. Empty: the root. */
+  /**
+   * Lower case, without the trailing dot, and empty for the root. Characters other than letters,
+   * digits, `-` and `_` are escaped as `\DDD`.
+   */
   readonly name: string;
   readonly type: number;
   readonly class: number;
-  /** Where the question ends in the message; 12: there is none that can be read. */
+  /** The offset where the question ends, or 12 (the header size) if it could not be parsed. */
   readonly end: number;
-  /** `null`: the other side does not speak EDNS. */
+  /** `null` if the client does not use EDNS. */
   readonly edns: { readonly sizeMax: number; readonly flags: number } | null;
 };
 
 const headBytes = 12;
 const nameBytesMax = 255;
 
-/** A message as a question; `null`: it is none, and gets no answer. */
+/** Parses a query. Returns `null` if the message is not a query and must be ignored. */
 export function readQuery(message: Uint8Array): DnsQuery | null {
-  // An answer to an answer could go on for ever.
+  // Ignore responses, because replying to them could cause an endless loop.
   if (message.length < headBytes || (byte(message, 2) & 0x80) !== 0) return null;
   if ((byte(message, 2) & 0x78) !== 0) return unreadable(dnsCodes.NOTIMP);
   if (short(message, 4) !== 1) return unreadable(dnsCodes.FORMERR);
@@ -54,7 +57,10 @@ const unreadable = (fault: number): DnsQuery => ({
 
 type Options = { readonly edns: DnsQuery['edns']; readonly version: number };
 
-/** The OPT record among those behind the question, of which there may be one; `null`: they are broken. */
+/**
+ * Finds the OPT record, of which at most one may follow the question. Returns `null` if the records
+ * are malformed.
+ */
 function readOptions(message: Uint8Array, start: number): Options | null {
   const count = short(message, 6) + short(message, 8) + short(message, 10);
   let found: Options = { edns: null, version: 0 };
@@ -73,7 +79,9 @@ function readOptions(message: Uint8Array, start: number): Options | null {
   return found;
 }
 
-/** The name of the question: nothing stands before it that it could point to. */
+/**
+ * Reads the question's name. Compression pointers are invalid here, because no earlier name exists.
+ */
 function readName(
   message: Uint8Array,
   start: number,
@@ -94,11 +102,13 @@ function readName(
     }
   }
   if (at - start > nameBytesMax) return null;
-  // At once, since this is asked for each question: texts that grow cost twice as much.
+  // Build the string in one call: this runs for every query, and concatenation costs twice as much.
   return { name: String.fromCharCode(...codes), end: at };
 }
 
-/** Where the name that begins at `at` ends; `null`: beyond the message. */
+/**
+ * Returns the offset after the name at `start`, or `null` if the name is malformed or truncated.
+ */
 function skipName(message: Uint8Array, start: number): number | null {
   for (let at = start; ; ) {
     const length = message[at];
@@ -112,7 +122,7 @@ function skipName(message: Uint8Array, start: number): number | null {
 
 const dot = 0x2e;
 
-/** Letters, digits, `-` and `_` as they are compared; 0: none of them. */
+/** Maps letters, digits, `-` and `_` to their lower-case codes, and all other bytes to 0. */
 const plainCodes = Uint8Array.from({ length: 256 }, (_, code) =>
   /[\w-]/.test(String.fromCharCode(code))
     ? String.fromCharCode(code).toLowerCase().charCodeAt(0)

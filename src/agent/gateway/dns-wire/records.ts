@@ -2,17 +2,18 @@ import { assert, utf8 } from '../../../base/index.ts';
 import { dnsClasses, dnsTypes } from './numbers.ts';
 import type { DnsQuery } from './query.ts';
 
-/** For how long others may keep an answer, in seconds; also one that says that there is nothing. */
+/** The TTL in seconds, for both positive and negative answers. */
 const ttl = 1;
 
 /**
- * Records as they stand in the answer to `query`. Names that end as the question's point there, so that a record may stand at any place.
+ * Encodes an A or AAAA record for the response to `query`. Names are compressed only against the
+ * question, so records can be placed in any order.
  */
 export function addressRecord(query: DnsQuery, owner: string, ip: readonly number[]): Uint8Array {
   return record(query, owner, ip.length === 4 ? dnsTypes.A : dnsTypes.AAAA, ip);
 }
 
-/** Its target is written out (RFC 2782). */
+/** Encodes an SRV record. Its target is not compressed (RFC 2782). */
 export function serviceRecord(
   query: DnsQuery,
   owner: string,
@@ -29,7 +30,10 @@ export function serviceRecord(
 export const nameServerRecord = (query: DnsQuery, owner: string, server: string): Uint8Array =>
   record(query, owner, dnsTypes.NS, nameBytes(query, server));
 
-/** Of a zone that nobody copies: its numbers for that say nothing. */
+/**
+ * Encodes an SOA record. The zone has no secondaries, so the serial and transfer timers are
+ * placeholders.
+ */
 export function startRecord(query: DnsQuery, zone: string, server: string): Uint8Array {
   const numbers = [1, 3600, 600, 86_400, ttl].flatMap((number) => [
     ...two(number >> 16),
@@ -39,7 +43,7 @@ export function startRecord(query: DnsQuery, zone: string, server: string): Uint
   return record(query, zone, dnsTypes.SOA, [...names, ...numbers]);
 }
 
-/** What is said to who asks for everything (RFC 8482, 4.2). */
+/** Encodes the HINFO record that answers an ANY query (RFC 8482, 4.2). */
 export function hostInfoRecord(query: DnsQuery, owner: string): Uint8Array {
   const words = utf8('RFC8482');
   return record(query, owner, dnsTypes.HINFO, [words.length, ...words, 0]);
@@ -52,12 +56,13 @@ function record(query: DnsQuery, owner: string, type: number, data: readonly num
 
 const two = (number: number): [number, number] => [number >> 8, number & 0xff];
 
-/** `name` in bytes; from where it is the end of the question's name, a pointer there. */
+/** Encodes `name`, replacing any suffix that it shares with the question's name by a pointer. */
 function nameBytes(query: DnsQuery | null, name: string): number[] {
   const bytes: number[] = [];
   for (let rest = name; rest !== ''; ) {
     if (query !== null && `.${query.name}`.endsWith(`.${rest}`)) {
-      // The name ends 4 bytes before the question, with a 0; a part takes a byte more than its text.
+      // The name ends with a 0 byte, 4 bytes before the end of the question. Each label takes one
+      // byte more than its text.
       const at = query.end - 4 - (rest.length + 2);
       return [...bytes, 0xc0 | (at >> 8), at & 0xff];
     }
