@@ -131,6 +131,7 @@ const commonRules = [
         '\\.d\\.ts$',
         `^${webUi}/`,
         '^src/server/embed/node-(worker|copier)\\.ts$',
+        '^src/cli/guard-main\\.ts$',
       ],
       numberOfDependentsLessThan: 1,
     },

@@ -12,6 +12,9 @@ export type Damage = {
 const setAside =
   'move the data directory aside and attach this node as a new one, or restore the whole directory';
 
+/** Part of the description of every file that is intact but was written by a later release. */
+const unknownToRelease = 'which this release does not know';
+
 const runThatRelease = 'run the release that wrote it, or a later one';
 
 /** Advice for a node that has lost its vote or acknowledged entries. */
@@ -57,7 +60,7 @@ export function lost(damage: Damage, what: string): CorruptError {
 
 /** Describes an intact file with an unknown format version. */
 export const laterVersion = (version: number): string =>
-  `format version ${version}, which this release does not know`;
+  `format version ${version}, ${unknownToRelease}`;
 
 /**
  * Runs `decode` on bytes whose checksum is correct. If they are malformed, the disk is not at fault, so they are
@@ -77,15 +80,14 @@ export const unknownContents = (file: string, reason: string): CorruptError =>
     file,
     offset: 0,
     expected: 'a known format',
-    found: `a correct checksum over contents which this release does not know (${reason})`,
+    found: `a correct checksum over contents ${unknownToRelease} (${reason})`,
   });
 
 /**
  * Returns true if a later release wrote the file. Nothing is lost in that case, and nothing may be
  * moved aside.
  */
-export const isLaterRelease = ({ found }: Damage): boolean =>
-  found.includes('which this release does not know');
+export const isLaterRelease = ({ found }: Damage): boolean => found.includes(unknownToRelease);
 
 /** Returns true if the error means that the node can only rejoin under a new id. */
 export const isLost = (error: unknown): boolean => error instanceof CorruptError && error.isLost;

@@ -5,7 +5,7 @@ export const wal = [
     bug: 'entries are acknowledged without a sync',
     source: 'Jepsen NATS 2.12.1: lazy fsync; row 43',
     file: 'src/server/wal/log.js',
-    edits: [['await this.#file.sync();', '// A power cut']],
+    edits: [['[this.#ringEntry]);\n        await this.#file.sync();', '[this.#ringEntry]);']],
   },
   {
     id: 'no-ring',
@@ -110,8 +110,8 @@ export const wal = [
     file: 'src/server/wal/log.js',
     edits: [
       [
-        'await this.#file.sync();',
-        'await this.#file.sync().catch(() => this.#file.sync());\n        // A power cut',
+        '[this.#ringEntry]);\n        await this.#file.sync();',
+        '[this.#ringEntry]);\n        await this.#file.sync().catch(() => this.#file.sync());',
       ],
     ],
   },
