@@ -1,3 +1,10 @@
+// The data model of the service registry: instances and weights under /service, and gateway routes
+// under /route.
+//
+// `ServiceTable` computes each service's endpoints from those files, and `parseInstance` and
+// `parseRoutes` validate single files. The module does no I/O, so clients, gateways and the web
+// view all apply the same rules. Any client may write these files, so an invalid file is ignored
+// with a reason and never throws.
 export type { Instance, InstanceState } from './instance.ts';
 export {
   instanceAddress,

@@ -9,32 +9,35 @@ import {
 } from '../../base/index.ts';
 import { ipBytes, ipText } from './ip.ts';
 
-/** `draining`: takes no new requests, and will be gone. */
+/** A `draining` instance accepts no new requests and is about to stop. */
 export type InstanceState = 'passing' | 'failing' | 'draining';
 
-/** One running copy of a service, as its file says it. */
+/** One running copy of a service, as described by its file. */
 export type Instance = {
-  /** IP:PORT, in one way of writing. */
+  /** IP:PORT, in canonical form. */
   readonly address: string;
-  /** More ports, by name. */
+  /** Additional ports, by name. */
   readonly ports: Readonly<Record<string, number>>;
   readonly tags: readonly string[];
   readonly version: string;
   readonly meta: Readonly<Record<string, string>>;
   readonly state: InstanceState;
-  /** Why it fails, for people. */
+  /** A human-readable reason why the instance is failing. */
   readonly reason: string;
-  /** It counts without a lease. */
+  /** True if the instance is valid without a lease. */
   readonly isStatic: boolean;
-  /** The service runs only once: when this is gone, nothing answers in its place. */
+  /**
+   * True if the service is a singleton, so the instance stops being an endpoint as soon as its file
+   * is deleted.
+   */
   readonly isSingle: boolean;
-  /** Of its lease, if it was told. */
+  /** The length of its lease, or the default if the file does not specify one. */
   readonly lengthMs: number;
 };
 
 const states: readonly string[] = ['passing', 'failing', 'draining'] satisfies InstanceState[];
 
-/** An instance, or why `body` is none, for people. */
+/** Parses an instance file. Returns a human-readable reason if it is invalid. */
 export function parseInstance(body: Uint8Array): Instance | string {
   if (body.length > limits.serviceFileBytesMax) {
     return `it has more than ${limits.serviceFileBytesMax} bytes`;
@@ -51,7 +54,7 @@ export function parseInstance(body: Uint8Array): Instance | string {
   return readInstance(json);
 }
 
-/** The file of an instance: what is as usual is left out. */
+/** Serialises an instance, omitting fields that have their default values. */
 export function instanceText(instance: Instance): string {
   const { address, isSingle, isStatic, lengthMs, meta, ports, reason, state, tags, version } =
     instance;
@@ -69,7 +72,7 @@ export function instanceText(instance: Instance): string {
   });
 }
 
-/** `text` as IP:PORT in one way of writing, or `null`. */
+/** Returns `text` as canonical IP:PORT, or `null` if it is invalid. */
 export function instanceAddress(text: string): string | null {
   const [, six, four, digits] = /^(?:\[([^\]]*)\]|([^:]*)):([0-9]{1,5})$/.exec(trimmed(text)) ?? [];
   const ip = ipBytes(six ?? four ?? '');
@@ -83,7 +86,7 @@ const isPort = (value: unknown): value is number =>
 const isText = (value: unknown): value is string => typeof value === 'string';
 const isOneWay = (value: unknown): value is boolean => typeof value === 'boolean';
 
-/** What each field has to be, and how people are told. */
+/** For each field, a validator and a description of the expected value. */
 const fields: Readonly<Record<string, readonly [(value: unknown) => boolean, string]>> = {
   address: [isText, 'a text, as in "10.0.0.5:8080"'],
   ports: [
@@ -102,7 +105,7 @@ const fields: Readonly<Record<string, readonly [(value: unknown) => boolean, str
 
 function readInstance(json: unknown): Instance | string {
   if (!isRecord(json)) return 'it is no JSON object, as in {"address":"10.0.0.5:8080"}';
-  // Fields that are not known may be those of a later release.
+  // Ignore unknown fields, which may come from a later release.
   for (const [name, [isRight, wanted]] of Object.entries(fields)) {
     if (json[name] !== undefined && !isRight(json[name])) return `"${name}" has to be ${wanted}`;
   }
@@ -129,11 +132,14 @@ function readInstance(json: unknown): Instance | string {
   };
 }
 
-/** What people decided: how much an instance gets beside the others; 0: nothing. `null`: it is no weight. */
+/**
+ * Parses a weight file: the instance's relative share of traffic, where 0 means none. Returns
+ * `null` if it is invalid.
+ */
 export function parseWeight(body: Uint8Array): number | null {
   const text = trimmed(decodeText(body) ?? '');
   return /^[0-9]{1,4}$/.test(text) && Number(text) <= weightMax ? Number(text) : null;
 }
 export const weightMax = 1000;
-/** Of an instance of which nobody decided anything. */
+/** The weight of an instance without a weight file. */
 export const usualWeight = 100;

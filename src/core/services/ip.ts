@@ -1,4 +1,7 @@
-/** The 4 or 16 bytes of an IP address; `null`: it is none. One of IPv4 that is written as IPv6 has 4. */
+/**
+ * Parses an IP address into 4 or 16 bytes, or returns `null` if it is invalid. An IPv4-mapped IPv6
+ * address gives 4 bytes.
+ */
 export function ipBytes(text: string): readonly number[] | null {
   const four = fourBytes(text);
   if (four !== null || !/^[0-9a-f:.]+$/i.test(text)) return four;
@@ -13,7 +16,7 @@ export function ipBytes(text: string): readonly number[] | null {
   return isMapped(bytes) ? bytes.slice(12) : bytes;
 }
 
-/** An address as everybody writes it; of IPv6 as RFC 5952 wants it. */
+/** Formats an IP address in canonical form (RFC 5952 for IPv6). */
 export function ipText(bytes: readonly number[]): string {
   if (bytes.length === 4) return bytes.join('.');
   const groups: number[] = [];
@@ -28,13 +31,16 @@ export function ipText(bytes: readonly number[]): string {
 
 function fourBytes(text: string): readonly number[] | null {
   const parts = text.split('.');
-  // No leading zero: some read it as octal.
+  // Reject leading zeros, which some parsers treat as octal.
   if (parts.length !== 4 || !parts.every((part) => /^(0|[1-9][0-9]{0,2})$/.test(part))) return null;
   const bytes = parts.map(Number);
   return bytes.every((byte) => byte < 256) ? bytes : null;
 }
 
-/** The bytes of `1:2:3`, whose last group may be an address of IPv4 where `mayEnd`. */
+/**
+ * Parses IPv6 groups such as `1:2:3`. If `allowIpv4` is true, the last group may be an IPv4
+ * address.
+ */
 function groupsOf(text: string, mayEnd: boolean): number[] | null {
   if (text === '') return [];
   const bytes: number[] = [];

@@ -2,7 +2,10 @@ import { utf8 } from '../../base/index.ts';
 import { type InstanceState, instanceText, parseInstance } from './instance.ts';
 import type { ListedInstance } from './table.ts';
 
-/** An instance as JSON tells it: `instance` is as in its file, and what is as usual is left out of that. */
+/**
+ * Converts a listed instance to JSON. `instance` has the same form as its file, without default
+ * values.
+ */
 export const listedJson = ({
   id,
   instance,
@@ -21,7 +24,7 @@ export const listedJson = ({
   gone: isGone,
 });
 
-/** The other way; what cannot be read is `null`. */
+/** The inverse of `listedToJson`. An invalid instance becomes `null`. */
 export function readListed(json: ReturnType<typeof listedJson>): ListedInstance {
   const { gone, id, instance: its, sinceMs, trouble, weight, weightTrouble } = json;
   const instance = parseInstance(utf8(JSON.stringify(its)));
@@ -37,8 +40,9 @@ export function readListed(json: ReturnType<typeof listedJson>): ListedInstance 
 }
 
 /**
- * How an instance is, in a word. `out`: people took it out. `ignored`: its file does not count. `gone`: it went without a
- * word, and answers while nobody else does.
+ * The display state of an instance. `out`: an operator set its weight to 0. `ignored`: its file is
+ * invalid. `gone`: its file disappeared without draining, and it is used only while there are no
+ * other instances.
  */
 export type ListedState = InstanceState | 'out' | 'ignored' | 'gone';
 

@@ -1,10 +1,16 @@
 import { childOf, type Glob, nameOf, type Path, parentOf, path } from '../paths/index.ts';
 
-/** /service/NAME/INSTANCE is one instance; /service/NAME/INSTANCE.weight what people decided of it. */
+/**
+ * /service/NAME/INSTANCE describes an instance, and /service/NAME/INSTANCE.weight holds the weight
+ * set by an operator.
+ */
 export const servicesFolder: Path = path('/service');
 const weightEnding = '.weight';
 
-/** Why `name` cannot be one of a service or an instance, for people; `null`: it can. Each is a part of a DNS name. */
+/**
+ * Validates a service or instance name, which must be a DNS label. Returns a human-readable reason,
+ * or `null` if it is valid.
+ */
 export function whyNoName(name: string): string | null {
   if (name === '') return 'it is empty';
   if (name.length > 63)
@@ -16,7 +22,9 @@ export function whyNoName(name: string): string | null {
   return /^-|-$/.test(name) ? 'it may not begin or end with "-"' : null;
 }
 
-/** A name made of whatever text; empty where nothing is left. */
+/**
+ * Derives a valid name from arbitrary text. Returns an empty string if no usable characters remain.
+ */
 export const nameLike = (text: string): string =>
   text
     .toLowerCase()
@@ -25,14 +33,17 @@ export const nameLike = (text: string): string =>
     .slice(0, 63)
     .replace(/-$/, '');
 
-/** All three take names that were checked. */
+/** These three functions require validated names. */
 export const serviceFolder = (service: string): Path => childOf(servicesFolder, service);
 export const instanceFile = (service: string, id: string): Path =>
   childOf(serviceFolder(service), id);
 export const weightFile = (service: string, id: string): Path =>
   childOf(serviceFolder(service), id + weightEnding);
 
-/** Whether `file` is a weight, or is below a directory that would take a weight's place. */
+/**
+ * Returns true if `file` is a weight file, or is below a directory that occupies a weight file's
+ * path.
+ */
 export const isWeightPath = (file: Path): boolean =>
   /^\/service\/[^/]+\/[^/]*\.weight(?:\/|$)/.test(file);
 
@@ -40,20 +51,21 @@ export const isWeightPath = (file: Path): boolean =>
 const anyWeight = path(`/service/_/_${weightEnding}`);
 
 /**
- * Whether a write permission includes the weights that it matches. A weight overrides what an instance says of itself,
- * so the permission must name weights or cover all services.
+ * Returns true if a write permission extends to the weight files that it matches. A weight
+ * overrides an instance's own registration, so the permission must name weights explicitly or cover
+ * all services.
  */
 export const coversWeights = (permission: Glob): boolean =>
   permission.text.endsWith(weightEnding) || permission.matches(anyWeight);
 
-/** What a file below /service stands for. */
+/** The parsed path of a file below /service. */
 export type ServicePlace = {
   readonly service: string;
   readonly id: string;
   readonly isWeight: boolean;
 };
 
-/** `null`: it is nothing of ours. Names are not checked. */
+/** Returns `null` unless the path has the form /service/NAME/FILE. The names are not validated. */
 export function placeOf(file: Path): ServicePlace | null {
   const folder = parentOf(file);
   if (folder === null || parentOf(folder) !== servicesFolder) return null;

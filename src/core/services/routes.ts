@@ -10,22 +10,22 @@ import {
 import { childOf, type Path, path } from '../paths/index.ts';
 import { whyNoName } from './names.ts';
 
-/** Where requests go: to a service, or to those of its instances that have a tag. */
+/** The target of a route: a service, optionally restricted to the instances with a tag. */
 export type Route = { readonly service: string; readonly tag: string | null };
 
-/** The routes of one host: by the path that a request begins with, `/` for all. */
+/** The routes of one host, by path prefix. `/` matches all paths. */
 export type HostRoutes = ReadonlyMap<string, Route>;
 
 /**
- * /route/HOST holds the routes of a host as JSON: `{"/":"web","/api":{"service":"api","tag":"blue"}}`. `-` stands for
- * every host that has none of its own.
+ * /route/HOST holds a host's routes as JSON: `{"/":"web","/api":{"service":"api","tag":"blue"}}`.
+ * The host `-` is the default for hosts without a file.
  */
 export const routesFolder: Path = path('/route');
 export const anyHost = '-';
-/** `host` was checked by `hostOf`. */
+/** `host` must already be validated. */
 export const routeFile = (host: string): Path => childOf(routesFolder, host);
 
-/** A host's name as requests and files have it, or `null` when it is none. The port is left out. */
+/** Normalises a host name for routing, removing any port. Returns `null` if it is invalid. */
 export function routeHost(text: string): string | null {
   const host = trimmed(text)
     .toLowerCase()
@@ -35,7 +35,10 @@ export function routeHost(text: string): string | null {
   return isName && host !== anyHost ? host : null;
 }
 
-/** The service that a host leads to without a route: that of `web.localhost` and, in the domain `doozer`, of `web.service.doozer`. */
+/**
+ * Returns the service that a host implies without a route: `web` for `web.localhost` or, with
+ * domain `doozer`, for `web.service.doozer`.
+ */
 export function serviceOfHost(host: string, domain: string): string | null {
   const ending = ['.localhost', `.service.${domain}`].find((each) => host.endsWith(each));
   const name = ending === undefined ? '' : host.slice(0, -ending.length);
@@ -43,8 +46,9 @@ export function serviceOfHost(host: string, domain: string): string | null {
 }
 
 /**
- * The path by which routes decide, of a request's target or of what people typed: as the instance will read it, so `%61` is
- * `a`, and `//` is `/`. `null`: it has parts `.` or `..`, which some would resolve and others not.
+ * Normalises a request target or route prefix the way an instance would interpret it, so `%61`
+ * becomes `a` and `//` becomes `/`. Returns `null` if it has `.` or `..` segments, which only some
+ * servers resolve.
  */
 export function routePath(target: string): string | null {
   const [path = ''] = /^[^?]*/.exec(target) ?? [];
@@ -55,12 +59,12 @@ export function routePath(target: string): string | null {
       const char = String.fromCharCode(Number.parseInt(hex, 16));
       return /[!-~]/.test(char) && !'%?#'.includes(char) ? char : whole.toUpperCase();
     })
-    // Some read a backslash as a slash, and nothing from ";" on.
+    // Some servers treat a backslash as a slash, and ignore a segment's text after ";".
     .replace(/[\\/]+/g, '/');
   return /\/\.{1,2}(?:;[^/]*)?(?:\/|$)/.test(read) ? null : read;
 }
 
-/** The routes that a file holds, or why it holds none, for people. */
+/** Parses a route file. Returns a human-readable reason if it is invalid. */
 export function parseRoutes(body: Uint8Array): HostRoutes | string {
   if (body.length > limits.routeFileBytesMax) {
     return `it has more than ${limits.routeFileBytesMax} bytes`;
@@ -97,7 +101,7 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
 export const parseRouteFile = (host: string, body: Uint8Array): HostRoutes | string =>
   host === host.toLowerCase() ? parseRoutes(body) : 'its name must be lower case';
 
-/** What people typed as the beginning of paths, as routes have it. `null`: it is none. */
+/** Normalises a user-supplied route prefix. Returns `null` if it is invalid. */
 export const routePrefix = (text: string): string | null =>
   text.startsWith('/') && !/[?#\s]|\p{Surrogate}/u.test(text) ? routePath(text) : null;
 
@@ -111,7 +115,10 @@ export const routesText = (routes: HostRoutes): string =>
     ),
   );
 
-/** The route whose beginning is the longest that `path`, as `routePath` gives it, has: whole parts only, so `/api` takes `/api/x` and not `/apix`. */
+/**
+ * Returns the route with the longest prefix of `path`, which must be normalised. Prefixes match
+ * whole segments, so `/api` matches `/api/x` but not `/apix`.
+ */
 export function routeIn(routes: HostRoutes, path: string): Route | null {
   let best = '';
   for (const prefix of routes.keys()) {

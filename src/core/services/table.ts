@@ -10,38 +10,43 @@ import {
 } from './instance.ts';
 import { placeOf, whyNoName } from './names.ts';
 
-/** A file below /service, as a walk, a watch or a table on a disk tells it. */
+/** A file below /service, from a walk, a watch or a table saved on disk. */
 export type ServiceFile = {
   readonly path: string;
   readonly body: Uint8Array;
-  /** 0: none. `null`: not known, and taken for one. */
+  /** 0 if the file has no lease. `null` if unknown, which is treated as having one. */
   readonly lease: number | null;
-  /** When it was written, in ms since 1970; `null`: not known. */
+  /** The time of the last write in Unix milliseconds, or `null` if unknown. */
   readonly atMs: number | null;
 };
 
-/** An instance, and whatever else is known of it. */
+/** An instance with its weight and status. */
 export type ListedInstance = {
   readonly id: string;
-  /** `null`: its file is none, and `trouble` says why. */
+  /** `null` if the file is invalid, in which case `trouble` gives the reason. */
   readonly instance: Instance | null;
-  /** Why it does not count, for people. */
+  /** A human-readable reason why the instance is ignored. */
   readonly trouble: string | null;
   readonly weight: number;
-  /** Why its weight file is ignored; absent: it is valid, or there is none. */
+  /** The reason why its weight file is ignored. Absent if that file is valid or missing. */
   readonly weightTrouble?: string;
-  /** Since when it has been as it is, in ms since 1970. */
+  /** The time of the last change, in Unix milliseconds. */
   readonly sinceMs: number | null;
-  /** Its file went without having said `draining`; it answers while nobody else does, for one more length. */
+  /**
+   * True if the file was deleted without draining. The instance remains a fallback for one more
+   * lease length, while there are no others.
+   */
   readonly isGone: boolean;
 };
 
-/** One address to which requests for a service may go. */
+/** An address to which requests for a service can be sent. */
 export type Endpoint = Pick<
   Instance,
   'address' | 'ports' | 'tags' | 'version' | 'meta' | 'state'
 > & {
-  /** The first, in byte order, of those that vouch for the address. */
+  /**
+   * The id of the instance that registered the address. If several did, the first in byte order.
+   */
   readonly id: string;
   /** 1 to 1,000. */
   readonly weight: number;
@@ -51,17 +56,17 @@ type Entry = {
   readonly file: ServiceFile;
   readonly instance: Instance | null;
   readonly trouble: string | null;
-  /** By the clock of whoever asks; `null`: it is there. */
+  /** When the file was deleted, by the caller's clock, or `null` if it still exists. */
   goneAtMs: number | null;
 };
 
-/** `endpoints`: those of the usable ones that pass, or all if none does. */
+/** `endpoints` is the passing subset of `usable`, or all of `usable` if none is passing. */
 type Answer = { readonly usable: readonly Endpoint[]; readonly endpoints: readonly Endpoint[] };
 
 type Service = {
   readonly entries: Map<string, Entry>;
   readonly weights: Map<string, ServiceFile>;
-  /** Who answers, by tag, and until when that holds while no file changes. */
+  /** Cached endpoints by tag. They are valid until `answerUntilMs`, unless a file changes. */
   readonly answers: Map<string | null, Answer>;
   answerUntilMs: number;
 };
@@ -69,33 +74,39 @@ type Service = {
 const never = Number.POSITIVE_INFINITY;
 
 /**
- * Which instances answer for each service, from the files of the tree: S1 to S4 of what services promise. Times are those of whoever asks, by
- * a clock that does not jump.
+ * Computes the endpoints of each service from the files below /service. All times come from the
+ * caller's monotonic clock.
  *
- * S2: of those who vouch for one address `draining` wins, then `passing`. If none passes, the failing ones answer.
- * S4: an instance that went without having said `draining` answers for one more length if nobody else does.
+ * If several instances register one address, `draining` takes precedence, then `passing`. If no
+ * instance is passing, the failing ones are used. An instance that disappears without draining
+ * remains a fallback for one more lease length, while there are no others.
  */
 export class ServiceTable {
   readonly #services = new Map<string, Service>();
   readonly #errors: Pick<InternalErrors, 'report'> | null;
   #files = 0;
 
-  /** @param errors  receives an exception from parsing a file; the file is ignored in any case. */
+  /**
+   * @param errors  receives any exception thrown while parsing a file. The file is then ignored.
+   */
   constructor(errors: Pick<InternalErrors, 'report'> | null = null) {
     this.#errors = errors;
   }
 
-  /** Names of services, in no order. One that has only weights is none. */
+  /** Yields the service names in no particular order, except those that have only weight files. */
   *names(): Generator<string, void> {
     for (const [name, { entries }] of this.#services) if (entries.size > 0) yield name;
   }
 
-  /** Files that are kept; beyond `limits.serviceFilesMax` new ones are not taken. */
+  /** The number of stored files. New files beyond `limits.serviceFilesMax` are dropped. */
   get size(): number {
     return this.#files;
   }
 
-  /** These are all files that there are: what was known and is not among them is gone. @returns services that may answer otherwise. */
+  /**
+   * Replaces the table's contents, treating files that are not listed as deleted. @returns the
+   * services whose endpoints may have changed.
+   */
   replace(files: Iterable<ServiceFile>, nowMs: number): Set<string> {
     const changed = new Set<string>();
     const there = new Set<string>();
@@ -111,7 +122,7 @@ export class ServiceTable {
     return changed;
   }
 
-  /** @returns the service that may answer otherwise now; `null`: none. */
+  /** Adds or updates a file. @returns the service whose endpoints may have changed, or `null`. */
   set(given: ServiceFile): string | null {
     const file = bounded(given);
     const path = parsePath(file.path);
@@ -121,7 +132,7 @@ export class ServiceTable {
     const service = this.#services.get(name) ?? newService();
     const known = isWeight ? undefined : service.entries.get(id);
     if (known !== undefined && known.goneAtMs === null && saysTheSame(known.file, file)) {
-      // After an outage all files come again, nearly all of them as they were.
+      // After an outage all files are delivered again, and almost all are unchanged.
       service.entries.set(id, { ...known, file });
       return null;
     }
@@ -146,7 +157,7 @@ export class ServiceTable {
     }
   }
 
-  /** As `set`. */
+  /** Deletes a file. Returns the same as `set`. */
   delete(file: string, nowMs: number): string | null {
     const path = parsePath(file);
     const place = path === null ? null : placeOf(path);
@@ -162,7 +173,7 @@ export class ServiceTable {
     return name;
   }
 
-  /** Every file that is there, not those that are gone. */
+  /** Yields the files that currently exist. */
   *files(): Generator<ServiceFile, void> {
     for (const { entries, weights } of this.#services.values()) {
       for (const { file, goneAtMs } of entries.values()) if (goneAtMs === null) yield file;
@@ -170,25 +181,34 @@ export class ServiceTable {
     }
   }
 
-  /** Files that are gone, whose instances still answer where nobody else does. */
+  /** Yields the deleted files whose instances are still fallbacks. */
   *lapsing(): Generator<ServiceFile, void> {
     for (const { entries } of this.#services.values()) {
       for (const { file, goneAtMs } of entries.values()) if (goneAtMs !== null) yield file;
     }
   }
 
-  /** Where one instance is, whatever its state; `null`: there is none. */
+  /**
+   * Returns the address of an instance in any state, or `null` if there is no valid instance with
+   * this id.
+   */
   addressOf(name: string, id: string): string | null {
     const entry = this.#services.get(name)?.entries.get(id);
     return entry?.trouble === null ? (entry.instance?.address ?? null) : null;
   }
 
-  /** `null`: there is no such service. Empty: nobody answers for it. `tag`: as if there were no instances without it. */
+  /**
+   * Returns a service's endpoints, which may be empty, or `null` if the service does not exist.
+   * With `tag`, only instances with that tag are considered.
+   */
   endpoints(name: string, nowMs: number, tag: string | null = null): readonly Endpoint[] | null {
     return this.#answer(name, nowMs, tag)?.endpoints ?? null;
   }
 
-  /** The same with those that fail, for who finds out that the others do not answer. `tag`: only those that have it. */
+  /**
+   * Like `endpoints`, but includes failing instances, for callers that find the passing ones
+   * unresponsive.
+   */
   usable(name: string, nowMs: number, tag: string | null): readonly Endpoint[] | null {
     return this.#answer(name, nowMs, tag)?.usable ?? null;
   }
@@ -205,12 +225,12 @@ export class ServiceTable {
     return answer;
   }
 
-  /** When `endpoints` changes although no file does; infinity: never. */
+  /** Returns the time at which `endpoints` will change without a file change, or infinity. */
   changesAtMs(name: string): number {
     return this.#services.get(name)?.answerUntilMs ?? never;
   }
 
-  /** Everything that is known of a service, in byte order of the ids. */
+  /** Returns all known instances of a service, sorted by id. */
   instances(name: string): readonly ListedInstance[] {
     const { entries, weights } = this.#services.get(name) ?? newService();
     return [...entries]
@@ -250,7 +270,7 @@ export class ServiceTable {
 const saysTheSame = (a: ServiceFile, b: ServiceFile): boolean =>
   (a.lease === 0) === (b.lease === 0) && sameBytes(a.body, b.body);
 
-/** A file that is too large to count is not kept whole. */
+/** Truncates an oversized file, keeping just enough for it to be rejected. */
 const bounded = (file: ServiceFile): ServiceFile =>
   file.body.length > limits.serviceFileBytesMax
     ? { ...file, body: file.body.slice(0, limits.serviceFileBytesMax + 1) }
@@ -274,7 +294,7 @@ function judged(
   }
   const instance = parseInstance(file.body);
   if (typeof instance === 'string') return { instance: null, trouble: instance };
-  // A plain write frees a file from its lease: it would stay for ever.
+  // A plain write detaches a file from its lease, so the instance would never expire.
   const trouble =
     file.lease === 0 && !instance.isStatic
       ? 'it has no lease, and does not say "static":true'
@@ -314,7 +334,7 @@ function usableOf(
     const { address, meta, ports, state, tags, version } = instance;
     const weight = weightOf(weights.get(id));
     const other = byAddress.get(address);
-    // The state that wins says the rest, too; of equal ones the first id does.
+    // The instance with the winning state supplies the other fields. Ties go to the lowest id.
     const isNewer =
       other === undefined ||
       ranks[state] > ranks[other.state] ||

@@ -12,11 +12,11 @@ it.each([
   ['1:2:3:4:5:6:7:0', '1:2:3:4:5:6:7:0'],
   ['64:ff9b::192.0.2.1', '64:ff9b::c000:201'],
   ['::ffff:10.0.0.1', '10.0.0.1'],
-])('%s is %s', (text, canonical) => {
+])('normalises %s to %s', (text, canonical) => {
   expect(ipText(ipBytes(text) ?? [])).toBe(canonical);
 });
 
-it('takes what Node takes for an address, and nothing else', () => {
+it('accepts exactly the addresses that net.isIP accepts', () => {
   const group = fc.constantFrom('0', '1', 'ffff', '00a', '10', '12345', 'g', '', '1.2.3.4', '01');
   const text = fc.tuple(fc.array(group, { maxLength: 9 }), fc.constantFrom(':', '.'));
   fc.assert(

@@ -1,4 +1,4 @@
-// Arbitrary JSON in every file format that is read from the tree, through each of its readers.
+// Feeds arbitrary JSON to every reader of every file format that is stored in the tree.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { readTable, tableText } from '../../../src/agent/gateway/table-text.ts';
@@ -37,7 +37,7 @@ const good = JSON.stringify({ address: '10.0.0.1:80', static: true });
 const crashing = '{"address":"10.0.0.5:80","state":{"toString":1}}';
 
 describe('arbitrary JSON', { timeout: 60_000 }, () => {
-  it('in instances, weights and routes leaves a gateway serving the valid instance', () => {
+  it('in instances, weights and routes does not stop a gateway from serving the valid instance', () => {
     const property = fc.property(instances, weights, routes, (instance, weight, route) => {
       const { table, lines } = tableOf({
         ...{ '/service/web/a': instance, '/service/web/a.weight': weight },
@@ -61,7 +61,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
     fc.assert(property, { numRuns: 500 });
   });
 
-  it('in instances leaves client.service() following', async () => {
+  it('in instances does not break client.service()', async () => {
     const world = new World();
     world.cluster.set('/service/web/good', good);
     for (const [i, body] of [crashing, ...fc.sample(instances, 100)].entries()) {
@@ -72,7 +72,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
     web.close();
   });
 
-  it('in services and /ctl/node leaves the web view and the health report working', async () => {
+  it('in services and /ctl/node does not break the web view or the health report', async () => {
     const gallery = new Gallery();
     const page = gallery.page();
     for (const list of ['s/service', 's/service/web']) page.ask({ kind: 'open', list });
@@ -92,7 +92,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
     expect([page.closedFor, page.all('refused')]).toEqual([null, []]);
   });
 
-  it('in /ctl/access grants exactly what a valid entry says', () => {
+  it('in /ctl/access grants permissions only if the entry is valid', () => {
     const property = fc.property(accessFiles, (body) => {
       const node = new FakeNode();
       node.found(authorsVersion);
@@ -105,7 +105,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
     fc.assert(property, { numRuns: 300 });
   });
 
-  it('in /ctl/keys, from before it was reserved, never fails apply', () => {
+  it('in a /ctl/keys file that predates key spaces never makes apply throw', () => {
     const property = fc.property(keySpaces, (body) => {
       const node = new FakeNode();
       node.found(authorsVersion - 1);
@@ -122,7 +122,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
     fc.assert(property, { numRuns: 300, examples: [[deep], [negative]] });
   });
 
-  it('in a key space is written back as JSON.stringify writes it', () => {
+  it('in a key space is serialised exactly like JSON.stringify', () => {
     fc.assert(
       fc.property(fc.json(), (text) => {
         const space = { form: 'uuid', sets: 1, other: JSON.parse(text) } as const;
@@ -132,7 +132,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
   });
 });
 
-describe('the commands', { timeout: 60_000 }, () => {
+describe('CLI commands', { timeout: 60_000 }, () => {
   async function commandsOn(files: Iterable<readonly [string, string]>) {
     const cluster = new FakeCluster();
     for (const [path, body] of files) cluster.set(path, body);
@@ -144,7 +144,7 @@ describe('the commands', { timeout: 60_000 }, () => {
     };
   }
 
-  it('list arbitrary JSON in every format', async () => {
+  it('succeed with arbitrary JSON in every file format', async () => {
     const formats = [
       ['/service/web/i@', instances],
       ['/service/web/i@.weight', weights],
@@ -196,8 +196,8 @@ it('rejects nesting beyond the limit in every format, but not brackets in a stri
   }
 });
 
-it('trims a value of the maximum size that has blanks inside', () => {
-  // With a backtracking pattern this does not finish.
+it('trims a maximum-size value with inner whitespace', () => {
+  // A backtracking regular expression would not finish on this input.
   const text = `1${' '.repeat(limits.valueBytesMax - 4)}2`;
   expect(trimmed(` ${text}\n`) === text).toBe(true);
 });

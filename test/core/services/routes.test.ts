@@ -42,7 +42,7 @@ it.each([
   ['/a%20b', 'blank'],
   ['/100%', 'web'],
   ['/..x/.y/z..', 'web'],
-])('%s leads to %s', (target, service) => {
+])('routes %s to %s', (target, service) => {
   expect(routeIn(routes, routePath(target) ?? '')?.service).toBe(service);
 });
 
@@ -55,11 +55,11 @@ it.each([
   '/api/..\\x',
   '/api/..;a=b/x',
   '/api/x%5C..',
-])('%s could lead to two', (target) => {
+])('rejects the ambiguous path %s', (target) => {
   expect(routePath(target)).toBeNull();
 });
 
-it('leads nowhere where no route holds', () => {
+it('returns null if no route matches', () => {
   expect(routeIn(parsed({ '/api': 'api' }), '/')).toBeNull();
   expect(routeIn(parsed({}), '/')).toBeNull();
 });
@@ -76,7 +76,7 @@ it.each([
   ['[::1]:80', null],
   ['a/b', null],
   ['x'.repeat(254), null],
-])('the host of %s is %s', (text, host) => {
+])('normalises the host %s to %s', (text, host) => {
   expect(routeHost(text)).toBe(host);
 });
 
@@ -87,7 +87,7 @@ it.each([
   ['web.service.other', null],
   ['localhost', null],
   ['.localhost', null],
-])('%s is named after the service %s', (host, service) => {
+])('maps the host %s to the service %s', (host, service) => {
   expect(serviceOfHost(host, 'doozer')).toBe(service);
 });
 
@@ -102,10 +102,10 @@ it.each([
   ['{"/":{"service":"web","tag":1}}', 'has to lead to a service'],
   ['{"/":"Web"}', '"Web" is no name of a service: it may hold a-z'],
   [`{"/":"${'x'.repeat(65_536)}"}`, 'more than 65536 bytes'],
-])('says why %.30s holds no routes', (text, why) => {
+])('explains why %.30s is not a valid route file', (text, why) => {
   expect(parseRoutes(utf8(text))).toContain(why);
 });
 
-it('writes routes as it reads them', () => {
+it('round-trips routes', () => {
   expect(parsed(JSON.parse(routesText(routes)))).toEqual(routes);
 });

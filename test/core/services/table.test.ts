@@ -4,7 +4,10 @@ import { ServiceTable } from '../../../src/core/services/index.ts';
 
 const lengthMs = 10_000;
 
-/** A table, told of files in short: `web/a` is the instance `a`, `web/a.weight` its weight. */
+/**
+ * Builds a table from short file names: `web/a` is instance `a` of `web`, and `web/a.weight` is its
+ * weight.
+ */
 function tableOf(files: Record<string, unknown>) {
   const table = new ServiceTable();
   const fileOf = (name: string, content: unknown, lease = 7) => {
@@ -29,8 +32,8 @@ function tableOf(files: Record<string, unknown>) {
 }
 const at = (last: number, more: object = {}) => ({ address: `10.0.0.${last}:80`, ...more });
 
-describe('which instances answer', () => {
-  it('all files again, as they come after an outage, change no answer', () => {
+describe('endpoint selection', () => {
+  it('keeps cached endpoints when unchanged files are delivered again after an outage', () => {
     const files = { 'web/a': at(1), 'web/b': at(2), 'db/a': at(3) };
     const { replace, table } = tableOf(files);
     const before = table.endpoints('web', 0);
@@ -39,7 +42,7 @@ describe('which instances answer', () => {
     expect(table.endpoints('db', 1)).toMatchObject([{ address: '10.0.0.4:80' }]);
   });
 
-  it('those that pass; if none does, those that fail; never one that drains', () => {
+  it('prefers passing instances, falls back to failing ones, and excludes draining ones', () => {
     const { answering, set } = tableOf({
       'web/a': at(1),
       'web/b': at(2, { state: 'failing' }),
@@ -54,7 +57,7 @@ describe('which instances answer', () => {
     expect(answering(0, 'mail')).toBe(null);
   });
 
-  it('also those that fail, for who needs them; with a tag who has just gone as long as nobody else has it', () => {
+  it('usable() includes failing instances, and falls back to a deleted one if no other has the tag', () => {
     const { gone, set, table } = tableOf({
       'web/a': at(1, { state: 'failing', tags: ['blue'] }),
       'web/b': at(2, { tags: ['green'] }),
@@ -72,7 +75,7 @@ describe('which instances answer', () => {
     expect(blue(lengthMs)).toEqual([]);
   });
 
-  it('an address for which several vouch once: draining of any wins, then passing of any', () => {
+  it('merges instances with the same address, preferring draining, then passing', () => {
     const { answering, set, table } = tableOf({
       'web/a': at(1, { state: 'failing', tags: ['of-a'] }),
       'web/b': at(1, { tags: ['of-b'] }),
@@ -83,7 +86,7 @@ describe('which instances answer', () => {
     expect(answering()).toEqual([]);
   });
 
-  it('what people decided wins: a weight, and 0 takes an instance out', () => {
+  it('applies weights, and excludes an instance with weight 0', () => {
     const { answering, gone, set } = tableOf({
       'web/a': at(1),
       'web/b': at(2),
@@ -97,20 +100,20 @@ describe('which instances answer', () => {
     expect(answering()).toEqual(['10.0.0.1:80*100', '10.0.0.2:80*100']);
   });
 
-  it('no file without a lease, unless it is static', () => {
+  it('ignores a file without a lease unless it is static', () => {
     const { answering, set, table } = tableOf({});
     set('web/a', at(1), 0);
     set('web/b', at(2, { static: true }), 0);
     expect(answering()).toEqual(['10.0.0.2:80*100']);
     expect(table.instances('web')[0]?.trouble).toContain('it has no lease');
-    // A node of an earlier release does not say which.
+    // Nodes of earlier releases do not report the lease.
     set('web/a', at(1), null);
     expect(answering()).toEqual(['10.0.0.1:80*100', '10.0.0.2:80*100']);
   });
 });
 
-describe('a list that is emptied by instances that went without a word', () => {
-  it('stays for one more length', () => {
+describe('when all instances disappear', () => {
+  it('keeps the endpoints for one more lease length', () => {
     const { answering, gone, table } = tableOf({ 'web/a': at(1), 'web/b': at(2) });
     gone('web/a', 1000);
     expect(answering(1000)).toEqual(['10.0.0.2:80*100']);
@@ -122,7 +125,7 @@ describe('a list that is emptied by instances that went without a word', () => {
     expect(table.size).toBe(0);
   });
 
-  it('stays, too, when a cluster that was founded anew has no files yet', () => {
+  it('also keeps them when a newly bootstrapped cluster has no files yet', () => {
     const { answering, replace } = tableOf({ 'web/a': at(1) });
     expect([...replace({}, 5000)]).toEqual(['web']);
     expect(answering(5000)).toEqual(['10.0.0.1:80*100']);
@@ -130,7 +133,7 @@ describe('a list that is emptied by instances that went without a word', () => {
     expect(answering(6000)).toEqual(['10.0.0.9:80*100']);
   });
 
-  it('is empty at once when they said that they drain, or when the program runs only once', () => {
+  it('drops draining and singleton instances immediately', () => {
     const { answering, gone, set } = tableOf({ 'web/a': at(1), 'shop/a': at(2, { single: true }) });
     set('web/a', at(1, { state: 'draining' }));
     gone('web/a', 0);
@@ -140,7 +143,7 @@ describe('a list that is emptied by instances that went without a word', () => {
   });
 });
 
-describe('a file that is no instance does not count, and says why', () => {
+describe('instance file validation', () => {
   it.each([
     ['web/a', 'hello', 'it is no JSON'],
     ['web/a', [], 'it is no JSON object'],
@@ -153,13 +156,13 @@ describe('a file that is no instance does not count, and says why', () => {
     ['web/a', at(1, { state: 'up' }), '"state" has to be one of'],
     ['web/Big', at(1), '"Big" is no name: it may hold a-z'],
     ['web/a', { ...at(1), meta: { x: 'y'.repeat(17_000) } }, 'it has more than'],
-  ])('%s %j', (name, content, why) => {
+  ])('ignores %s containing %j and gives the reason', (name, content, why) => {
     const { answering, table } = tableOf({ [name]: content });
     expect(answering()).toEqual([]);
     expect(table.instances('web')[0]?.trouble).toContain(why);
   });
 
-  it('but one with a byte order mark and line ends as Windows writes them is', () => {
+  it('accepts a byte order mark and Windows line endings', () => {
     const { answering } = tableOf({ 'web/a': `\ufeff{\r\n "address": " 10.0.0.1:80 "\r\n}\r\n` });
     expect(answering()).toEqual(['10.0.0.1:80*100']);
   });
