@@ -4,17 +4,17 @@ import type { Timer } from '../io/interfaces/index.ts';
 type Action = { readonly atMs: number; readonly order: number; act: (() => void) | null };
 
 /**
- * Made-up time. Everything that happens in a simulated cluster happens here, one thing after the other,
- * in an order that the seed decides. Between two actions every promise that can go on has gone on:
- * whoever drives the world sees to that (`tools/sim.mjs`).
+ * The simulated clock and event queue. Everything in a simulated cluster runs here, one action at a
+ * time, in an order that the seed determines. The driver (`tools/sim.mjs`) must let pending
+ * promises settle between two actions.
  */
 export class World {
   readonly seed: number;
-  /** A binary heap: the earliest first, and of equals the one asked for first. */
+  /** A binary min-heap, ordered by time and then by insertion. */
   readonly #heap: Action[] = [];
   #nowMs = 0;
   #order = 0;
-  /** Actions so far. */
+  /** The number of actions run so far. */
   happened = 0;
   #listener: ((line: string) => void) | null = null;
   #digest = 0;
@@ -23,12 +23,12 @@ export class World {
     this.seed = seed;
   }
 
-  /** Milliseconds since the beginning of this world, with fractions. */
+  /** The simulated time in fractional ms since the start. */
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** A generator of its own for each part, so that what one part draws shifts nobody else's. */
+  /** Returns a separate PRNG for the named component, so that its draws do not affect any other. */
   chance(part: string): Prng {
     let hash = this.seed >>> 0;
     for (let i = 0; i < part.length; i++) {
@@ -66,23 +66,23 @@ export class World {
     }
   }
 
-  /** Somebody wants a line for each thing that happens. */
+  /** Sets the listener that receives the trace, one line per event. */
   listen(listener: (line: string) => void): void {
     this.#listener = listener;
   }
 
-  /** Says what happens. The text is made only if somebody listens. */
+  /** Writes a trace line. `text` is called only if there is a listener. */
   say(text: () => string): void {
     if (this.#listener === null) return;
     this.#listener(`${this.#nowMs.toFixed(2).padStart(10)} ${text()}`);
   }
 
-  /** Adds to what two runs of one seed must agree on. */
+  /** Mixes a value into the fingerprint, which must be identical for two runs of one seed. */
   mark(value: number): void {
     this.#digest = Math.imul(this.#digest ^ value, 0x01000193) >>> 0;
   }
 
-  /** Equal for equal runs. */
+  /** A hash that identifies the course of the run. */
   get fingerprint(): string {
     return `${this.happened}-${this.#digest.toString(16)}`;
   }

@@ -1,11 +1,15 @@
-// Who could still win an election, when a change of members was begun and its leader is gone.
+// Tests the detection of clusters that cannot elect a leader after losing one during a membership
+// change.
 import { expect, test } from 'vitest';
 import type { Membership } from '../../src/base/index.ts';
 import { isBlockedByChange } from '../../src/sim/blocked.ts';
 import type { Machine } from '../../src/sim/machine.ts';
 import { id, members } from './checkers-support.ts';
 
-/** A node with the end of its log and the membership in its log; `committed`: the last one it applied. */
+/**
+ * Fakes a machine with the given last entry and membership. `committed` is the last membership that
+ * it applied.
+ */
 const machine = (
   letter: string,
   last: readonly [index: number, term: number],
@@ -21,7 +25,7 @@ const machine = (
 const before = members('ABE', { learners: 'C' });
 const joint = members('ABEC', { outgoing: 'ABE' });
 
-test('a voter whose promotion nobody can commit blocks all, if its log is newer and it does not know', () => {
+test('reports a block when a node with a newer log does not know of its uncommitted promotion', () => {
   const core = [
     machine('A', [40, 3], before),
     machine('E', [55, 3], joint),
@@ -30,7 +34,7 @@ test('a voter whose promotion nobody can commit blocks all, if its log is newer 
   expect(isBlockedByChange(core)).toBe(true);
 });
 
-test('nobody is blocked while one can win: by the joint membership, or because another one is newer', () => {
+test('reports no block if a node can win with the joint membership or with a newer log', () => {
   const behind = machine('C', [50, 3], before);
   const promoted = machine('E', [55, 3], joint);
   expect(isBlockedByChange([machine('A', [40, 3], before), promoted, behind])).toBe(false);
@@ -38,7 +42,7 @@ test('nobody is blocked while one can win: by the joint membership, or because a
   expect(isBlockedByChange([newer, promoted, machine('C', [55, 4], before)])).toBe(false);
 });
 
-test('who is a voter by the last committed membership may ask, though a later one leaves it out', () => {
+test('lets a voter of the last committed membership campaign although a later one excludes it', () => {
   const leaves = members('BE', { outgoing: 'BE' });
   const core = [
     machine('A', [60, 5], leaves),
@@ -48,11 +52,11 @@ test('who is a voter by the last committed membership may ask, though a later on
   expect(isBlockedByChange(core)).toBe(false);
 });
 
-test('without a change under way nothing is excused, whoever is missing', () => {
+test('reports no block without a membership change, even if voters are missing', () => {
   expect(isBlockedByChange([machine('A', [40, 3], before)])).toBe(false);
 });
 
-test('voters that forgot who came for another are blocked by one in doubt, and by nothing else', () => {
+test('reports rolled-back voters that forgot a replacement as blocked only if one of them is suspect', () => {
   const sure = machine('B', [77, 3], before);
   const inDoubt = machine('E', [77, 3], before, before, { index: 130, term: 3 });
   const newer = machine('F', [130, 3], members('BEC', { learners: 'F' }));

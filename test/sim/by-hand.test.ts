@@ -1,8 +1,8 @@
-// Clusters driven by hand, in which machines are put back on older copies of their folders.
+// Scripted clusters in which machines are rolled back to older copies of their data directories.
 import { expect, test } from 'vitest';
 import { ByHand } from './by-hand.ts';
 
-test('a voter that was always alone goes on with what the copy holds, and nothing else is asked', async () => {
+test('a sole voter continues from an older copy, and the checkers record an undetectable loss', async () => {
   const hand = await ByHand.of(1);
   await hand.write('before');
   const copy = hand.copy('A');

@@ -1,4 +1,5 @@
-// A cluster in the simulator that a test drives by hand: machines are named by their letters, A founded it.
+// A simulated cluster that a test controls step by step. Machines are named by letter, and A
+// bootstraps the cluster.
 import { type NodeId, textOf } from '../../src/base/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { slotPath } from '../../src/core/paths/index.ts';
@@ -35,11 +36,12 @@ export class ByHand extends Stage {
     this.cluster = new Cluster(this.world, calm, (failure) => {
       this.#failure ??= failure;
     });
-    // A test does what it likes to machines and links, and nobody is to wonder that a member went.
+    // Tests inject faults directly, so the checkers must not treat a removed member as always
+    // reachable.
     this.cluster.netTouched = true;
   }
 
-  /** A cluster of so many voters, all of which are up. */
+  /** Creates a cluster with this many voters and waits until all are up. */
   static async of(voters: number, shape: Partial<Shape> = {}, seed = 1): Promise<ByHand> {
     const hand = new ByHand(shape, seed);
     hand.cluster.addMachine()?.start([]);
@@ -48,7 +50,7 @@ export class ByHand extends Stage {
     return hand;
   }
 
-  /** One more machine, until it votes. */
+  /** Adds a machine and waits until it is a voter. */
   async join(): Promise<string> {
     const { cluster } = this;
     const machine = cluster.addMachine();
@@ -75,35 +77,35 @@ export class ByHand extends Stage {
     return super.step();
   }
 
-  // --- what people do ---------------------------------------------------------------------------
+  // Actions
 
-  /** SIGKILL; it stays down. */
+  /** Kills the machines with SIGKILL. They stay down. */
   stop(...names: string[]): void {
     for (const name of names) this.machine(name).kill();
   }
 
-  /** Power cut, of all at once; they stay down. */
+  /** Cuts the power of the machines at the same time. They stay down. */
   cutPower(...names: string[]): void {
     for (const name of names) this.machine(name).cutPower();
   }
 
-  /** With the addresses of the others as `-a`, unless told otherwise. */
+  /** Starts a machine. By default it gets the addresses of all others as `-a`. */
   start(name: string, attach?: readonly string[]): void {
     const machine = this.machine(name);
     machine.start(attach ?? this.cluster.others(machine));
   }
 
-  /** Its folder as it is now, also while it runs. */
+  /** Copies a machine's data directory, even while its node is running. */
   copy(name: string): OldCopy {
     return this.cluster.copy(this.machine(name));
   }
 
-  /** The copy takes the place of this machine's folder. */
+  /** Replaces the machine's data directory with the copy. */
   putBack(name: string, copy: OldCopy): void {
     this.cluster.putBack(this.machine(name), copy);
   }
 
-  /** Nobody on one side reaches anybody on the other. */
+  /** Blocks all traffic between two groups of machines. */
   cut(some: string, others: string): void {
     const { net } = this.cluster;
     for (const a of some) {
@@ -119,7 +121,7 @@ export class ByHand extends Stage {
     this.cluster.net.healAll();
   }
 
-  /** Writes `/PREFIX/0` and so on, each answered. */
+  /** Writes `/PREFIX/0`, `/PREFIX/1` and so on, and waits for the acknowledgements. */
   async write(prefix: string, count = 1): Promise<void> {
     const writes = Array.from({ length: count }, (_, i) =>
       this.client.set(`/${prefix}/${i}`, prefix, -1),
@@ -127,7 +129,7 @@ export class ByHand extends Stage {
     await this.done(Promise.all(writes));
   }
 
-  /** An operator removes the node that runs there, as soon as no other change is under way. */
+  /** Removes the machine's node from the cluster, retrying while another change is in progress. */
   async remove(name: string): Promise<void> {
     const id = this.id(name);
     const isMember = (): boolean =>
@@ -137,7 +139,7 @@ export class ByHand extends Stage {
     }
   }
 
-  // --- what is there ----------------------------------------------------------------------------
+  // Queries
 
   get leader(): string | null {
     return this.cluster.leader()?.name ?? null;
@@ -148,21 +150,21 @@ export class ByHand extends Stage {
     return found === null ? null : textOf(found.body);
   }
 
-  /** Of the node that runs there, or ran last. */
+  /** Returns the id of the node that runs, or last ran, on the machine. */
   id(name: string): NodeId {
     const { folderOf } = this.machine(name);
     if (folderOf === null) throw new Error(`no node ever ran on ${name}`);
     return folderOf;
   }
 
-  /** It is up, and whoever leads counts on its vote. */
+  /** Returns true if the machine is up and is a voter in the leader's non-joint membership. */
   votes(name: string): boolean {
     const { id, isUp } = this.machine(name);
     const membership = this.cluster.leader()?.node?.status().raft.membership;
     return isUp && id !== null && membership?.outgoing === null && membership.voters.includes(id);
   }
 
-  /** All that are up have applied the same, and somebody leads. */
+  /** Returns true if there is a leader and all running nodes have the same applied index. */
   areLevel(): boolean {
     const applied = this.cluster.machines.flatMap(({ isUp, node }) =>
       isUp && node !== null ? [node.view().appliedIndex] : [],

@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { type Membership, type NodeId, nodeId } from '../../src/base/index.ts';
 import { Violation } from '../../src/sim/witness.ts';
 
-/** The node of a letter: A, B, C, ... */
+/** Returns the node id for a letter: A, B, C, ... */
 export const id = (letter: string): NodeId => nodeId(letter.repeat(16));
 
 export const members = (
@@ -21,7 +21,7 @@ export const members = (
   };
 };
 
-/** Says which rule a thing breaks, and nothing else may be thrown. */
+/** Asserts that `act` throws a violation of this rule. */
 export function breach(rule: string, act: () => void): void {
   let broken: unknown = null;
   try {

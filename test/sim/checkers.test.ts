@@ -1,4 +1,4 @@
-// Rules that none of the known bugs breaks (tools/sim/mutants), each broken once by hand.
+// Violates each rule that no mutant in tools/sim/mutants violates, to show that its checker works.
 import { expect, test } from 'vitest';
 import {
   bootNumber,
@@ -34,7 +34,7 @@ import { breach, id, members } from './checkers-support.ts';
 
 const no = () => false;
 
-test('bounds: a cluster has no more voters than it may', () => {
+test('bounds: detects a membership with too many voters', () => {
   const entries = new SeenEntries();
   const first = (voters: string): void => {
     const at = { index: logIndex(1), term: term(voters.length), time: noTime };
@@ -48,7 +48,7 @@ test('bounds: a cluster has no more voters than it may', () => {
   breach('bounds', () => first('ABCDEFGHIJKLMNOP'));
 });
 
-test('lineage: nobody founds a second cluster', () => {
+test('lineage: detects the bootstrap of a second cluster', () => {
   const states = new States();
   const { root } = new SeenEntries();
   const start = (node: string, cluster: string) =>
@@ -61,7 +61,7 @@ test('lineage: nobody founds a second cluster', () => {
   breach('lineage', () => start('C', 'L'));
 });
 
-test('logMatching: an index and a term name one entry, with one before it', () => {
+test('logMatching: detects different payloads or predecessors at the same index and term', () => {
   const entries = new SeenEntries();
   const entry = (index: number, termOf: number, text: string): Entry => ({
     index: logIndex(index),
@@ -78,7 +78,7 @@ test('logMatching: an index and a term name one entry, with one before it', () =
   breach('logMatching', () => entries.add(entry(2, 2, 'w'), other, 'B'));
 });
 
-test('feed: who copies the log gets what is committed, without a gap', () => {
+test('feed: detects gaps, uncommitted entries and rejected positions', () => {
   const at = (index: number, termOf = 1): Entry => ({
     index: logIndex(index),
     term: term(termOf),
@@ -97,8 +97,8 @@ test('feed: who copies the log gets what is committed, without a gap', () => {
   breach('feed', () => copies.check([entries.root, first, second]));
 });
 
-test('lock: one client holds it at a time, as far as each can be certain, and tokens rise', () => {
-  /** Ann took it at 200, and her lease lasts until 1,100. */
+test('lock: detects overlapping holders and decreasing tokens', () => {
+  /** Ann acquires the lock at 200, and her lease lasts until 1,100. */
   const twoHolds = (fromMs: number, token: number, releasedMs: number | null) => {
     const history = new History();
     const sign = () => ({ sentMs: 100, holdsMs: 1000 });
@@ -116,7 +116,7 @@ test('lock: one client holds it at a time, as far as each can be certain, and to
   breach('lock', () => twoHolds(1050, 9, 1000));
 });
 
-test('outcome: in a session it is unknown only if that was lost, or its client gave up', () => {
+test('outcome: allows an unknown outcome in a session only if the session was lost or the client gave up', () => {
   const told = (code: 'ERR_OUTCOME_UNKNOWN' | 'ERR_SESSION_LOST', hasSession = true) => {
     const history = new History();
     const asked = { kind: 'set', path: '/a', body: 'one', guard: -1 } as const;
@@ -138,7 +138,7 @@ test('outcome: in a session it is unknown only if that was lost, or its client g
   breach('outcome', () => told('ERR_OUTCOME_UNKNOWN'));
 });
 
-test('follower: who waits for revision after revision misses none', () => {
+test('follower: detects a skipped revision in a sequence of waits', () => {
   const tree = new NaiveTree();
   for (const name of ['a', 'b']) tree.set(path(`/${name}`), utf8(name), 0);
   const reads = new Reads({ tree, endOfRange: (at) => at, mayBeStale: () => false });
@@ -154,7 +154,7 @@ test('follower: who waits for revision after revision misses none', () => {
   breach('follower', () => told(1));
 });
 
-test('counter: a count adds up', () => {
+test('counter: detects a wrong sum', () => {
   const counted = (value: number) => {
     const counts = noCounts();
     const writes = { ran: () => {} };
@@ -181,7 +181,7 @@ test('counter: a count adds up', () => {
   breach('counter', () => counted(6));
 });
 
-test('oldCopy: who has only just heard of a start may crash before that is on its disk', () => {
+test('oldCopy: does not expect a peer to detect a rollback before it has persisted the later start', () => {
   const teller = (...heardMs: number[]) => {
     let nowMs = 0;
     const starts = new Starts(

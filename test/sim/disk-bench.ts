@@ -1,4 +1,4 @@
-// A made-up disk with one process after the other, for tests that ask it for one thing at a time.
+// A simulated disk with one process at a time, for tests that issue operations one by one.
 import { must, textOf, utf8 } from '../../src/base/index.ts';
 import type { Disk, DiskFile } from '../../src/io/interfaces/index.ts';
 import { SimDisk } from '../../src/sim/disk/disk.ts';
@@ -28,7 +28,7 @@ export class Bench extends Stage {
     return file;
   }
 
-  /** A file that is durable, and its name. */
+  /** Creates a file and makes both its contents and its name durable. */
   async durable(path: string, bytes: Uint8Array | string): Promise<DiskFile> {
     const slash = path.lastIndexOf('/');
     const folder = slash < 0 ? '' : path.slice(0, slash);
@@ -56,7 +56,7 @@ export class Bench extends Stage {
     this.disk = new MountedDisk(this.sim, this.user);
   }
 
-  /** What a process would read there; `null`: it is not there. */
+  /** Returns the contents that a process would read, or `null` if the file does not exist. */
   peek(path: string): Uint8Array | null {
     const file = this.sim.names.find(path);
     return file instanceof FileImage ? file.read(0, file.size) : null;

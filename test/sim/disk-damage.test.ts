@@ -3,7 +3,7 @@ import { must } from '../../src/base/index.ts';
 import { loseName, rot, truncateSnapshot } from '../../src/sim/disk/damage.ts';
 import { Bench, filled, sector } from './disk-bench.ts';
 
-describe('what was durable', () => {
+describe('damage to durable data', () => {
   const folder = async (seed: number): Promise<Bench> => {
     const bench = new Bench(seed);
     await bench.durable('node', filled(40, 1));
@@ -17,7 +17,7 @@ describe('what was durable', () => {
   const image = (bench: Bench) =>
     bench.paths().map((path) => [path, [...must(bench.peek(path), 'it is there')]] as const);
 
-  test('rots by one bit, anywhere but where nothing stands, and stays rotten', async () => {
+  test('flips exactly one bit, permanently, in any file that holds data', async () => {
     const files = new Set<string>();
     for (let seed = 1; seed <= 40; seed++) {
       const bench = await folder(seed);
@@ -40,7 +40,7 @@ describe('what was durable', () => {
     expect(files.has('log/prepared')).toBe(false);
   });
 
-  test('loses a name for good', async () => {
+  test('removes a directory entry permanently', async () => {
     const bench = await folder(1);
     const before = bench.paths();
     const lost = must(loseName(bench.sim), 'there is one');
@@ -50,7 +50,7 @@ describe('what was durable', () => {
     ]);
   });
 
-  test('loses the end of its newest snapshot', async () => {
+  test('truncates the latest snapshot', async () => {
     const bench = await folder(2);
     expect(truncateSnapshot(bench.sim)).toContain('snapshots/2-1.snap');
     bench.powerCut();
@@ -59,7 +59,7 @@ describe('what was durable', () => {
     expect(truncateSnapshot(new Bench(1).sim)).toBe(null);
   });
 
-  test('is overwritten by a write that lands elsewhere, while its own place stays', async () => {
+  test('misdirects a write to another location and leaves the intended one unchanged', async () => {
     let otherFile = 0;
     for (let seed = 1; seed <= 60; seed++) {
       const bench = await folder(seed);

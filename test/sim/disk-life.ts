@@ -1,5 +1,5 @@
-// A node's log on a made-up disk, and what it may rely on: what it was told is durable, and of what was
-// on its way any part that the order on disk allows.
+// Runs a write-ahead log on a simulated disk and checks what it recovers. Acknowledged saves must
+// survive. A save in flight may survive as any prefix that the write order allows.
 import { expect } from 'vitest';
 import { ClusterError, logIndex, type Prng, prng, sameBytes, utf8 } from '../../src/base/index.ts';
 import type { Entry, HardState, Persist, Position } from '../../src/core/raft/index.ts';
@@ -27,11 +27,11 @@ import {
   writeSnapshot,
 } from '../server/wal/support.ts';
 
-/** What a node may rely on after a crash: one of these. */
+/** A state that the log may recover after a crash. */
 export type State = {
   readonly hardState: HardState;
   readonly snapshot: Position;
-  /** By index from 1; entries a snapshot stands for are `null`. */
+  /** The entries from index 1. Those covered by a snapshot are `null`. */
   readonly log: readonly (Entry | null)[];
 };
 
@@ -44,7 +44,7 @@ export const endOf = (state: State): Position => {
     : at(last.index, last.term);
 };
 
-/** What each step of a save leads to, in the order on disk. */
+/** Returns the state after each step of a save, in write order. */
 function stepsOf(state: State, batch: Persist): State[] {
   const steps: State[] = [];
   let now = state;
@@ -57,7 +57,7 @@ function stepsOf(state: State, batch: Persist): State[] {
     step({
       snapshot: at(index, term),
       log: Array.from({ length: index }, () => null),
-      // The term that comes with a snapshot may be recovered before the hard state that follows.
+      // A snapshot's term may be recovered without the hard state that is written after it.
       hardState: term > now.hardState.term ? hard(term) : now.hardState,
     });
   }
@@ -100,30 +100,30 @@ const bodyOf = (index: number, term: number): Uint8Array =>
 const holds = (log: State['log'], { index, term }: Position): boolean =>
   index === 0 || log[index - 1]?.term === term;
 
-/** How one life of a process went, and how it ended. */
+/** Why a process ended: it used up its actions, its disk failed, or its work finished. */
 export type Ending = 'actions' | 'disk failed' | 'done';
 
 export class WalLife {
   readonly chance: Prng;
   readonly world: World;
   readonly disk: SimDisk;
-  /** What was promised last. */
+  /** The last acknowledged state. */
   state: State = nothing;
-  /** What the operation under way may lead to. */
+  /** The states that the operation in flight may lead to. */
   #underWay: State[] = [];
-  /** Ends of syncs that were begun and not promised: what a node may be suspected of. */
+  /** The log ends of saves that were started. Recovery may report any of them as suspect. */
   #doubtful: Position[] = [];
   #installed: Position[] = [];
   #count = 0;
   readonly #everSaved = new Set<string>();
   readonly #terms = new Set<number>();
-  /** Logs that a later leader cut the end of: another one may still hold it. */
+  /** Logs whose tail a later leader truncated. Another leader may still hold that tail. */
   readonly #overruled: State['log'][] = [];
   boot = 0;
-  /** Entries that readers got. */
+  /** The number of entries served to readers. */
   served = 0;
   readonly #sizes: typeof small;
-  /** A voter that decides alone: nobody would clear a doubt. */
+  /** True for a sole voter, which has no peer to clear a suspicion. */
   readonly #alone: boolean;
 
   constructor(seed: number, alone: boolean) {
@@ -136,7 +136,7 @@ export class WalLife {
     this.disk = new SimDisk(this.world, 'n1', speed);
   }
 
-  /** Runs `work` in a process of its own, for so many actions, and kills it. */
+  /** Runs `work` in a new process for at most `actions` actions, then kills the process. */
   async live(
     actions: number,
     work: (wal: Wal) => Promise<void> = (wal) => this.#forever(wal),
@@ -169,11 +169,12 @@ export class WalLife {
   }
 
   /**
-   * What recovery makes of a folder that something destroyed a part of. Everything acknowledged is there,
-   * or the node knows that it held more than it shows, or it refuses. It never shows what never was.
+   * Recovers a damaged data directory and classifies the result. The log must contain everything
+   * acknowledged, report a suspect position, or refuse to open. It must never return an entry that
+   * was not saved.
    */
   async examine(): Promise<'whole' | 'suspect' | 'refused'> {
-    // Now and then the power goes while it recovers.
+    // Sometimes cut the power during recovery.
     while (this.chance.below(3) === 0) {
       await this.#look(this.chance.below(60));
       this.disk.powerCut();
@@ -184,12 +185,15 @@ export class WalLife {
     return found === 'refused' ? found : this.#judge(found);
   }
 
-  /** Starts a process that only recovers; `null`: it did not come to an end in so many actions. */
+  /**
+   * Runs a process that only recovers. Returns `null` if it does not finish within `actions`
+   * actions.
+   */
   async #look(actions: number): Promise<Recovered | 'refused' | null> {
     const process = new Process(this.world);
     const look = async (): Promise<Recovered> => {
       const wal = await open(new MountedDisk(this.disk, process));
-      // A folder that was somebody's does not become another's.
+      // A used data directory must refuse a new identity.
       if (wal.identity === null) await wal.createIdentity(identity);
       const found = await wal.recover();
       const newest = await wal.snapshots.newest();
@@ -231,11 +235,11 @@ export class WalLife {
       new Error(`${what}: recovered ${got}, suspect ${suspect?.index}/${suspect?.term}, of ${was}`);
     if (hardState.term !== state.hardState.term || hardState.votedFor !== state.hardState.votedFor)
       throw wrong('forgets its hard state');
-    // An older tail may come back, if it knows that there was another.
+    // An older tail may reappear, provided that the log suspects a newer one.
     for (const one of entries)
       if (!this.#everSaved.has(keyOf(one))) throw wrong(`invents ${one.index}`);
     const last = entries.at(-1) ?? snapshot;
-    // A leader's snapshot that came whole, though the log was never restarted from it, is as good.
+    // A completely received snapshot is valid too, even if the log was never restarted from it.
     const snapshots = [state, ...this.#covered(state)].map((one) => one.snapshot);
     const isWhole =
       samePosition(last, end) &&
@@ -253,7 +257,7 @@ export class WalLife {
     return 'suspect';
   }
 
-  /** Recovers undisturbed, and stops. */
+  /** Recovers without faults, then stops. */
   async reopen(): Promise<void> {
     const ending = await this.live(Number.POSITIVE_INFINITY, (wal) => wal.stop());
     expect(ending).toBe('done');
@@ -296,8 +300,9 @@ export class WalLife {
   }
 
   /**
-   * A start that read a restart record raised the term to its snapshot's; then the power took the record,
-   * which was never durable. A term without a vote promises nothing.
+   * Returns the state in which a recovery read a restart record and raised the term to that of its
+   * snapshot, and a power cut then lost the unsynced record. This is safe, because a term without a
+   * vote promises nothing.
    */
   #raised(): State[] {
     const [restarted] = this.#underWay;
@@ -307,7 +312,10 @@ export class WalLife {
     return term > state.hardState.term ? [{ ...state, hardState: hard(term) }] : [];
   }
 
-  /** A snapshot the log was never restarted from counts all the same once the log holds its position. */
+  /**
+   * Returns the states with a received snapshot whose position the log holds. It counts even if the
+   * log was never restarted from it.
+   */
   #covered(state: State): State[] {
     return this.#installed
       .filter(({ index, term }) => state.log[index - 1]?.term === term)
@@ -321,7 +329,7 @@ export class WalLife {
   async act(wal: Wal): Promise<void> {
     if (this.chance.below(2) === 0) await this.#read(wal);
     const what = this.chance.below(20);
-    // The reserve comes and goes.
+    // Allocate and spend the disk space reserve.
     if (what < 5) await wal.log.upkeep?.look();
     if (what === 19) await wal.log.upkeep?.spendReserve();
     if (what < 15) return this.#save(wal, null);
@@ -329,7 +337,10 @@ export class WalLife {
     return this.#install(wal);
   }
 
-  /** From any place on a reader gets what the log holds, or is told that it begins later. */
+  /**
+   * Checks that a read from a random position returns the saved entries, or reports that they are
+   * compacted.
+   */
   async #read(wal: Wal): Promise<void> {
     const { log } = this.state;
     const index = this.chance.below(log.length + 1);
@@ -347,7 +358,10 @@ export class WalLife {
     this.served += got.length;
   }
 
-  /** A new leader replaces the end of the log, if it can by entries of an earlier term than that has. */
+  /**
+   * Simulates a new leader that replaces the log's tail, if possible with entries of an earlier
+   * term.
+   */
   overrule(wal: Wal): Promise<void> {
     return this.#save(wal, null, true);
   }
@@ -373,7 +387,7 @@ export class WalLife {
     const through = entries.at(-1) ?? before;
     this.#underWay = stepsOf(this.state, batch);
     this.#doubtful.push(...this.#underWay.map(endOf));
-    // Not beyond any begun sync, but in place of what was there.
+    // A truncation may also make the position just after the old tail suspect.
     if (truncate) this.#doubtful.push(at(end.index + 1, end.term));
     const alone = this.#alone;
     await wal.log.save({ ...batch, through: at(through.index, through.term), alone });
@@ -382,7 +396,10 @@ export class WalLife {
     this.#underWay = [];
   }
 
-  /** What a leader of this term sends, and from where on it goes another way than the log here. */
+  /**
+   * Draws the entries that a leader of this term sends, and the index at which they diverge from
+   * this log.
+   */
   #led(base: State, newTerm: number, isNew: boolean, overrules: boolean) {
     const { below } = this.chance;
     const end = endOf(base);
@@ -392,13 +409,13 @@ export class WalLife {
       Array.from({ length: below(6) }, (_, i) =>
         entry(from + i, term, `${this.#count++}:${'x'.repeat(below(size))}`),
       );
-    // Only a new leader overrules a tail.
+    // Only a new leader replaces a tail.
     if (!isNew || end.index < first || (!overrules && below(2) === 0))
       return { from: end.index + 1, entries: made(end.index + 1, newTerm) };
     const what = overrules ? 'older' : (['older', 'older', 'own', 'former'] as const)[below(4)];
     const former = this.#overruled.findLast((log) => holds(log, base.snapshot));
     if (what === 'former' && former !== undefined) {
-      // It holds an end that was overruled here.
+      // The leader holds a tail that was truncated here earlier.
       const at = former.findIndex((one, i) => i + 1 >= first && one?.term !== base.log[i]?.term);
       const from = (at < 0 ? former.length : at) + 1;
       const again = former.slice(from - 1).filter((one) => one !== null);
@@ -406,7 +423,7 @@ export class WalLife {
     }
     const from = first + below(end.index - first + 1);
     const { term } = endOf({ ...base, log: base.log.slice(0, from - 1) });
-    // Entries of an earlier leader that this node never heard of come before its own.
+    // The leader's own entries follow those of an earlier leader that this node never heard from.
     const unheard = Array.from({ length: newTerm - term - 1 }, (_, i) => term + 1 + i).find(
       (of) => !this.#terms.has(of),
     );
@@ -432,7 +449,7 @@ export class WalLife {
   async #install(wal: Wal): Promise<void> {
     const index = endOf(this.state).index + this.chance.below(20) - 3;
     if (index <= this.state.snapshot.index) return;
-    // From a leader of a later term: our own tail is none of its.
+    // The snapshot comes from a leader of a later term, whose log does not contain our tail.
     const of = this.state.hardState.term + 1;
     await writeSnapshot(wal.snapshots, metaAt(index, of), bodyOf(index, of));
     this.#installed.push(at(index, of));

@@ -3,14 +3,14 @@ import { loseName, loseSector, rot, rotTail, truncateSnapshot } from '../../src/
 import { eachFile } from '../../src/sim/disk/names.ts';
 import { WalLife } from './disk-life.ts';
 
-/** More, or others: `SIM_DISK_SEEDS=1000-3000 npx vitest run test/sim/disk-rot.test.ts`. */
+/** To run other seeds: `SIM_DISK_SEEDS=1000-3000 npx vitest run test/sim/disk-rot.test.ts`. */
 const [firstSeed = 33, lastSeed = 77] = (process.env['SIM_DISK_SEEDS'] ?? '')
   .split('-')
   .filter(Boolean)
   .map(Number);
 const seeds = lastSeed - firstSeed + 1;
 
-/** A node that lived through some power cuts, and stopped in order. */
+/** Returns a log that has survived a few power cuts and then stopped cleanly. */
 async function lived(seed: number): Promise<WalLife> {
   const life = new WalLife(seed, false);
   for (let i = 0; i < 3; i++) {
@@ -40,15 +40,15 @@ async function forAll(
   return outcomes;
 }
 
-describe('D4: a log that something destroyed a part of', () => {
-  test(`is whole, or suspect, or refused after one flipped bit, in ${seeds} lives`, async () => {
+describe('D4: a damaged log', () => {
+  test(`is intact, suspect or rejected after one flipped bit, for ${seeds} seeds`, async () => {
     const outcomes = await forAll((life) => rot(life.disk));
     expect(outcomes.whole).toBeGreaterThan(0);
     expect(outcomes.suspect).toBeGreaterThan(0);
     expect(outcomes.refused).toBeGreaterThan(0);
   }, 600_000);
 
-  test('is whole or refused where the disk cannot read a place of it', async () => {
+  test('is intact or rejected when a page is unreadable', async () => {
     const lives: WalLife[] = [];
     const outcomes = await forAll((life) => {
       lives.push(life);
@@ -57,14 +57,14 @@ describe('D4: a log that something destroyed a part of', () => {
     expect(outcomes.whole).toBeGreaterThan(0);
     expect(outcomes.refused).toBeGreaterThan(0);
     expect(outcomes.suspect).toBe(0);
-    // All that was promised is still there, should the disk read it one day.
+    // All acknowledged data must still exist, in case the page becomes readable again.
     for (const life of lives) {
       eachFile(life.disk.names.root, (_, file) => file.unreadable.clear());
       expect(await life.examine()).toBe('whole');
     }
   }, 600_000);
 
-  test('is so where a later leader had replaced its end, and what was saved last rots', async () => {
+  test('never loses data silently when the last save is corrupted after a leader replaced the tail', async () => {
     const outcomes = await forAll(async (life) => {
       await life.live(10_000, async (wal) => {
         for (let left = life.chance.below(6); left > 0; left--) await life.act(wal);
@@ -77,24 +77,24 @@ describe('D4: a log that something destroyed a part of', () => {
     expect(outcomes.suspect).toBeGreaterThan(seeds / 4);
   }, 600_000);
 
-  test('is so after a name vanished', async () => {
+  test('never loses data silently when a file vanishes', async () => {
     const outcomes = await forAll((life) => loseName(life.disk));
     expect(outcomes.refused).toBeGreaterThan(seeds / 4);
   }, 600_000);
 
-  test('is so after its newest snapshot was cut', async () => {
+  test('never loses data silently when the latest snapshot is truncated', async () => {
     const outcomes = await forAll((life) => truncateSnapshot(life.disk));
     expect(outcomes.refused).toBeGreaterThan(0);
   }, 600_000);
 
-  test('is so after a write that landed elsewhere', async () => {
+  test('never loses data silently after a misdirected write', async () => {
     const outcomes = await forAll(async (life) => {
       const living = life.live(1000, async (wal) => {
         for (let left = life.chance.below(4); left > 0; left--) await life.act(wal);
         life.disk.misdirectNext();
         for (let left = 1 + life.chance.below(2); left > 0; left--) await life.act(wal);
       });
-      // It may meet the damage itself, and end.
+      // The process may run into the damage itself and fail.
       await living.catch((error) => expect(error.code).toBe('ERR_DISK_CORRUPT'));
       life.disk.processEnded();
       return `${life.disk.counts.misdirected} misdirected`;
@@ -104,7 +104,7 @@ describe('D4: a log that something destroyed a part of', () => {
 });
 
 describe('D1: a log whose sync failed', () => {
-  test('keeps what it recovered afterwards when the power goes too', async () => {
+  test('keeps what it then recovered across a later power cut', async () => {
     const failed: string[] = [];
     for (let seed = firstSeed; seed <= lastSeed; seed++) {
       try {

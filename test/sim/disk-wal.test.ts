@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { endOf, WalLife } from './disk-life.ts';
 
-/** More, or others: `SIM_DISK_SEEDS=1000-3000 npx vitest run test/sim/disk-wal.test.ts`. */
+/** To run other seeds: `SIM_DISK_SEEDS=1000-3000 npx vitest run test/sim/disk-wal.test.ts`. */
 const [firstSeed = 1, lastSeed = 40] = (process.env['SIM_DISK_SEEDS'] ?? '')
   .split('-')
   .filter(Boolean)
@@ -14,7 +14,7 @@ type End = 'power cut' | 'kill -9' | 'either';
 async function run(seed: number, alone: boolean, end: End): Promise<WalLife> {
   const life = new WalLife(seed, alone);
   for (let i = 0; i < endsPerSeed; i++) {
-    // Now and then the next end comes while the node is still recovering.
+    // Sometimes crash again while the node is still recovering.
     await life.live(life.chance.below(life.chance.below(3) === 0 ? 20 : 200));
     const cut = end === 'either' ? life.chance.below(2) === 0 : end === 'power cut';
     if (cut) life.disk.powerCut();
@@ -40,32 +40,32 @@ async function runAll(alone: boolean, end: End): Promise<void> {
     }
   }
   expect(failed.length, `${failed.length} of ${seeds}\n${failed.slice(0, 3).join('\n')}`).toBe(0);
-  // The generator is not blind.
+  // Check that the random runs covered enough.
   expect(entries).toBeGreaterThan(seeds * 5);
   expect(snapshots).toBeGreaterThan(seeds / 3);
   expect(served).toBeGreaterThan(seeds * 5);
 }
 
-describe('D1, D2: on the simulated disk a log', () => {
+describe('D1, D2: a log on the simulated disk', () => {
   test(
-    `keeps what it promised through ${endsPerSeed} power cuts each, in ${seeds} lives`,
+    `keeps acknowledged data across ${endsPerSeed} power cuts, for ${seeds} seeds`,
     () => runAll(false, 'power cut'),
     600_000,
   );
   test(
-    'of a lone voter does so too, and is never in doubt',
+    "keeps a sole voter's acknowledged data across power cuts, and is never suspect",
     () => runAll(true, 'power cut'),
     600_000,
   );
+  test('keeps acknowledged data across repeated kills', () => runAll(false, 'kill -9'), 600_000);
   test(
-    'keeps what it promised however often its process is killed',
-    () => runAll(false, 'kill -9'),
-    600_000,
-  );
-  test(
-    'keeps what a killed process left when the power goes afterwards',
+    'keeps what it recovered after a kill across a later power cut',
     () => runAll(false, 'either'),
     600_000,
   );
-  test('of a lone voter does so too', () => runAll(true, 'either'), 600_000);
+  test(
+    "keeps a sole voter's acknowledged data across kills and power cuts",
+    () => runAll(true, 'either'),
+    600_000,
+  );
 });

@@ -3,7 +3,7 @@ import { isDiskFull, must, sameBytes } from '../../src/base/index.ts';
 import { describeDisk } from '../contracts/disk.contract.ts';
 import { Bench, filled, sector } from './disk-bench.ts';
 
-/** Asks the question of so many seeds; each must hold, and the answers are counted. */
+/** Runs a scenario for each seed and counts the distinct outcomes. */
 async function diskCounts(
   seeds: number,
   ask: (bench: Bench, seed: number) => Promise<string>,
@@ -22,7 +22,7 @@ const failure = (promise: Promise<unknown>): Promise<unknown> =>
     (error: unknown) => error,
   );
 
-/** Runs its world by itself. */
+/** Runs the shared `Disk` contract tests, stepping the simulation in the background. */
 for (const slowMs of [0, 3]) {
   describeDisk(`SimDisk of ${slowMs} ms`, async () => {
     const bench = new Bench(7, { slowMs, tailMs: slowMs * 10 });
@@ -42,12 +42,12 @@ for (const slowMs of [0, 3]) {
   });
 }
 
-describe('at a power cut', () => {
-  test('what was synced stays, byte for byte, whatever else was written beside it', async () => {
+describe('a power cut', () => {
+  test('preserves every synced byte, even next to unsynced writes', async () => {
     for (let seed = 1; seed <= 100; seed++) {
       const bench = new Bench(seed);
       const file = await bench.durable('a', filled(4 * sector, 1));
-      // The second half of one sector and the first of the next.
+      // Write the second half of one sector and the first half of the next.
       await bench.done(file.write(sector + 256, [filled(sector, 2)]));
       bench.powerCut();
       const bytes = must(bench.peek('a'), 'it is there');
@@ -57,7 +57,7 @@ describe('at a power cut', () => {
     }
   });
 
-  test('each unsynced sector is kept, lost, torn or garbage, for itself', async () => {
+  test('keeps, loses, tears or garbles each unsynced sector independently', async () => {
     const answers = await diskCounts(300, async (bench) => {
       const file = await bench.durable('a', filled(2 * sector, 1));
       await bench.done(file.write(0, [filled(2 * sector, 2)]));
@@ -79,7 +79,7 @@ describe('at a power cut', () => {
     );
   });
 
-  test('a sector that was written twice may have kept the first', async () => {
+  test('may keep the first of two writes to a sector', async () => {
     const answers = await diskCounts(200, async (bench) => {
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(0, [filled(sector, 2)]));
@@ -91,7 +91,7 @@ describe('at a power cut', () => {
       expect(answers.get(version) ?? 0, version).toBeGreaterThan(0);
   });
 
-  test('an unsynced size is kept, lost, or got half of the way, and the rest reads as zeros', async () => {
+  test('keeps, loses or partly keeps an unsynced size, and the rest reads as zeros', async () => {
     const sizes = await diskCounts(200, async (bench) => {
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(sector, [filled(4 * sector, 2)]));
@@ -107,7 +107,7 @@ describe('at a power cut', () => {
     for (const size of ['1', '3', '5']) expect(sizes.get(size) ?? 0, size).toBeGreaterThan(0);
   });
 
-  test('names that were not synced are kept or lost one by one; those of a synced folder stay', async () => {
+  test('keeps or loses unsynced directory entries individually, and keeps synced ones', async () => {
     const answers = await diskCounts(200, async (bench) => {
       await bench.durable('old', 'old');
       for (const name of ['a', 'b']) await bench.create(name, name);
@@ -122,7 +122,7 @@ describe('at a power cut', () => {
     for (const names of ['', 'a', 'b', 'ab']) expect(answers.get(names) ?? 0).toBeGreaterThan(0);
   });
 
-  test('a rename that was not synced is there whole or not at all, and never loses both', async () => {
+  test('keeps or loses an unsynced rename atomically', async () => {
     const answers = await diskCounts(100, async (bench) => {
       await bench.durable('a', 'old');
       await bench.durable('b', 'new');
@@ -133,7 +133,7 @@ describe('at a power cut', () => {
     expect([...answers.keys()].sort()).toEqual(['new null', 'old new']);
   });
 
-  test('a name that was used again never stands for what is lost', async () => {
+  test('never keeps the reuse of a name while losing the rename that freed it', async () => {
     const answers = await diskCounts(200, async (bench) => {
       await bench.durable('a', 'first');
       await bench.done(bench.disk.rename('a', 'b'));
@@ -145,7 +145,7 @@ describe('at a power cut', () => {
     expect([...answers.keys()].sort()).toEqual(['first null', 'null first', 'second first']);
   });
 
-  test('open files, the lock and whatever was under way are gone, and nobody is told', async () => {
+  test('releases the lock and abandons open files and operations in flight', async () => {
     const bench = new Bench(3, { slowMs: 5 });
     const file = await bench.durable('a', 'text');
     await bench.done(bench.disk.lock('lock'));
@@ -164,8 +164,8 @@ describe('at a power cut', () => {
   });
 });
 
-describe('when a process is killed', () => {
-  test('what it wrote stays, and what it was writing is there, or not, or up to a sector', async () => {
+describe('killing a process', () => {
+  test('keeps completed writes, and keeps a write in flight up to some sector boundary', async () => {
     const answers = await diskCounts(200, async (_, seed) => {
       const bench = new Bench(seed, { slowMs: 4 });
       const file = await bench.durable('a', filled(4 * sector, 1));
@@ -184,7 +184,7 @@ describe('when a process is killed', () => {
       expect(answers.get(sectors) ?? 0, sectors).toBeGreaterThan(0);
   });
 
-  test('a folder that it was removing may be gone in part', async () => {
+  test('may leave a directory partly removed', async () => {
     const answers = await diskCounts(200, async (bench) => {
       await bench.durable('f/a', 'a');
       await bench.durable('f/b', 'b');
@@ -196,7 +196,7 @@ describe('when a process is killed', () => {
       expect(answers.get(paths) ?? 0, paths).toBeGreaterThan(0);
   });
 
-  test('its lock is free, and that of a process that lives is not', async () => {
+  test('releases its lock, which is exclusive while it runs', async () => {
     const bench = new Bench(1);
     await bench.done(bench.disk.lock('lock'));
     expect(await failure(bench.done(bench.disk.lock('lock')))).toMatchObject({
@@ -207,7 +207,7 @@ describe('when a process is killed', () => {
   });
 });
 
-test('a paused process is told when it goes on, and the disk does not wait for it', async () => {
+test('the disk completes an operation of a paused process, which gets the result on resuming', async () => {
   const bench = new Bench(1, { slowMs: 5 });
   const file = await bench.create('a', 'text');
   const synced = file.sync();
@@ -223,7 +223,7 @@ test('a paused process is told when it goes on, and the disk does not wait for i
   await bench.done(synced);
 });
 
-test('what one file was asked for is done in order, though nobody waited', async () => {
+test('concurrent operations on one file run in order', async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const bench = new Bench(seed, { slowMs: seed % 2, tailMs: 50 });
     const file = await bench.create('a');
@@ -238,8 +238,8 @@ test('what one file was asked for is done in order, though nobody waited', async
   }
 });
 
-describe('an operation that is told to fail', () => {
-  test('fails once, with ERR_DISK_FAILED and EIO as its cause', async () => {
+describe('an injected failure', () => {
+  test('fails one operation with ERR_DISK_FAILED, caused by EIO', async () => {
     const bench = new Bench(1);
     const file = await bench.durable('a', 'text');
     const expected = { code: 'ERR_DISK_FAILED', cause: { code: 'EIO' } };
@@ -257,7 +257,7 @@ describe('an operation that is told to fail', () => {
     expect(bench.sim.counts).toMatchObject({ readsFailed: 1, writesFailed: 1, syncsFailed: 2 });
   });
 
-  test('may have written up to a sector', async () => {
+  test('may apply a write up to a sector boundary', async () => {
     const written = await diskCounts(60, async (bench) => {
       const file = await bench.durable('a', filled(3 * sector, 1));
       bench.sim.failNext('write');
@@ -267,7 +267,7 @@ describe('an operation that is told to fail', () => {
     expect([...written.keys()].sort()).toEqual(['0', '1', '2']);
   });
 
-  test('of a sync leaves what no later sync writes, though it may read as written', async () => {
+  test('of a sync drops data that no later sync writes, although it may still be readable', async () => {
     const answers = await diskCounts(100, async (bench) => {
       const file = await bench.durable('a', filled(2 * sector, 1));
       await bench.done(file.write(0, [filled(sector, 2)]));
@@ -284,7 +284,7 @@ describe('an operation that is told to fail', () => {
     expect([...answers.keys()].sort()).toEqual(['1', '2']);
   });
 
-  test('of a sync comes to light at a power cut, though its sector was written to since', async () => {
+  test('of a sync may show up at a power cut even if the sector was written again', async () => {
     const answers = await diskCounts(100, async (bench) => {
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(0, [filled(sector, 2)]));
@@ -298,7 +298,7 @@ describe('an operation that is told to fail', () => {
     expect([...answers.keys()]).toEqual(expect.arrayContaining(['1 1', '2 1', '2 2']));
   });
 
-  test('of a sync is made good for by writing again', async () => {
+  test('of a sync is repaired by writing the data again', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const bench = new Bench(seed);
       const file = await bench.durable('a', filled(sector, 1));
@@ -314,7 +314,7 @@ describe('an operation that is told to fail', () => {
 });
 
 describe('a full disk', () => {
-  test('refuses what makes a file longer, with ENOSPC, and takes what does not', async () => {
+  test('rejects growth with ENOSPC, but accepts overwrites', async () => {
     const bench = new Bench(1);
     const file = await bench.durable('a', filled(1000, 1));
     bench.sim.capacityBytes = 1200;

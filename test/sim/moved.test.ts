@@ -1,11 +1,11 @@
-// Clusters driven by hand, whose machines come back at other addresses.
+// Scripted clusters whose machines restart at different addresses.
 import { expect, test } from 'vitest';
 import { textOf } from '../../src/base/index.ts';
 import { ByHand } from './by-hand.ts';
 
 const orders = ['ABC', 'BCA', 'CAB'];
 
-/** All vote, and everybody knows where they are now. */
+/** Waits until all machines are voters and their new addresses are published. */
 async function areWhole(hand: ByHand): Promise<void> {
   const { machines } = hand.cluster;
   const isTold = () =>
@@ -24,7 +24,7 @@ async function areWhole(hand: ByHand): Promise<void> {
   }
 }
 
-test.each(orders)('all moved, and came back in the order %s', async (order) => {
+test.each(orders)('recovers when all nodes move and restart in the order %s', async (order) => {
   const hand = await ByHand.of(3);
   await hand.write('before', 5);
   hand.cluster.move(hand.cluster.machines);
@@ -36,23 +36,26 @@ test.each(orders)('all moved, and came back in the order %s', async (order) => {
   expect(await hand.read('before', 4)).toBe('before');
 });
 
-test.each(orders)('%s: the first was off while the others moved', async (order) => {
-  const hand = await ByHand.of(3);
-  const [off, ...others] = order;
-  hand.stop(off);
-  await hand.write('meanwhile');
-  hand.cluster.move([hand.machine(others[0])]);
-  hand.start(others[0]);
-  hand.cluster.move([hand.machine(others[1])]);
-  hand.start(others[1]);
-  await hand.until(() => hand.leader !== null);
-  hand.cluster.move([hand.machine(off)]);
-  hand.start(off);
-  await areWhole(hand);
-  expect(await hand.read('meanwhile')).toBe('meanwhile');
-});
+test.each(orders)(
+  '%s: recovers when the first node was down while the others moved',
+  async (order) => {
+    const hand = await ByHand.of(3);
+    const [off, ...others] = order;
+    hand.stop(off);
+    await hand.write('meanwhile');
+    hand.cluster.move([hand.machine(others[0])]);
+    hand.start(others[0]);
+    hand.cluster.move([hand.machine(others[1])]);
+    hand.start(others[1]);
+    await hand.until(() => hand.leader !== null);
+    hand.cluster.move([hand.machine(off)]);
+    hand.start(off);
+    await areWhole(hand);
+    expect(await hand.read('meanwhile')).toBe('meanwhile');
+  },
+);
 
-test('who had links with its former address when the power went is away when it comes back', async () => {
+test('a node that moved after a power cut keeps its id through an outage of its peers', async () => {
   const hand = await ByHand.of(3);
   const id = hand.id('A');
   hand.cutPower('A');
@@ -67,7 +70,7 @@ test('who had links with its former address when the power went is away when it 
   expect(hand.id('A')).toBe(id);
 });
 
-test('others took the places of all that it knew, and it moved', async () => {
+test('a moved node rejoins after all the members that it knew were replaced', async () => {
   const hand = await ByHand.of(3);
   const id = hand.id('C');
   hand.stop('C');
@@ -84,14 +87,14 @@ test('others took the places of all that it knew, and it moved', async () => {
 });
 
 test.each(orders)(
-  '%s: the first two swapped their addresses while the third was off',
+  '%s: recovers when the first two nodes swap addresses while the third is down',
   async (order) => {
     const hand = await ByHand.of(3);
     const [a, b, off] = order;
     await hand.write('before');
     hand.stop(off);
     hand.cluster.move([hand.machine(a), hand.machine(b)]);
-    // Nobody tells them where the others are.
+    // Start them without attach addresses.
     hand.start(a, []);
     hand.start(b, []);
     await hand.until(() => hand.leader !== null);
@@ -101,7 +104,7 @@ test.each(orders)(
   },
 );
 
-test('a spare that was taken in, sent nothing and removed finds the only voter where it moved', async () => {
+test('a spare that was removed before receiving any data finds the sole voter at its new address', async () => {
   const hand = await ByHand.of(1);
   const spare = hand.cluster.addMachine();
   hand.start('B');
@@ -116,7 +119,7 @@ test('a spare that was taken in, sent nothing and removed finds the only voter w
   await hand.until(() => members()?.has(hand.id('B')) === true && hand.areLevel());
 });
 
-test('a voter that was replaced, as were all that it knew, is told so and comes back', async () => {
+test('a removed voter rejoins under a new id after all the members that it knew were replaced', async () => {
   const hand = await ByHand.of(3);
   const id = hand.id('C');
   hand.stop('C');

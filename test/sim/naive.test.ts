@@ -1,4 +1,5 @@
-// The second tree, which judges commands, against the first: random commands, the same answers and events.
+// Differential test: the reference model and the real tree must produce the same replies and events
+// for random commands.
 import { expect, test } from 'vitest';
 import {
   bootNumber,
@@ -35,7 +36,7 @@ import { id } from './checkers-support.ts';
 
 const paths = ['/a', '/b', '/a/b', '/n', '/n/m', '/q', '/ctl/err', '/c'].map((text) => path(text));
 
-/** Draws commands around what is there. */
+/** The authors of the random commands. */
 const authors = ['', 'operator', 'deploy', 'web'].map((name) => ({ name, address: '::1' }));
 
 class Dice {
@@ -151,7 +152,7 @@ function compare(tree: NaiveTree, state: TreeState): void {
   }
 }
 
-test('it answers as the tree does, for 20,000 random commands', { timeout: 60_000 }, () => {
+test('the reference model matches the tree for 20,000 random commands', { timeout: 60_000 }, () => {
   const seen = new Map<string, number>();
   for (let seed = 1; seed <= 20; seed++) {
     const dice = new Dice(prng(seed));
@@ -192,7 +193,7 @@ test('it answers as the tree does, for 20,000 random commands', { timeout: 60_00
       seen.set(key, (seen.get(key) ?? 0) + 1);
       if (n % 100 === 99) states.push(state);
     }
-    // Of any revision, also long after it.
+    // The model must also match at old revisions.
     for (const old of states) compare(book.tree, old);
   }
   for (const key of [

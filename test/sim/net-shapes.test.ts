@@ -3,7 +3,7 @@ import { patterns, type Shape, shaped, shapeOf, split } from '../../src/sim/net/
 
 const five = ['a', 'b', 'c', 'd', 'e'];
 
-/** Whom each hears, by letters. */
+/** Returns, for each node, the nodes that it can receive from. */
 const heard = (shape: Shape, addresses = five): string[] =>
   addresses.map((to) =>
     addresses.filter((from) => !shape.some(([f, t]) => f === from && t === to)).join(''),
@@ -15,17 +15,17 @@ test.each([
   ['bridge', ['abcde', 'abc', 'abc', 'ade', 'ade']],
   ['chain', ['ab', 'abc', 'bcd', 'cde', 'de']],
   ['ring', ['abe', 'abc', 'bcd', 'cde', 'ade']],
-] as const)('a partition as %s', (name, expected) => {
+] as const)('builds the %s partition', (name, expected) => {
   expect(heard(shaped(five, patterns[name]))).toEqual(expected);
 });
 
-test('a side is cut off, or only not heard, or hears nothing', () => {
+test('splits off a side in both directions, outbound only or inbound only', () => {
   expect(heard(split(five, ['b', 'd']))).toEqual(['ace', 'bd', 'ace', 'bd', 'ace']);
   expect(heard(split(five, ['a'], 'out'))).toEqual(['abcde', 'bcde', 'bcde', 'bcde', 'bcde']);
   expect(heard(split(five, ['a'], 'in'))).toEqual(['a', 'abcde', 'abcde', 'abcde', 'abcde']);
 });
 
-test('shapes are the same for the same choice, and cut something of three or more', () => {
+test('draws the same partition for the same choice, and never an empty one for three nodes', () => {
   const kinds = new Set<string>();
   for (let choice = 0; choice < 200; choice++) {
     const shape = shapeOf(five, choice, 'b');

@@ -1,4 +1,5 @@
-// The made-up network, where it must not be kinder than a real one, and links between members that moved.
+// Tests that the simulated network is as harsh as a real one, and that members that moved
+// reconnect.
 import { describe, expect, test } from 'vitest';
 import { type BootNumber, limits, type NodeId, noBytes } from '../../src/base/index.ts';
 import type { Logger } from '../../src/io/interfaces/index.ts';
@@ -18,7 +19,7 @@ const silent: Logger = {
   child: () => silent,
 };
 
-/** So long a peer may stay silent. */
+/** How long a peer may be unresponsive before its link is closed. */
 const quietMs = limits.peerQuietMs * limits.peerQuietTimesMax;
 
 type Options = {
@@ -27,7 +28,7 @@ type Options = {
   readonly clusterName?: string;
 };
 
-/** Nodes that are nothing but links, by their letters; `a` is at `a:1`. */
+/** Nodes that consist only of peer links, named by letter: `a` listens on `a:1`. */
 class Hosts extends Stage {
   readonly net = new SimNet(this.world);
 
@@ -35,7 +36,7 @@ class Hosts extends Stage {
     return new Host(this, letter, options);
   }
 
-  /** Two that are linked both ways. */
+  /** Creates two hosts that are connected in both directions. */
   async pair(): Promise<[Host, Host]> {
     const hosts: [Host, Host] = [this.host('a'), this.host('b')];
     for (const host of hosts) host.dials('a', 'b');
@@ -48,7 +49,7 @@ class Host {
   readonly stage: Hosts;
   readonly process: Process;
   readonly links: SimLinks;
-  /** What it heard, and how many bad signs. */
+  /** The numbers received, followed by counters of closed and opened links. */
   readonly numbers: number[] = [];
   closed = 0;
   ups = 0;
@@ -115,7 +116,7 @@ class Host {
 }
 
 describe('members that moved', () => {
-  test('find each other where others are given, whoever greets there', async () => {
+  test('find each other at the alternative addresses, whichever member listens there', async () => {
     const stage = new Hosts();
     const elsewhere = ['x:1', 'y:1', 'z:1'];
     const hosts = ['a', 'b', 'c'].map((letter, i) =>
@@ -125,7 +126,7 @@ describe('members that moved', () => {
     await stage.until(() => hosts.every(({ peers }) => peers.length === 2), 3000);
   });
 
-  test('take nobody of another cluster for one of them, and ask who is no member where they are', async () => {
+  test('reject a node of another cluster, and connect to a non-member to look for their peers', async () => {
     const stage = new Hosts();
     const a = stage.host('a', { elsewhere: ['x:1', 'c:1'] });
     stage.host('b', { address: 'x:1', clusterName: 'other' });
@@ -133,13 +134,13 @@ describe('members that moved', () => {
     a.dials('a', 'b');
     await stage.pass(10_000);
     expect(a.peers).toEqual([id('C')]);
-    // Three addresses, each at most every second or two.
+    // Each of the three addresses is dialled at most every one or two seconds.
     expect(stage.net.counts.dials).toBeLessThan(40);
   });
 });
 
-describe('the end of a process', () => {
-  test('is heard by its peers at once when it was killed, or with what they send next', async () => {
+describe('when a process ends', () => {
+  test('its peers notice a kill immediately, or on their next send', async () => {
     const stage = new Hosts();
     const [a, b] = await stage.pair();
     stage.net.block('a:1', 'b:1');
@@ -151,7 +152,7 @@ describe('the end of a process', () => {
     await stage.until(() => b.closed > 0, 20);
   });
 
-  test('is not heard of when its machine lost power, until signs of life stayed away or it is back', async () => {
+  test('its peers notice a power cut only when heartbeats time out or the machine is back', async () => {
     for (const isBack of [false, true]) {
       const stage = new Hosts();
       const [a, b] = await stage.pair();
@@ -163,7 +164,7 @@ describe('the end of a process', () => {
     }
   });
 
-  test('lets nobody in who calls: a killed one refuses, a machine without power is silent', async () => {
+  test('new connections are refused after a kill, and time out after a power cut', async () => {
     const stage = new Hosts();
     const dial = dialFrom(stage.net, stage.process());
     for (const [how, ms] of [
@@ -178,7 +179,7 @@ describe('the end of a process', () => {
   });
 });
 
-test('a paused process gets later what came, in order, and keeps its links for a while', async () => {
+test('a paused process keeps its links for a while, and receives its messages in order on resuming', async () => {
   const stage = new Hosts();
   const [a, b] = await stage.pair();
   b.process.pause();
@@ -190,8 +191,8 @@ test('a paused process gets later what came, in order, and keeps its links for a
   expect([b.numbers, a.closed]).toEqual([[1, 2, 3], 0]);
 });
 
-describe('a way between two machines', () => {
-  test('that was blocked has lost what was on it, or brings it late, in order', async () => {
+describe('a route between two machines', () => {
+  test('loses frames while blocked, or delivers them late and in order', async () => {
     const outcomes = new Set<string>();
     for (let seed = 1; seed <= 12; seed++) {
       const stage = new Hosts(seed);
@@ -209,7 +210,7 @@ describe('a way between two machines', () => {
     expect([...outcomes].sort()).toEqual(['1,2,3,4', '4']);
   });
 
-  test('that is clogged, or slow for a moment, makes late what follows', async () => {
+  test('delays later frames behind a clogged or slow one', async () => {
     const stage = new Hosts();
     const [a, b] = await stage.pair();
     stage.net.clog('a:1', 'b:1', 100);
@@ -226,7 +227,7 @@ describe('a way between two machines', () => {
     expect(b.numbers).toEqual([1, 2, 3]);
   });
 
-  test('loses, repeats, evicts and reorders frames only where its settings say so', async () => {
+  test('loses, duplicates, evicts and reorders frames only as configured', async () => {
     const stage = new Hosts();
     const [a, b] = await stage.pair();
     const upTo = (count: number) => Array.from({ length: count }, (_, i) => i);
@@ -247,7 +248,7 @@ describe('a way between two machines', () => {
     expect(b.numbers.sort((x, y) => x - y)).toEqual(upTo(100));
   });
 
-  test('whose link is reset at one side leaves the other believing, and what it sends is lost', async () => {
+  test('loses the frames of a peer that has not noticed a one-sided reset', async () => {
     const stage = new Hosts();
     const [a, b] = await stage.pair();
     stage.net.reset('a:1', 'b:1', 'a');

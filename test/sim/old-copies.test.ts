@@ -1,10 +1,13 @@
-// A member that is put back on an old copy of its folder.
+// Tests members that are rolled back to an older copy of their data directory.
 import { describe, expect, test, vi } from 'vitest';
 import type { NodeId } from '../../src/base/index.ts';
 import type { OldCopy } from '../../src/sim/cluster.ts';
 import { ByHand } from './by-hand.ts';
 
-/** Stops it, copies its folder and starts it again, as another start of which those that are up hear. */
+/**
+ * Stops a node, copies its data directory and restarts it, so that the running peers record a later
+ * start.
+ */
 async function copied(hand: ByHand, name: string) {
   hand.stop(name);
   const copy = hand.copy(name);
@@ -13,7 +16,7 @@ async function copied(hand: ByHand, name: string) {
   return copy;
 }
 
-/** Stops it and starts it on the copy. */
+/** Stops a node and restarts it on the copy. */
 function putBack(hand: ByHand, name: string, copy: OldCopy) {
   hand.stop(name);
   hand.putBack(name, copy);
@@ -23,8 +26,8 @@ function putBack(hand: ByHand, name: string, copy: OldCopy) {
 const isAnother = (hand: ByHand, name: string, id: NodeId) =>
   hand.votes(name) && hand.id(name) !== id;
 
-describe('a voter on an old copy of its folder', () => {
-  test('1: comes back under a new id, and is a voter that counts', async () => {
+describe('a voter on an older copy of its data directory', () => {
+  test('rejoins under a new id and counts towards the quorum', async () => {
     const hand = await ByHand.of(3);
     const copy = await copied(hand, 'C');
     const id = hand.id('C');
@@ -37,7 +40,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('2: does not lead with one that knows better', async () => {
+  test('does not form a quorum with a peer that detects the rollback', async () => {
     const hand = await ByHand.of(3);
     const copy = await copied(hand, 'C');
     hand.cut('B', 'AC');
@@ -52,7 +55,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('3: goes on with one that cannot know; what others hold is given up', async () => {
+  test('forms a quorum with a peer that cannot detect the rollback, which loses later writes', async () => {
     const hand = await ByHand.of(3);
     hand.stop('B');
     const copy = await copied(hand, 'C');
@@ -68,7 +71,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(await hand.read('next')).toBe('next');
   });
 
-  test('3: leads without what another one holds as committed, and that one begins anew', async () => {
+  test('becomes leader without entries that a peer has committed, and that peer rejoins under a new id', async () => {
     const hand = await ByHand.of(3);
     const copies = ['A', 'B'].map((name) => hand.copy(name));
     const id = hand.id('C');
@@ -87,7 +90,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(await hand.read('next')).toBe('next');
   });
 
-  test('4: is found out though its boots have overtaken those that others know', async () => {
+  test('is detected even after its boot number has overtaken the one that its peers know', async () => {
     const hand = await ByHand.of(5);
     hand.stop('B');
     const copy = await copied(hand, 'C');
@@ -105,7 +108,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('5: is found out without a start in between, from the disks of the others', async () => {
+  test('is detected from the disks of its peers even if it did not restart after the copy', async () => {
     const hand = await ByHand.of(3);
     const copy = hand.copy('C');
     const id = hand.id('C');
@@ -121,7 +124,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('6: goes on in doubt where the only other voter cannot do without it', async () => {
+  test('continues as suspect if the only other voter needs it for a quorum', async () => {
     const hand = await ByHand.of(2);
     const copy = await copied(hand, 'B');
     const id = hand.id('B');
@@ -134,7 +137,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('7: when all are, all must be there, and the longest log leads', async () => {
+  test('waits for all voters if all were rolled back, and the longest log wins', async () => {
     const hand = await ByHand.of(3);
     const copies: [string, OldCopy][] = [];
     for (const name of ['A', 'B', 'C']) {
@@ -162,7 +165,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(await hand.read('w')).toBe(null);
   });
 
-  test('8: of five: one that knows is enough, also when it is met later', async () => {
+  test('is detected in a cluster of five by a single peer, even one that it meets late', async () => {
     const hand = await ByHand.of(5);
     hand.stop('B', 'E');
     const copy = await copied(hand, 'C');
@@ -181,7 +184,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(await hand.read('w')).toBe('w');
   });
 
-  test('9: of the time when it was alone: it asks those whose addresses it is given', async () => {
+  test('checks with its attach addresses if the copy dates from when it was the sole member', async () => {
     const hand = await ByHand.of(1);
     await hand.pass(100);
     const copy = await copied(hand, 'A');
@@ -195,7 +198,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('9: of the time when it was alone, and moved: it looks for those whose addresses it is given', async () => {
+  test('finds its peers through its attach addresses if it was the sole member and has moved', async () => {
     const hand = await ByHand.of(1);
     await hand.pass(100);
     const copy = await copied(hand, 'A');
@@ -209,7 +212,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('9: of the time when it was alone, on another machine while it runs', async () => {
+  test('gets a new id if it was the sole member and the original is still running', async () => {
     const hand = await ByHand.of(1);
     await hand.pass(100);
     const id = hand.id('A');
@@ -222,7 +225,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.machine('A').node.status().raft.membership.addresses.get(id)).toBe('a:1');
   });
 
-  test('9: with the only vote: it looks for a spare that moved before it leads', async () => {
+  test('looks for a spare that has moved before becoming leader as the sole voter', async () => {
     const hand = await ByHand.of(1);
     hand.cluster.addMachine()?.start(['a:1']);
     await hand.until(() => hand.machine('B').isUp && hand.areLevel());
@@ -240,7 +243,7 @@ describe('a voter on an old copy of its folder', () => {
   });
 
   test.each([1, 7, 8, 12])(
-    '9: both start together: the one that ran on keeps what it has (%i)',
+    'yields to the newer original when both start at the same time (seed %i)',
     async (seed) => {
       const hand = await ByHand.of(1, {}, seed);
       await hand.pass(100);
@@ -261,8 +264,8 @@ describe('a voter on an old copy of its folder', () => {
     },
   );
 
-  test('9: during a change of members, and after its removal', async () => {
-    // The id that it had last is gone with its folder, and is removed like that of any node that stays away.
+  test('rejoins under a new id during a membership change, and again after its removal', async () => {
+    // Its latest id is lost with the data directory, and is removed like any unresponsive node.
     const hand = await ByHand.of(4, { silenceMs: 1500 });
     const copy = await copied(hand, 'C');
     const id = hand.id('C');
@@ -280,7 +283,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('10: on another machine while it runs: the copy gets a new id, and it keeps its vote', async () => {
+  test('gets a new id on another machine while the running original keeps its vote', async () => {
     const hand = await ByHand.of(3);
     const id = hand.id('A');
     const copy = hand.copy('A');
@@ -295,7 +298,7 @@ describe('a voter on an old copy of its folder', () => {
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });
 
-  test('10: on another machine that is up first: the node it was made of keeps nobody waiting', async () => {
+  test('does not block the cluster if it starts on another machine before the original', async () => {
     const hand = await ByHand.of(3);
     hand.stop('A', 'B', 'C');
     hand.cluster.addMachine();
@@ -308,7 +311,7 @@ describe('a voter on an old copy of its folder', () => {
   });
 });
 
-test('a node without a link says nothing that concerns anybody', async () => {
+test('the witness sees no frames from a node that has no links', async () => {
   const hand = await ByHand.of(2);
   const sent = vi.spyOn(hand.cluster.oldCopies, 'sent');
   await hand.write('w');

@@ -1,13 +1,13 @@
-// Clusters driven by hand, whose members restart on the folders that they had.
+// Scripted clusters whose members restart on their own data directories.
 import { expect, test } from 'vitest';
 import { ByHand } from './by-hand.ts';
 
-test('a promotion that its leader alone knows, of a node that is gone, keeps nobody waiting', async () => {
+test('an unreplicated promotion of a node that is down does not block the next election', async () => {
   const hand = await ByHand.of(3);
   hand.cluster.addMachine();
   hand.start('D');
   await hand.until(() => hand.machine('D').isUp && hand.areLevel());
-  // The leader promotes only who keeps up.
+  // The leader promotes only a node that keeps up.
   await hand.write('before');
   const { name, node } = hand.cluster.leader() ?? expect.unreachable();
   hand.cut(name, 'ABCD'.replace(name, ''));

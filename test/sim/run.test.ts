@@ -1,9 +1,9 @@
-// Whole runs: the same number gives the same run, and the first numbers are clean. Thousands more:
-// `npm run sim`.
+// Complete runs: the same seed gives the same run, and the first seeds pass. `npm run sim` runs
+// thousands more.
 import { describe, expect, test } from 'vitest';
 import { drawPlan, type Left, type Outcome, Run, shrink, whole } from '../../src/sim/index.ts';
 
-/** As `tools/sim/drive.mjs` does. */
+/** Drives a run to its end, as `tools/sim/drive.mjs` does. */
 function outcomeOf(
   seed: number,
   options: { left?: Left; lines?: string[] } = {},
@@ -23,7 +23,7 @@ function outcomeOf(
 }
 
 describe('a run', () => {
-  test('is the same for the same seed, watched or not', { timeout: 60_000 }, async () => {
+  test('is identical for the same seed, with or without tracing', { timeout: 60_000 }, async () => {
     const lines: string[] = [];
     const [first, again] = [await outcomeOf(3), await outcomeOf(3, { lines })];
     expect(again.fingerprint).toBe(first.fingerprint);
@@ -33,7 +33,7 @@ describe('a run', () => {
   });
 
   test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
-    'of seed %i breaks no rule',
+    'passes all checks with seed %i',
     { timeout: 60_000 },
     async (seed) => {
       const { violation, happened } = await outcomeOf(seed);
@@ -43,7 +43,7 @@ describe('a run', () => {
     },
   );
 
-  test('goes on without the steps and tasks that are left out', { timeout: 60_000 }, async () => {
+  test('skips the steps and tasks that are omitted', { timeout: 60_000 }, async () => {
     const nothing: Left = { steps: new Set(), tasks: new Set() };
     const { violation, happened } = await outcomeOf(5, { left: nothing });
     expect(violation).toBe(null);
@@ -52,7 +52,7 @@ describe('a run', () => {
 });
 
 describe('the shrinker', () => {
-  test('leaves what the failure needs, and little else', async () => {
+  test('keeps only the items that the failure needs', async () => {
     const plan = drawPlan(12);
     const all = whole(plan);
     const needed = { step: [...all.steps].at(-1), task: [...all.tasks].at(0) };
@@ -69,7 +69,7 @@ describe('the shrinker', () => {
     expect(tries).toBeLessThanOrEqual(400);
   });
 
-  test('gives up in time', async () => {
+  test('stops after the maximum number of tries', async () => {
     const plan = drawPlan(12);
     let tries = 0;
     await shrink(plan, () => Promise.resolve(++tries < 0), 7);

@@ -57,7 +57,7 @@ test('a large write through a slow follower is forwarded once, and succeeds', as
   expect(wayTo(hand, 'C', 'A').sentBytes - before).toBeLessThan(1.2 * size);
 });
 
-test('a link that dies or trickles in the middle of a message is closed', async () => {
+test('closes a link that stalls or trickles in the middle of a message', async () => {
   for (const trickles of [false, true]) {
     const hand = await ByHand.of(3);
     throttle(hand, 'C', trickles ? 500 : rate);
@@ -97,7 +97,7 @@ test('the log feed delivers a large entry over a slow link', async () => {
   hand.cluster.net.throttle(clientsWay, rate);
   const after = { epochId: lineage.epochId, ...raft.last };
   let entries = [];
-  // One answer ends where the commit times differ.
+  // A response ends where the commit times differ, so read until the large entry arrives.
   while (!entries.some(({ length }) => length > size)) {
     const answer = await hand.done(hand.client.admin.entries(after));
     entries = answer.entries;

@@ -1,4 +1,4 @@
-// Which machines may lose what was durable: no more than the others can make good for.
+// Tests that the simulator destroys no more durable data than the other machines can repair.
 import { expect, test } from 'vitest';
 import { slotPath } from '../../src/core/paths/index.ts';
 import { overrule } from '../../src/sim/faults/overrule.ts';
@@ -7,7 +7,7 @@ import { ByHand } from './by-hand.ts';
 
 const isSpoilt = (hand: ByHand) => spoil(hand.cluster, () => 'nothing');
 
-test('a machine is hit once, until its node has started again and holds everything', async () => {
+test('does not damage a machine again until its node has restarted and caught up', async () => {
   const hand = await ByHand.of(3, { bad: 2 });
   expect([isSpoilt(hand), isSpoilt(hand)]).toEqual([true, false]);
   hand.stop('C');
@@ -17,7 +17,7 @@ test('a machine is hit once, until its node has started again and holds everythi
   expect(isSpoilt(hand)).toBe(true);
 });
 
-test('the voters on other machines are a majority, also while a dead one is still a member', async () => {
+test('damages a machine only if intact voters remain a majority, counting dead members', async () => {
   expect(isSpoilt(await ByHand.of(2, { bad: 1 }))).toBe(false);
   const hand = await ByHand.of(3, { bad: 2 });
   spoil(hand.cluster, (machine) => {
@@ -31,11 +31,11 @@ test('the voters on other machines are a majority, also while a dead one is stil
   expect(isSpoilt(hand)).toBe(false);
 });
 
-test('without a bad disk nothing is lost', async () => {
+test('damages nothing in a run without a bad disk', async () => {
   expect(isSpoilt(await ByHand.of(3))).toBe(false);
 });
 
-test('what rots may be entries of an earlier leader, in the place of later ones', async () => {
+test('can corrupt entries of an earlier term that replaced those of a later term', async () => {
   const hand = await ByHand.of(3, { bad: 2 });
   const step = { kind: 'overrule', atMs: 0, who: 0, choice: 7919, forMs: 0 } as const;
   overrule(hand.cluster, hand.machine('C'), step);

@@ -1,10 +1,10 @@
-// A made-up world, and somebody who drives it.
+// A simulated world with a driver, for tests.
 import { Process } from '../../src/sim/process.ts';
 import { World } from '../../src/sim/world.ts';
 
 export class Stage {
   readonly world: World;
-  /** What was said of what happened. */
+  /** The trace lines so far. */
   readonly lines: string[] = [];
 
   constructor(seed = 1) {
@@ -16,12 +16,12 @@ export class Stage {
     return new Process(this.world);
   }
 
-  /** The next action. False: nothing will happen any more. */
+  /** Runs the next action. Returns false if none is scheduled. */
   protected step(): boolean {
     return this.world.step();
   }
 
-  /** Lets the world go on until this holds, as `tools/sim/drive.mjs` does. */
+  /** Runs the simulation until the condition holds, as `tools/sim/drive.mjs` does. */
   async until(condition: () => boolean, withinMs = 60_000): Promise<void> {
     const endMs = this.world.nowMs + withinMs;
     let isOver = false;
@@ -53,7 +53,7 @@ export class Stage {
     await this.until(() => isOver, ms);
   }
 
-  /** Lets the world go on until somebody has an answer. */
+  /** Runs the simulation until the promise settles. */
   async done<T>(answer: Promise<T>): Promise<T> {
     let isDone = false;
     const end = (): void => {

@@ -1,4 +1,5 @@
-// Clusters that lose all machines at once, and come back from their backup. Hundreds more: `npm run sim -- --backup`.
+// Clusters that lose all machines at once and are restored from backup. `npm run sim -- --backup`
+// runs hundreds more.
 import { expect, test } from 'vitest';
 import { drawPlan, type Outcome, Run } from '../../src/sim/index.ts';
 
@@ -13,10 +14,14 @@ function outcomeOf(seed: number, lines: string[]): Promise<Outcome> {
   });
 }
 
-test.each([7, 12, 800_011])('of seed %i comes back', { timeout: 60_000 }, async (seed) => {
-  const lines: string[] = [];
-  const { violation, happened } = await outcomeOf(seed, lines);
-  expect(violation).toBe(null);
-  expect(happened['returns']).toBeGreaterThan(0);
-  expect(lines.join('\n')).toContain('cluster restored from its backup');
-});
+test.each([7, 12, 800_011])(
+  'restores the cluster from its backup with seed %i',
+  { timeout: 60_000 },
+  async (seed) => {
+    const lines: string[] = [];
+    const { violation, happened } = await outcomeOf(seed, lines);
+    expect(violation).toBe(null);
+    expect(happened['returns']).toBeGreaterThan(0);
+    expect(lines.join('\n')).toContain('cluster restored from its backup');
+  },
+);
