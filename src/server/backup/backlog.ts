@@ -1,6 +1,6 @@
 import type { Clock } from '../../io/interfaces/index.ts';
 
-/** Beyond: the latest sample grows, which overstates the age of its entries. */
+/** Beyond this limit the latest sample is extended, which overstates the age of its entries. */
 const samplesMax = 1024;
 
 /** Tracks for how long committed entries have been missing from the store. */
@@ -43,7 +43,7 @@ export class Backlog {
     this.stored(index);
   }
 
-  /** The node is in another epoch or cluster. */
+  /** Resets the backlog when the node moves to another epoch or cluster. */
   clear(): void {
     this.#samples = [];
     this.#storedIndex = 0;

@@ -1,4 +1,4 @@
-// What a store holds.
+// Lists and reads the contents of a backup store.
 import { ClusterError, type ClusterId, type Lineage, parseClusterId } from '../../base/index.ts';
 import type { ObjectStore, StoredObject } from '../../io/interfaces/index.ts';
 import { decodeEpochOutcome, type EpochClaim } from '../../protocol/index.ts';
@@ -18,12 +18,12 @@ import {
 } from './names.ts';
 import { corrupt, unseal } from './seal.ts';
 
-/** A store, and what opens its objects. */
+/** An object store together with the key that decrypts its objects. */
 export type Vault = { readonly store: ObjectStore; readonly key: BackupKey | null };
 
 export type LogObject = LogName & StoredObject;
 
-/** `storedMs`: when the last of its objects was stored, by the store's clock. */
+/** A full copy. `storedMs` is when its last object was stored, by the store's clock. */
 export type FullObject = FullName & {
   readonly full: string;
   readonly isWhole: boolean;
@@ -34,12 +34,12 @@ export type FullObject = FullName & {
 
 export type StoredEpoch = {
   readonly claim: EpochClaim;
-  /** `claimed`: nobody knows yet whether it will begin. */
+  /** `claimed` means that it is not yet decided whether the epoch starts. */
   readonly state: 'claimed' | 'begun' | 'given up';
   readonly storedMs: number;
 };
 
-/** What is sealed under `name`, read by `decode`; `null`: there is no such object. */
+/** Reads, unseals and decodes the object `name`. Returns `null` if it does not exist. */
 export async function readObject<T>(
   { store, key }: Vault,
   name: string,
@@ -56,7 +56,7 @@ export async function readObject<T>(
   }
 }
 
-/** All clusters that ever wrote here. */
+/** Returns the ids of all clusters that have written to the store. */
 export const clustersIn = async (store: ObjectStore): Promise<ClusterId[]> =>
   (await store.folders()).flatMap((name) => parseClusterId(name) ?? []);
 
@@ -65,12 +65,12 @@ export async function firstOf(objects: AsyncIterable<StoredObject>): Promise<Sto
   return null;
 }
 
-/** Returns the epochs of a cluster that have a data folder, in order. Lists one page for each. */
+/** Returns the epochs of a cluster that have a data prefix, in order. Lists one page for each. */
 export async function dataLineagesOf(store: ObjectStore, cluster: ClusterId): Promise<Lineage[]> {
   const lineages: Lineage[] = [];
   for (let after = ''; ; ) {
     const object = await firstOf(store.list(`${cluster}/`, after));
-    // Data folders start with a digit, so they sort before this one.
+    // Data prefixes start with a digit, so they sort before this one.
     if (object === null || object.name >= epochsFolder(cluster)) return lineages;
     const lineage = parseDataName(cluster, object.name);
     if (lineage !== null) lineages.push(lineage);
@@ -87,7 +87,7 @@ export async function clustersWithData(store: ObjectStore): Promise<ClusterId[]>
   return found;
 }
 
-/** Small objects that are asked for at once. */
+/** Maximum number of small objects to read concurrently. */
 export const readTogetherMax = 64;
 
 export async function stateOf(
@@ -99,7 +99,7 @@ export async function stateOf(
   return hasBegun ? 'begun' : 'given up';
 }
 
-/** Increments in the order of their first entries; those that begin at `from` or later. */
+/** Lists the increments that start at `from` or later, ordered by their first index. */
 export async function logsOf(store: ObjectStore, lineage: Lineage, from = 0): Promise<LogObject[]> {
   const logs: LogObject[] = [];
   for await (const object of store.list(`${logFolder(lineage)}/`, logNamesFrom(lineage, from))) {
@@ -109,18 +109,18 @@ export async function logsOf(store: ObjectStore, lineage: Lineage, from = 0): Pr
   return logs;
 }
 
-/** Full copies that are whole, in order. */
+/** Lists the complete full copies, in order. */
 export async function fullsOf(store: ObjectStore, lineage: Lineage): Promise<FullObject[]> {
   return (await allFullsOf(store, lineage)).filter(({ isWhole }) => isWhole);
 }
 
-/** The same with those that were begun and are not whole. */
+/** Lists all full copies, including incomplete ones. */
 export async function allFullsOf(store: ObjectStore, lineage: Lineage): Promise<FullObject[]> {
   const fulls: FullObject[] = [];
   for await (const { name, bytes, storedMs } of store.list(`${fullFolder(lineage)}/`)) {
     const place = parseFullName(name);
     if (place === null) continue;
-    // What makes it whole stands behind its pieces.
+    // The end object, which completes a full copy, sorts after its chunks.
     const { isEnd: isWhole, ...about } = place;
     const before = fulls.at(-1)?.full === place.full ? fulls.pop() : undefined;
     fulls.push({

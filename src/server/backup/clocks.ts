@@ -1,8 +1,9 @@
 import type { ClockPair } from '../../protocol/index.ts';
 
 /**
- * What a clock on the wall showed at `time` of the cluster, by the last pair at or before it: cluster time stands still
- * while nobody leads, and goes on at the pace of clocks. `null`: no pair is known.
+ * Converts a cluster time to wall time, using the last clock pair at or before it. Cluster time
+ * advances at the same rate as wall time, but stops while there is no leader. Returns `null` if
+ * there are no pairs.
  */
 export function wallMsAt(clocks: readonly ClockPair[], time: number): number | null {
   const pair = clocks.findLast(({ clusterMs }) => clusterMs <= time) ?? clocks[0];

@@ -6,22 +6,22 @@ import { freeSpaceAt, type ProcessLogger } from '../../io/system/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
 import { SaveTimes } from './timed-log.ts';
 
-/** How often the data folder is measured, and how many files of it are looked at. */
+/** How often the data directory is measured, and the maximum number of files examined. */
 const measureEveryMs = 5000;
 const filesMax = 1000;
 
 export type HostParts = {
   readonly clock: Clock;
   readonly logger: ProcessLogger;
-  /** `null`: nothing is kept on disk. */
+  /** `null` for an in-memory node. */
   readonly dataFolder: string | null;
 };
 
-/** This process, for as long as it runs, whatever lives its node has in it. */
+/** Process-wide state that outlives individual node instances. */
 export class ProcessHost implements Host {
   readonly alarms: Alarms;
   readonly saves: SaveTimes;
-  /** As the copier told last. */
+  /** From the copier's latest report. */
   backupHealth: BackupHealth | null = null;
   readonly #parts: HostParts;
   readonly #startedAtMs: number;
@@ -43,7 +43,7 @@ export class ProcessHost implements Host {
     logger.output.changed = (cause) => this.#logChanged(cause);
   }
 
-  /** Measures once, and from then on now and then. */
+  /** Measures disk usage now and then periodically. */
   async start(): Promise<void> {
     const { clock, dataFolder } = this.#parts;
     if (dataFolder === null || this.#stopped) return;
@@ -88,7 +88,10 @@ export class ProcessHost implements Host {
   readonly setLogLevel: Host['setLogLevel'] = (level) => this.#parts.logger.setLevel(level);
 }
 
-/** What the files below `folder` take on disk; what goes away meanwhile counts no more. */
+/**
+ * Returns the disk usage of the files under `directory`. Files that disappear meanwhile are
+ * skipped.
+ */
 async function bytesIn(folder: string, budget: { left: number }): Promise<number> {
   let bytes = 0;
   for (const entry of await readdir(folder, { withFileTypes: true })) {

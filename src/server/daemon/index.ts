@@ -1,3 +1,10 @@
+// Wires a node to the real system: disk, sockets, TLS, logging and the backup copier process.
+//
+// Start at `startDaemon`, which runs one node instance after another in this process until it is
+// stopped. `checkDataDirectory`, `newEpoch` and `restoreInto` implement the offline commands of
+// `doozerd`, and `runCopier` is the entry point of the copier process.
+//
+// Addresses are checked before anything is written, and a failed start leaves nothing running.
 export type { EpochPlan } from '../lifecycle/index.ts';
 export type { FolderReport } from '../wal/index.ts';
 export { claimFounders } from './address.ts';

@@ -1,4 +1,4 @@
-// `doozerd new-epoch`: gives up a quorum that is lost for good, on an operator's word.
+// `doozerd new-epoch`: lets an operator recover from permanent loss of quorum.
 import { connect as dial } from 'node:net';
 import { ClusterError, errorMessage, type Lineage } from '../../base/index.ts';
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
@@ -27,7 +27,10 @@ import { beginEpoch, type EpochPlan, type KnownEpochs } from '../lifecycle/index
 import { existing } from './folder.ts';
 import { openVault } from './vault.ts';
 
-/** What stands at the address of another member now; `null`: nothing that could be of the old epoch. */
+/**
+ * The result of probing another member's address. `answers` is `null` if nothing there could belong
+ * to the old epoch.
+ */
 export type Answering = {
   readonly nodeId: string;
   readonly address: string;
@@ -35,23 +38,23 @@ export type Answering = {
 };
 
 export type EpochAsked = {
-  /** `false`: only told. */
+  /** False for a dry run. */
   readonly isSure: boolean;
-  /** For asking whoever answers at the addresses of the other members. */
+  /** Used to probe the other members' addresses. */
   readonly secret: string;
-  /** `null`: plain TCP. */
+  /** `null` for plain TCP. */
   readonly tls: TlsFiles | null;
-  /** `null`: there is none. */
+  /** `null` if there is no backup store. */
   readonly backup: { readonly url: string; readonly keyFile: string | null } | null;
 };
 
 const askWithinMs = 3000;
 
 /**
- * What would become of a folder, and, if `isSure`, makes it so.
+ * Plans a new epoch for a data directory, and starts it if `isSure` is set.
  *
- * @throws ERR_BAD_ARGUMENT while another member answers, or for a folder of no use; ERR_LOCKED, ERR_DISK_CORRUPT,
- *   ERR_DISK_FAILED. The folder is of the old epoch then.
+ * @throws ERR_BAD_ARGUMENT if another member responds or the directory is unusable; ERR_LOCKED,
+ * ERR_DISK_CORRUPT, ERR_DISK_FAILED. The directory then stays in the old epoch.
  */
 export async function newEpoch(
   folder: string,
@@ -82,7 +85,10 @@ export async function newEpoch(
   return { plan, others };
 }
 
-/** What the backup knows of the cluster's epochs. @throws ERR_BAD_ARGUMENT when it holds more than the folder. */
+/**
+ * Reads the cluster's epochs from the backup store. @throws ERR_BAD_ARGUMENT if the backup is ahead
+ * of the data directory.
+ */
 async function knownIn(vault: Vault, from: Lineage, last: Position): Promise<KnownEpochs> {
   await checkStore(vault);
   const all = await storedClusters(vault);
@@ -92,7 +98,7 @@ async function knownIn(vault: Vault, from: Lineage, last: Position): Promise<Kno
     const command = restoreCommand(vault, cluster.clusterName);
     const { epoch } =
       cluster.epochs.findLast(({ state }) => state === 'begun')?.claim.lineage ?? from;
-    // Without a revision that command takes what a successor wrote.
+    // Without `-at`, the suggested command would restore a successor's data.
     const parts = { ...vault, clock: systemClock() };
     const at =
       epoch > from.epoch
@@ -125,7 +131,10 @@ const stillThere = (there: readonly Answering[]): ClusterError =>
     `Cannot begin a new epoch while others are there: ${there.map(({ address, answers }) => `${address} (${answers})`).join(', ')}; if they are a majority, they still are the cluster; if not, stop them first`,
   );
 
-/** Whatever cannot be shown to be harmless counts as a member. */
+/**
+ * Describes what responds at `address`, or returns `null` if it is certainly not a member. Anything
+ * unidentified counts as a member.
+ */
 export async function whoAnswers(
   address: string,
   clusterName: string,
@@ -155,7 +164,7 @@ export async function whoAnswers(
   }
 }
 
-/** Somebody listens there. */
+/** Returns true if the address accepts TCP connections. */
 function isOpen(address: string): Promise<boolean> {
   return new Promise((resolve) => {
     const host = bareHost(hostOf(address));

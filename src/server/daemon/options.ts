@@ -4,71 +4,85 @@ import type { BrowserRules } from '../api/http/index.ts';
 import type { KeepRule } from '../backup/index.ts';
 import type { LifeOptions } from '../lifecycle/index.ts';
 
-/** How a daemon runs: the command line and the environment, read and checked. */
+/** The validated configuration of a daemon. */
 export type DaemonOptions = LifeOptions & {
-  /** host:port for clients and peers. Port 0: any free one. */
+  /** The address (host:port) for clients and peers. Port 0 selects a free port. */
   readonly listen: string;
-  /** Where others reach this node, HOST or HOST:PORT; absent: where it listens. */
+  /**
+   * The HOST or HOST:PORT at which other nodes reach this one. Defaults to the listening address.
+   */
   readonly advertise?: string;
-  /** host:port of the web view; `default`: the host of `listen`, port 8000 or the next free; `null`: none. */
+  /**
+   * The web view's host:port, or `null` to disable it. `default` means the host of `listen` and the
+   * first free port from 8000.
+   */
   readonly web: string | null;
-  /** Whether the operator named `web`: then a taken port is an error. */
+  /** True if the operator set `web`. A port conflict is then an error. */
   readonly webExplicit: boolean;
-  /** Whose pages may use HTTP here, and names of this node that are safe without a secret; absent: none beyond the usual. */
+  /**
+   * Additional origins that may use the HTTP API, and additional host names of this node that are
+   * safe without a secret.
+   */
   readonly browsers?: Pick<BrowserRules, 'origins' | 'hosts'>;
-  /** How many connections clients at one address may have; absent: as many as this node takes. */
+  /** Maximum connections per client address. Defaults to the node's overall limit. */
   readonly clientsPerAddress?: number;
-  /** The memory quota; absent: derived from `memoryLimits`. */
+  /** The memory quota. By default it is derived from `memoryLimits`. */
   readonly quotaBytes?: number;
-  /** The memory that this node may use; absent: all of this process. */
+  /** The memory that this node may use. Defaults to the limits of the whole process. */
   readonly memoryLimits?: MemoryLimits;
-  /** `null`: plain TCP. Else TLS on every port and to every other node. */
+  /** Enables TLS on every port and for all peer connections. `null` for plain TCP. */
   readonly tls: DaemonTls | null;
-  /** Absent: nothing is copied. */
+  /** Absent if no backup is configured. */
   readonly backup?: BackupOptions;
   readonly logLevel: LogLevel;
   /** Default: JSON. */
   readonly logForm?: LogForm;
-  /** Takes a line of the log, or as much of it as it says; default: standard error. Throws when it cannot. */
+  /**
+   * Writes log output and returns the number of bytes written, or throws. Defaults to standard
+   * error.
+   */
   readonly writeLog?: (bytes: Buffer) => number;
-  /** Told the node's id, each time that it begins under one. */
+  /** Called with the node's id each time an instance starts. */
   readonly began?: (id: NodeId) => void;
 };
 
-/** Where committed entries are copied to, all the time. */
+/** Settings for the continuous backup of committed entries. */
 export type BackupOptions = {
-  /** `s3://bucket/prefix`, or a folder. */
+  /** `s3://bucket/prefix`, or a directory. */
   readonly url: string;
-  /** `null`: not encrypted. */
+  /** `null` for an unencrypted backup. */
   readonly keyFile: string | null;
   readonly everyMs: number;
   readonly keep: KeepRule;
-  /** `doozerd` itself, which copies in another process. */
+  /** The path of `doozerd`, which is forked as the copier process. */
   readonly program: string;
 };
 
-/** Names of PEM files, looked at again while the node runs. */
+/** Paths of PEM files. They are reloaded while the node runs. */
 export type DaemonTls = {
   readonly certFile: string;
   readonly keyFile: string;
-  /** Peers must show a certificate that this signed; absent: the secret is all that they prove. */
+  /**
+   * Peers must present a certificate signed by this CA. Without it, peers authenticate with the
+   * secret alone.
+   */
   readonly caFile?: string;
-  /** Clients must show one, too. */
+  /** Clients must present a certificate too. */
   readonly clientsCertified: boolean;
 };
 
-/** A node that runs. */
+/** A running node. */
 export type Daemon = {
-  /** host:port where others reach it. */
+  /** The advertised address (host:port). */
   readonly address: string;
-  /** host:port of the web view; `null`: there is none. */
+  /** The web view's host:port, or `null` if it is disabled. */
   readonly webAddress: string | null;
-  /** Looks at the files of certificates at once. */
+  /** Reloads the certificate files immediately. */
   readonly reload: () => void;
   readonly logLevel: () => LogLevel;
   readonly setLogLevel: (level: LogLevel) => void;
-  /** Hands leadership over, unless all members stop, drains, syncs. May be called twice. */
+  /** Transfers leadership (unless all members are stopping), drains and syncs. Idempotent. */
   readonly stop: (withAll?: boolean) => Promise<void>;
-  /** Resolves when the node has stopped for whatever reason; rejected when that was a failure. */
+  /** Resolves when the node has stopped. Rejects if it failed. */
   readonly done: Promise<void>;
 };

@@ -1,4 +1,4 @@
-// `doozerd restore`: a data folder made from a backup.
+// `doozerd restore`: creates a data directory from a backup.
 
 import {
   base32Of,
@@ -28,37 +28,43 @@ import { whoAnswers } from './new-epoch.ts';
 import { readState, type StateAsked } from './vault.ts';
 
 export type RestoreAsked = StateAsked & {
-  /** Where the node will be; it may start elsewhere all the same. */
+  /** The address to record for the node. It may still be started at another one. */
   readonly address: string;
-  /** It goes on as that cluster, which is gone. Else it is a copy, a cluster of its own. */
+  /**
+   * True to replace the lost cluster. Otherwise the result is a copy that forms a separate cluster.
+   */
   readonly replaces: boolean;
   readonly isForced: boolean;
-  /** For asking whoever answers at the addresses of the members. */
+  /** Used to probe the members' addresses. */
   readonly secret: string;
-  /** `null`: plain TCP. */
+  /** `null` for plain TCP. */
   readonly tls: TlsFiles | null;
 };
 
-/** What a folder holds now. */
+/** A summary of the restored data directory. */
 export type RestoredFolder = Pick<Restored, 'wallMs' | 'damage' | 'clockWarning'> & {
   readonly clusterName: string;
   readonly clusterId: string;
   readonly epoch: number;
-  /** Of the state that was restored, and of the first one of the new cluster or epoch. */
+  /**
+   * The revision of the restored state. `revisionAfter` is the first revision of the new cluster or
+   * epoch.
+   */
   readonly revision: number;
   readonly revisionAfter: number;
   readonly files: number;
-  /** Key spaces that give nothing until somebody says where they begin. */
+  /** Key spaces that issue no keys until an operator sets their starting point. */
   readonly heldSpaces: readonly string[];
 };
 
 const idBytes = 10;
 
 /**
- * Restores into `folder`, which is empty or not there, or one in which a restore was interrupted.
+ * Restores into `directory`, which must be empty, missing, or left by an interrupted restore.
  *
- * @throws ERR_BAD_ARGUMENT for what cannot be restored so, with the way out; ERR_STORE_REFUSED,
- *   ERR_STORE_UNREACHABLE, ERR_BACKUP_CORRUPT, ERR_LOCKED, ERR_DISK_FAILED. The folder is of no node then.
+ * @throws ERR_BAD_ARGUMENT, with advice, if the request cannot be carried out; ERR_STORE_REFUSED,
+ * ERR_STORE_UNREACHABLE, ERR_BACKUP_CORRUPT, ERR_LOCKED, ERR_DISK_FAILED. No node can then start
+ * from the directory.
  */
 export async function restoreInto(folder: string, asked: RestoreAsked): Promise<RestoredFolder> {
   const random = systemRandom();
@@ -110,7 +116,10 @@ export async function restoreInto(folder: string, asked: RestoreAsked): Promise<
   }
 }
 
-/** Who tries the manual's line on a laptop must not stop production. */
+/**
+ * Verifies that the cluster is no longer running, so that trying out the documented command cannot
+ * stop a production cluster.
+ */
 async function mustBeGone(
   vault: Vault,
   cluster: StoredCluster,
@@ -126,7 +135,8 @@ async function mustBeGone(
   if (there.length > 0 && !asked.isForced) {
     throw stillThere(clusterName, `members answer: ${there.join(', ')}`);
   }
-  // Only a cluster that runs stores a log. The first state of an epoch may be of a restore that was interrupted.
+  // Check only increments, which only a running cluster stores. An epoch's first full copy may come
+  // from an interrupted restore.
   const logs = await Promise.all(epochs.map(({ claim }) => logsOf(vault.store, claim.lineage)));
   const storedMs = logs.flat().reduce((newest, log) => Math.max(newest, log.storedMs), 0);
   const ageMs = (await vault.store.nowMs()) - storedMs;

@@ -31,10 +31,10 @@ import { openVault } from './vault.ts';
 import { type RealWorld, realWorld } from './world.ts';
 
 /**
- * Starts a node: claims its address, recovers its data, and founds a cluster, attaches to one or
- * goes on where it was. Resolves once it is there and may be asked.
+ * Starts a node: checks its address, recovers its data, and then bootstraps, attaches to or resumes
+ * a cluster. Resolves once the node accepts requests.
  *
- * @throws ClusterError naming what was in the way; nothing is left running.
+ * @throws ClusterError describing the cause. Nothing is left running.
  */
 export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const output = new LogOutput(options.writeLog);
@@ -78,7 +78,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   return daemon;
 }
 
-/** @throws ERR_BAD_ARGUMENT with the file and what is wrong with it. */
+/** @throws ERR_BAD_ARGUMENT naming the file and the problem. */
 function openTls(
   tls: DaemonTls | null,
   address: string,
@@ -91,7 +91,7 @@ function openTls(
   return { certificates, clientsCertified };
 }
 
-/** Until the copier tells more. */
+/** Reported until the copier's first report arrives. */
 const noBackupYet: BackupHealth = {
   store: '',
   keyFingerprint: null,
@@ -104,7 +104,10 @@ const noBackupYet: BackupHealth = {
   proofTrouble: null,
 };
 
-/** What a copier does not know while it fails, it knew `before`. */
+/**
+ * Converts a copier report to health data. A failing copier may not know the latest backup time, so
+ * it is kept from `before`.
+ */
 const backupHealthOf = (
   { store, keyFingerprint, report }: CopierNews,
   before: BackupHealth | null,
@@ -120,7 +123,7 @@ const backupHealthOf = (
   proofTrouble: report.proof.trouble,
 });
 
-/** What outlasts the lives of a node. */
+/** Resources that outlive individual node instances. */
 type OfProcess = {
   readonly logger: ProcessLogger;
   readonly host: ProcessHost;
@@ -132,13 +135,13 @@ const aliveMs = 60_000;
 
 class RunningDaemon implements Daemon {
   readonly address: string;
-  /** Numeric, and free a moment ago. */
+  /** A numeric address that was free when it was checked. */
   readonly #listen: string;
   readonly #options: BudgetedOptions;
   readonly #logger: ProcessLogger;
   readonly #host: ProcessHost;
   readonly #places: Places;
-  /** The parts' timers keep no process alive, and there are moments without a socket. */
+  /** Keeps the process alive. The components' timers do not, and at times no socket is open. */
   readonly #alive = setInterval(() => {}, aliveMs);
   readonly #tls: ListenerTls | null;
   #world: RealWorld | null = null;
@@ -248,15 +251,15 @@ class RunningDaemon implements Daemon {
     this.#web?.stop();
     if (this.#life instanceof Life) await this.#life.stop(withAll);
     else await this.#life?.stop();
-    // A next life may just have been beginning.
+    // The next instance may have been starting.
     await this.#following;
-    // It may have begun to show that one.
+    // That instance may have started a new web view.
     this.#web?.stop();
     this.#logger.info({ address: this.address }, 'stopped');
     this.#resolve();
   }
 
-  /** The web view's pages may ask this node itself, wherever it listens. */
+  /** Allows the web view's pages to call this node, whichever port the web view uses. */
   get #browsers(): BrowserRules {
     const { browsers = { origins: [], hosts: [] } } = this.#options;
     const webPort = () => (this.webAddress === null ? null : portOf(this.webAddress));
@@ -284,7 +287,7 @@ class RunningDaemon implements Daemon {
           },
         }),
     };
-    // Who was removed joins its cluster again, and founds no other.
+    // A removed node must rejoin its cluster, not bootstrap another one.
     const { founders: _, ...ofLater } = this.#options;
     const parts: LifeParts = {
       world: this.#world,
@@ -301,7 +304,10 @@ class RunningDaemon implements Daemon {
     return life;
   }
 
-  /** Life after life: a node that was removed comes back as a spare, under a new id. */
+  /**
+   * Starts a new instance whenever one ends without being stopped. A removed node rejoins as a
+   * spare under a new id.
+   */
   async #follow(first: Life | ReplicaLife): Promise<void> {
     let life = first;
     try {
@@ -313,7 +319,7 @@ class RunningDaemon implements Daemon {
           ? this.#begin([], false)
           : this.#begin(end.through, true));
         this.#life = life;
-        // Told to stop while it began: nobody else knows of it yet.
+        // `stop` was called during the start and could not see this instance.
         if (this.#stop.signal.aborted) return await life.stop();
         this.#web = await this.#startWeb(life);
       }

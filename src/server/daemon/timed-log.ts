@@ -1,15 +1,15 @@
 import { Histogram, secondsBounds } from '../../base/index.ts';
 import type { Clock, LogStore } from '../../io/interfaces/index.ts';
 
-/** "Lately" is the present piece of this length and the one before. */
+/** The recent mean covers the current window of this length and the previous one. */
 const pieceMs = 10_000;
 
-/** A disk counts as slow by the third slowest of its last eight saves, if those are recent. */
+/** The disk's speed is judged by the third slowest of its last eight saves, if those are recent. */
 const sampleCount = 8;
 const slowCount = 3;
 const sampleAgeMsMax = 60_000;
 
-/** How long it takes to make the log durable. */
+/** Measures how long log saves take. */
 export class SaveTimes {
   /** All saves since the start. */
   readonly seconds = new Histogram(secondsBounds);
@@ -42,7 +42,10 @@ export class SaveTimes {
     this.#now.ms += ms;
   }
 
-  /** The mean of lately or, where that is longer, for how long the present one has lasted; `null`: there was none. */
+  /**
+   * Returns the recent mean, or the duration of the save in progress if that is longer. Returns
+   * `null` if there were no recent saves.
+   */
   latelyMs(): number | null {
     this.#turn();
     const count = this.#now.count + this.#before.count;
@@ -72,7 +75,7 @@ export class SaveTimes {
   }
 }
 
-/** The same log; how long each save takes is noted. */
+/** Wraps `log` to record the duration of each save. */
 export function timedLog(log: LogStore, times: SaveTimes): LogStore {
   const { upkeep } = log;
   const read = log.read?.bind(log);

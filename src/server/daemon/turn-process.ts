@@ -1,4 +1,5 @@
-// A store is looked after in a process that lives for one turn: it takes the memory of a second tree, and much computing.
+// Each backup maintenance run uses its own process, because it holds a second tree in memory and is
+// CPU-intensive.
 import { fork } from 'node:child_process';
 import { constants, setPriority } from 'node:os';
 import { offAbort, onAbort } from '../../io/async/index.ts';
@@ -7,7 +8,10 @@ import { type ProofReport, type Turn, takeTurn } from '../backup/index.ts';
 import { copierWorld } from './copier-parts.ts';
 import type { CopierOrders, FromCopier, ToCopier } from './copier-process.ts';
 
-/** @returns `null` when it came to nothing. */
+/**
+ * Forks a process for one maintenance run. @returns its verification report, or `null` if it
+ * produced none.
+ */
 export function turnElsewhere(
   orders: CopierOrders,
   turn: Turn,
@@ -33,14 +37,14 @@ export function turnElsewhere(
       }
       resolve(proof);
     };
-    // A process that cannot be started has no exit.
+    // A process that fails to spawn emits `error` but no `exit`.
     child.on('error', over);
     child.on('exit', (status, killedBy) => over(killedBy ?? status));
     child.send({ kind: 'turn', orders, turn } satisfies ToCopier, () => {});
   });
 }
 
-/** The same in that process, which ends then. */
+/** Performs the maintenance run inside the forked process, then exits. */
 export async function turnHere({
   orders,
   turn,
@@ -52,7 +56,7 @@ export async function turnHere({
   process.send?.(answer, undefined, undefined, () => process.exit(0));
 }
 
-/** Whoever else wants the processor has it. Where that is not allowed it goes on as it is. */
+/** Lowers this process's CPU priority. Does nothing if the system does not allow that. */
 function stepAside(): void {
   try {
     setPriority(constants.priority.PRIORITY_LOW);

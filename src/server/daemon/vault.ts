@@ -14,17 +14,23 @@ import {
 
 type Env = Parameters<typeof openStore>[1];
 
-/** Which state of which cluster, and where. */
+/** Selects a backup store, a cluster in it, and a state of that cluster. */
 export type StateAsked = {
   readonly url: string;
   readonly keyFile: string | null;
-  /** Its name, or its id where two have the name; `null`: the only one there is. */
+  /**
+   * The cluster's name, or its id if the name is ambiguous. `null` selects the only cluster in the
+   * store.
+   */
   readonly cluster: string | null;
   readonly wanted: Wanted;
   readonly progress: (step: string) => void;
 };
 
-/** Reads a state out of a backup, into memory. @throws as `openVault` and `restoreCluster`. */
+/**
+ * Reads a state from a backup into memory. @throws the errors of `openBackupStore` and
+ * `restoreCluster`.
+ */
 export async function readState(
   { url, keyFile, cluster, wanted, progress }: StateAsked,
   env: Env,
@@ -39,9 +45,9 @@ export async function readState(
 }
 
 /**
- * The store at `url` and what opens its objects. `env`: where credentials for it are looked for.
+ * Opens the backup store at `url` with its encryption key. Credentials are read from `env`.
  *
- * @throws ERR_BAD_ARGUMENT about the name of the store, or the key file.
+ * @throws ERR_BAD_ARGUMENT if the URL or the key file is invalid.
  */
 export async function openVault(url: string, keyFile: string | null, env: Env): Promise<Vault> {
   const key = keyFile === null ? null : readKey(keyFile);

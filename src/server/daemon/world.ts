@@ -16,13 +16,16 @@ import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
 import { timedLog } from './timed-log.ts';
 
-/** `metrics`: of the life that began last, once it listens. */
+/** `metrics` returns the latest instance's metrics once it is listening. */
 export type RealWorld = LifeWorld & {
   readonly metrics: () => Metrics | null;
   readonly saveSeconds: HistogramView;
 };
 
-/** The world as it is: this machine's clock, disk and sockets, for one life that listens at `listen`; with TLS everywhere, or nowhere. */
+/**
+ * Creates the real environment (clock, disk and sockets) for one node instance that listens at
+ * `listen`. TLS applies to all connections or to none.
+ */
 export function realWorld(
   listen: string,
   host: ProcessHost,
@@ -65,7 +68,7 @@ export function realWorld(
         unsentTogetherBytesMax: memory.unsentBytes,
         unfinishedBytesMax: memory.unfinishedBytes,
         meters: { links, saveSeconds, ofProcess: true },
-        // Peers come in by the same port as clients.
+        // Peers connect on the same port as clients.
         peers: (...upgrade) => transport?.handleUpgrade(...upgrade) ?? null,
         tls,
       });
@@ -78,7 +81,7 @@ export function realWorld(
   };
 }
 
-/** Another cluster's files, or, where its URI names no CA, this node's own. */
+/** Uses the TLS files from another cluster's URI, or this node's own if the URI names no CA. */
 function tlsFor(
   { tls: files }: ClientWanted,
   own: ListenerTls | null,

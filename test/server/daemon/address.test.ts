@@ -10,7 +10,7 @@ import {
 } from '../../../src/server/daemon/address.ts';
 
 describe('publishedAddress()', () => {
-  it('is the address listened on, whatever else the machine has', () => {
+  it("returns the listening address regardless of the machine's other addresses", () => {
     expect(publishedAddress('10.0.0.7:8046', [], ['10.0.0.1'])).toBe('10.0.0.7:8046');
     expect(publishedAddress('[fd00::2]:8046', [], ['10.0.0.1'])).toBe('[fd00::2]:8046');
   });
@@ -22,19 +22,19 @@ describe('publishedAddress()', () => {
     ['[::]:1', ['fd00::2'], '[fd00::2]:1'],
     ['0.0.0.0:1', ['fd00::2'], '127.0.0.1:1'],
     ['0.0.0.0:1', [], '127.0.0.1:1'],
-  ])('makes of the wildcard %s, with %j, the one address %s', (listen, own, published) => {
+  ])('resolves the wildcard %s, given %j, to %s', (listen, own, published) => {
     expect(publishedAddress(listen, [], own)).toBe(published);
   });
 
-  it('leaves the choice among several to people', () => {
+  it('rejects a wildcard if the machine has several addresses', () => {
     expect(() => publishedAddress('0.0.0.0:1', [], ['10.0.0.1', '172.17.0.1'])).toThrow(
       /has 2: 10\.0\.0\.1, 172\.17\.0\.1; use one of them, or tell which with -advertise$/,
     );
   });
 });
 
-describe('publishedAddress() of a machine with several', () => {
-  it('is the one that the list of members names', () => {
+describe('publishedAddress() on a machine with several addresses', () => {
+  it('chooses the address that the member list names', () => {
     const members = ['10.0.0.1:1', '10.0.0.2:1'];
     expect(publishedAddress('0.0.0.0:1', members, ['172.17.0.1', '10.0.0.1'])).toBe('10.0.0.1:1');
   });
@@ -61,16 +61,19 @@ describe('whyUnreachable()', () => {
     ],
     ['127.0.0.1:8046', '0.0.0.0:8046', ['db2:8046'], [], /^db2:8046 is elsewhere/],
     ['localhost:8046', 'localhost', ['[fd00::2]:8046'], own, /is elsewhere/],
-  ])('of %s, told %s, with members at %j, is told', (address, told, members, hosts, why) => {
-    expect(whyUnreachable(address, told, members, hosts)).toMatch(why);
-  });
+  ])(
+    'warns about %s, configured as %s, with members at %j',
+    (address, told, members, hosts, why) => {
+      expect(whyUnreachable(address, told, members, hosts)).toMatch(why);
+    },
+  );
 
   it.each([
     ['127.0.0.1:8046', '127.0.0.1:8046', []],
     ['127.0.0.1:8046', 'localhost:8046', ['127.0.0.1:8047', '[::1]:8048', '10.0.0.1:8049']],
     ['10.0.0.1:8046', 'db1:8046', ['10.0.0.2:8046']],
     ['db1:8046', 'db1', ['10.0.0.2:8046']],
-  ])('of %s, told %s, with members at %j, is nothing', (address, told, members) => {
+  ])('accepts %s, configured as %s, with members at %j', (address, told, members) => {
     expect(whyUnreachable(address, told, members, own)).toBe(null);
   });
 });
@@ -81,19 +84,19 @@ describe('advertisedAddress()', () => {
     ['db1.example:1', '0.0.0.0:8047', 'db1.example:1'],
     ['10.0.0.7', '127.0.0.1:9000', '10.0.0.7:9000'],
     ['fd00::2', '[::]:9000', '[fd00::2]:9000'],
-  ])('of %s, listening on %s, is %s', (told, listen, address) => {
+  ])('resolves %s, listening on %s, to %s', (told, listen, address) => {
     expect(advertisedAddress(told, listen)).toBe(address);
   });
 
-  it.each(['0.0.0.0', '[::]:8046', 'a b', ':8046', 'a:0', ''])('refuses %j', (told) => {
+  it.each(['0.0.0.0', '[::]:8046', 'a b', ':8046', 'a:0', ''])('rejects %j', (told) => {
     expect(() => advertisedAddress(told, '127.0.0.1:1')).toThrow(`Cannot advertise "${told}"`);
   });
 });
 
 describe('claimAddresses()', () => {
-  it('does not wait for a client who connects in that moment, as clients of a node that restarts do', async () => {
+  it('does not block on a client that connects during the check, as clients of a restarting node do', async () => {
     const gone = new Promise((resolve) => {
-      // The client comes in just before the address is given back, and stays until it is sent away.
+      // The client connects just before the address is released and stays until it is disconnected.
       const close = Server.prototype.close;
       const spy = vi.spyOn(Server.prototype, 'close').mockImplementation(function (
         this: Server,
@@ -111,13 +114,13 @@ describe('claimAddresses()', () => {
     await gone;
   });
 
-  it('gives each a port of its own, free again when it has resolved', async () => {
+  it('allocates distinct ports and releases them before resolving', async () => {
     const claimed = await claimAddresses(['127.0.0.1:0', '127.0.0.1:0']);
     expect(new Set(claimed).size).toBe(2);
     expect(await claimAddresses(claimed)).toEqual(claimed);
   });
 
-  it('refuses an address given twice', async () => {
+  it('rejects an address that is given twice', async () => {
     const [address = ''] = await claimAddresses(['127.0.0.1:0']);
     await expect(claimAddresses([address, address])).rejects.toMatchObject({
       code: 'ERR_ADDRESS_IN_USE',
@@ -126,7 +129,7 @@ describe('claimAddresses()', () => {
 });
 
 describe('onNextFreePort()', () => {
-  it('moves on while a port is taken, and stops at any other trouble', async () => {
+  it('skips ports that are in use and stops at any other error', async () => {
     const server = createServer();
     await listenOn(server, '127.0.0.1:0');
     const tried: string[] = [];

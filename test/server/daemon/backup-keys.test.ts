@@ -15,7 +15,7 @@ import { Town } from './support/town.ts';
 const town = new Town();
 afterEach(() => town.end());
 
-test('K2: keys taken through a follower and a replica while the store is gone are not issued again', async () => {
+test('K2: keys issued through a follower and a replica while the store is unreachable are not issued again', async () => {
   const url = town.data('store');
   mkdirSync(url);
   await initStore({ store: await openStore(url, {}), key: null }, true);

@@ -1,4 +1,5 @@
-// A store in a folder whose objects are made older than they are: what is due then, real processes do.
+// Runs real copier processes against a directory store. Objects are backdated to make maintenance
+// due.
 
 import { mkdirSync, readdirSync, renameSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,7 +26,7 @@ afterEach(() => town.end());
 
 const dayMs = 86_400_000;
 
-/** A marked store in a folder, and what a node is told of it. */
+/** Creates an initialised directory store and the matching backup options. */
 async function storeOf(name) {
   const folder = town.data(name);
   mkdirSync(folder);
@@ -41,14 +42,14 @@ async function storeOf(name) {
   return { folder, vault, backup };
 }
 
-test('a node whose certificate is for where others reach it is copied from where it listens', async () => {
+test('the copier connects to the listening address although the certificate names the advertised one', async () => {
   const { vault, backup } = await storeOf('store');
   const tls = nodeTls('elsewhere');
   await town.start('a', { backup, minVoters: 1, tls, advertise: 'elsewhere.example' });
   await until(async () => (await findCluster(vault, null)) !== null, 'its cluster is in the store');
 });
 
-test('a node tells how its backup is, what is in the way, and that its cluster was replaced', async () => {
+test("a node reports its backup's state, its errors, and that its cluster was replaced", async () => {
   const { folder, vault, backup } = await storeOf('store');
   const node = await town.start('a', { backup, minVoters: 1 });
   const client = await town.client(node);
@@ -77,7 +78,7 @@ test('a node tells how its backup is, what is in the way, and that its cluster w
   ]);
 });
 
-test('a process of its own restores what the copier stored, and makes a full copy of it', async () => {
+test('a maintenance process verifies the backup and stores a full copy', async () => {
   const { folder, backup } = await storeOf('store');
   const found = (part) =>
     readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
@@ -116,7 +117,7 @@ test('a process of its own restores what the copier stored, and makes a full cop
   expect(found('/end')).toHaveLength(1);
 });
 
-test('a cluster is replaced by a command of its own, and again where that was interrupted', async () => {
+test('doozerd restore -replace replaces a cluster and can be repeated after an interruption', async () => {
   const { folder, backup } = await storeOf('store');
   const found = () =>
     readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
@@ -138,7 +139,7 @@ test('a cluster is replaced by a command of its own, and again where that was in
   }
 });
 
-/** A copier that tells one of `reports` after the other, each time it is told of certificates. */
+/** Starts a fake copier that sends the next of `reports` for each `tls` message. */
 function copierThatTells(reports) {
   const program = join(town.folder, 'copier.mjs');
   writeFileSync(
@@ -167,7 +168,7 @@ function copierThatTells(reports) {
   return { copier, alarms, next };
 }
 
-test('that the backup could not be restored is an alarm until it can', async () => {
+test('a failed verification raises an alarm until one succeeds', async () => {
   const { copier, alarms, next } = copierThatTells([
     { proof: { trouble: 'an entry is missing' } },
     {},
@@ -181,7 +182,7 @@ test('that the backup could not be restored is an alarm until it can', async () 
   copier.stop();
 });
 
-test('a cluster that was replaced stays so while its copier cannot ask', async () => {
+test('a replaced cluster stays superseded while its copier cannot reach the store', async () => {
   const successor = { epoch: 2, address: 'b:1', why: 'it has a successor' };
   const { copier, alarms, next } = copierThatTells([
     { successor, trouble: successor.why },

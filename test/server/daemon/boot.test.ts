@@ -1,4 +1,4 @@
-// Nodes that find their cluster by name in a boot cluster, whole and in this process.
+// Real in-process nodes that find their cluster by name in a boot cluster.
 
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -39,7 +39,7 @@ async function inBoot(glob: string): Promise<Record<string, string>> {
   return files;
 }
 
-/** All in one cluster, which is made as large as they are many. Its id. */
+/** Makes all nodes voters, checks that they are in one cluster, and returns its id. */
 async function formed(daemons: readonly Daemon[]): Promise<string> {
   const [first] = daemons;
   if (first === undefined) return '';
@@ -54,7 +54,7 @@ async function formed(daemons: readonly Daemon[]): Promise<string> {
 }
 
 describe('nodes started with one boot URI', () => {
-  test('at once form one cluster, announce themselves, and go on in it after all were down', async () => {
+  test('form one cluster when started together, announce themselves, and resume after a full restart', async () => {
     const all = await Promise.all([0, 1, 2].map((place) => startAt(place)));
     const cluster = await formed(all);
     await until(async () => {
@@ -64,7 +64,7 @@ describe('nodes started with one boot URI', () => {
     expect(Object.values(await inBoot('/ctl/kept/test/*')).sort()).toEqual(
       addresses.map((address) => `${address} ${cluster}`).sort(),
     );
-    // Only in the boot cluster: their own tree has none.
+    // The announcements are only in the boot cluster, not in the cluster's own tree.
     const client = await town.client(...all);
     for await (const { path } of client.walk('/ctl/ns/**')) expect(path).toBe('');
     const byName = await town.clientWith({ uri: 'doozer:?cn=test', bootUri });
@@ -76,7 +76,7 @@ describe('nodes started with one boot URI', () => {
     expect(await clusterOf(again[0] as Daemon)).toBe(cluster);
   });
 
-  test('form a new one when all of them lost their folders', async () => {
+  test('form a new cluster after all of them lose their data directories', async () => {
     const all = await Promise.all([0, 1, 2].map((place) => startAt(place)));
     const cluster = await formed(all);
     await Promise.all(all.map((daemon) => daemon.stop()));
@@ -87,7 +87,7 @@ describe('nodes started with one boot URI', () => {
     expect(kept.sort()).toEqual([...addresses].sort());
   });
 
-  test('form a new one when all of them kept nothing', async () => {
+  test('form a new cluster after a full restart if all are in-memory', async () => {
     const dataFolder = null;
     const all = await Promise.all([0, 1, 2].map((place) => startAt(place, { dataFolder })));
     const cluster = await formed(all);
@@ -98,7 +98,7 @@ describe('nodes started with one boot URI', () => {
     expect(await formed(again)).not.toBe(cluster);
   });
 
-  test('one that lost its folder waits while the others, who have theirs, are down', async () => {
+  test('wait after losing a data directory while the nodes with data are down', async () => {
     const all = await Promise.all([0, 1, 2].map((place) => startAt(place)));
     const cluster = await formed(all);
     await Promise.all(all.map((daemon) => daemon.stop()));
@@ -111,7 +111,7 @@ describe('nodes started with one boot URI', () => {
     expect(await boot.get('/ctl/boot/test')).toBe(null);
   });
 
-  test('are told what stands in the way: the secret of the boot cluster', async () => {
+  test('report a wrong secret for the boot cluster', async () => {
     const guarded = await town.start('guarded', { secrets: { rw: 'hush', ro: 'ssh' } });
     const uri = `doozer:?ca=${guarded.address}`;
     await expect(

@@ -5,19 +5,19 @@ import type { DaemonOptions } from '../../../src/server/daemon/index.ts';
 import { until } from '../../support/until.ts';
 import { Town } from './support/town.ts';
 
-/** Writes one after the other until it is told to end, and then says how many. */
+/** Writes continuously. The returned function stops the writes and resolves to their count. */
 function writing(client: Client): () => Promise<number> {
   let isOver = false;
   const done = (async () => {
     let count = 0;
     while (!isOver) {
       await client.set('/count', String(++count), -1);
-      // The nodes live in this process, too.
+      // Yield to the nodes, which run in this process too.
       await pause(5);
     }
     return count;
   })();
-  // It is looked at when it ends.
+  // The caller awaits the promise later.
   done.catch(() => {});
   return () => {
     isOver = true;
@@ -25,20 +25,20 @@ function writing(client: Client): () => Promise<number> {
   };
 }
 
-test('the secret of a running cluster is changed node by node, and no write fails', async () => {
+test('rotates the secret of a running cluster node by node without a failed write', async () => {
   const town = new Town();
   try {
     const nodes = await town.voters(3, { secrets: { rw: 'old', ro: '' } });
     const addresses = nodes.map(({ address }) => address);
     const client = 'writer';
-    /** Starts one again, and resolves with a client of it and no other. */
+    /** Restarts a node and returns a client that is connected to that node only. */
     const startAgain = async (i: number, secrets: DaemonOptions['secrets']) => {
       await nodes[i]?.stop();
       const node = await town.start(String(i), { listen: addresses[i] ?? '', secrets });
       nodes[i] = node;
       const only = { addresses: [node.address], onlyThese: true, secret: secrets.rw };
       const own = await town.clientWith(only);
-      // Behind a barrier: it has found the others again, and what they have.
+      // A linearizable read proves that the node has reconnected and caught up.
       expect(await own.get('/count')).not.toBeNull();
       return own;
     };
@@ -46,7 +46,7 @@ test('the secret of a running cluster is changed node by node, and no write fail
     const first = await town.clientWith({ addresses, secret: 'old', client });
     const stopFirst = writing(first);
     for (const i of nodes.keys()) await startAgain(i, { rw: 'new', ro: '', oldRw: 'old' });
-    // Clients still show the old one, and of the nodes none is left that knows only that.
+    // Clients still use the old secret, but no node does.
     await until(async () => {
       const told = (await first.health()).oldSecrets ?? [];
       const users = told.flatMap((one) => one.users).filter(({ connections }) => connections > 0);

@@ -1,4 +1,4 @@
-// Whole nodes with real parts, in this process: what operators do with them.
+// Operator scenarios with real in-process nodes.
 
 import {
   existsSync,
@@ -19,7 +19,7 @@ import { read, slots, Town } from './support/town.ts';
 const town = new Town();
 afterEach(() => town.end());
 
-/** An address that somebody else has. */
+/** Returns an address that is in use. */
 async function takenAddress(): Promise<{ address: string; free: () => void }> {
   const server = createServer();
   await listenOn(server, '127.0.0.1:0');
@@ -27,7 +27,7 @@ async function takenAddress(): Promise<{ address: string; free: () => void }> {
 }
 
 describe('a node without data and without an address to attach to', () => {
-  test('founds a cluster: six files at revisions 1 to 6, itself in slot 0', async () => {
+  test('bootstraps a cluster with six files at revisions 1 to 6 and itself in slot 0', async () => {
     const daemon = await town.start('a');
     const client = await town.client(daemon);
     const self = await client.self();
@@ -48,7 +48,7 @@ describe('a node without data and without an address to attach to', () => {
     expect(await read(client, `/ctl/node/${self}/version`)).toBe('1.2.3');
   });
 
-  test('started again it is the same one, and has what it had', async () => {
+  test('keeps its id and data across a restart', async () => {
     const first = await town.start('a');
     const before = await town.client(first);
     const self = await before.self();
@@ -59,7 +59,7 @@ describe('a node without data and without an address to attach to', () => {
     expect(await after.self()).toBe(self);
     expect(await after.get('/kept')).toMatchObject({ revision });
     expect(await after.rev()).toBeGreaterThanOrEqual(revision);
-    // It listens elsewhere now, and says so.
+    // The node listens on a different port now and publishes it.
     const places = [`/ctl/node/${self}/addr`, `/ctl/ns/test/${self}`];
     const published = async () => {
       const told = await Promise.all(places.map((path) => read(after, path)));
@@ -70,7 +70,7 @@ describe('a node without data and without an address to attach to', () => {
 });
 
 describe('a node that attaches', () => {
-  test('comes in as a spare, and votes once there is a slot', async () => {
+  test('joins as a spare and becomes a voter once a slot is free', async () => {
     const [first] = await town.voters(1);
     const second = await town.start('b', { attach: [first.address] });
     const client = await town.client(second);
@@ -85,20 +85,20 @@ describe('a node that attaches', () => {
     expect((await client.members()).membership.voters).toContain(self);
   });
 
-  test('goes on as who it is, whatever it is told to attach to', async () => {
+  test('keeps its id after a restart, regardless of the attach address', async () => {
     const [first] = await town.voters(1);
     const attach = [first.address];
     const second = await town.start('b', { attach });
     const client = await town.client(second);
     const self = await client.self();
-    // Its folder holds nothing before the first of the log comes.
+    // The data directory is empty until the first entries arrive.
     await client.rev();
     await second.stop();
     const again = await town.start('b', { attach: ['127.0.0.1:1'] });
     expect(await (await town.client(again)).self()).toBe(self);
   });
 
-  test('ends when its folder is of another cluster: it was started without -a once', async () => {
+  test('fails if it bootstrapped its own cluster in an earlier start without -a', async () => {
     const { address } = await town.start('a');
     await (await town.start('b')).stop();
     const again = await town.start('b', { attach: [address] });
@@ -110,7 +110,7 @@ describe('a node that attaches', () => {
     });
   });
 
-  test('does not join a cluster of another name, and says both', async () => {
+  test('rejects a cluster with a different name and reports both names', async () => {
     const [first] = await town.voters(1);
     const attach = [first.address];
     await expect(town.start('b', { attach, clusterName: 'prod' })).rejects.toMatchObject({
@@ -123,7 +123,7 @@ describe('a node that attaches', () => {
     ['', 'no secret'],
     ['wrong', 'the wrong one'],
     ['to read', 'one to read with'],
-  ])('with the secret "%s" is told what it lacks', async (rw) => {
+  ])('with the secret "%s" is told that the secrets must match', async (rw) => {
     const first = await town.start('a', { secrets: { rw: 'to write', ro: 'to read' } });
     const attach = [first.address];
     const secrets = { rw, ro: '' };
@@ -134,8 +134,8 @@ describe('a node that attaches', () => {
   });
 });
 
-describe('what is in the way of a start', () => {
-  test('a folder that contains those of nodes founds no second cluster', async () => {
+describe('startup errors', () => {
+  test('rejects the parent of other data directories instead of bootstrapping a second cluster', async () => {
     await (await town.start('a')).stop();
     await expect(town.start('.')).rejects.toThrow(
       'it contains those of nodes, a: name one of them, or an empty folder',
@@ -143,7 +143,7 @@ describe('what is in the way of a start', () => {
   });
 
   test.each(['log/app.log', 'snapshots/one', 'state', 'state/one', 'replica/one', 'reserve'])(
-    "a folder with somebody else's %s, which stays",
+    'rejects a directory that contains an unrelated %s, and leaves that file alone',
     async (name) => {
       const path = join(town.data('a'), name);
       mkdirSync(dirname(path), { recursive: true });
@@ -153,17 +153,20 @@ describe('what is in the way of a start', () => {
     },
   );
 
-  test.each(['listen', 'web'] as const)('a taken port for %s leaves no trace', async (which) => {
-    const { address, free } = await takenAddress();
-    await expect(town.start('a', { [which]: address, webExplicit: true })).rejects.toMatchObject({
-      code: 'ERR_ADDRESS_IN_USE',
-      message: `Cannot listen on "${address}": the address is in use`,
-    });
-    expect(existsSync(town.data('a'))).toBe(false);
-    free();
-  });
+  test.each(['listen', 'web'] as const)(
+    'creates no files if the %s port is in use',
+    async (which) => {
+      const { address, free } = await takenAddress();
+      await expect(town.start('a', { [which]: address, webExplicit: true })).rejects.toMatchObject({
+        code: 'ERR_ADDRESS_IN_USE',
+        message: `Cannot listen on "${address}": the address is in use`,
+      });
+      expect(existsSync(town.data('a'))).toBe(false);
+      free();
+    },
+  );
 
-  test('one address for nodes and the web view is in use by the other', async () => {
+  test('rejects the same address for the node and the web view', async () => {
     const { address, free } = await takenAddress();
     free();
     await expect(
@@ -171,7 +174,7 @@ describe('what is in the way of a start', () => {
     ).rejects.toMatchObject({ code: 'ERR_ADDRESS_IN_USE' });
   });
 
-  test('a folder that another process holds', async () => {
+  test('rejects a data directory that is locked', async () => {
     await town.start('a');
     await expect(town.start('a')).rejects.toMatchObject({
       code: 'ERR_LOCKED',
@@ -179,7 +182,7 @@ describe('what is in the way of a start', () => {
     });
   });
 
-  test('a folder of another cluster', async () => {
+  test('rejects a data directory of another cluster', async () => {
     await (await town.start('a')).stop();
     await expect(town.start('a', { clusterName: 'prod' })).rejects.toMatchObject({
       code: 'ERR_WRONG_CLUSTER',
@@ -187,48 +190,51 @@ describe('what is in the way of a start', () => {
     });
   });
 
-  test('a folder whose identity is damaged', async () => {
+  test('rejects a data directory with a damaged identity', async () => {
     await (await town.start('a')).stop();
     truncateSync(join(town.data('a'), 'node'), 10);
     await expect(town.start('a')).rejects.toMatchObject({
       code: 'ERR_DISK_CORRUPT',
       message: expect.stringContaining(town.data('a')),
     });
-    // Whoever looks into it is not kept out by a lock.
+    // No lock is left behind to block inspection.
     expect(readdirSync(town.data('a'))).not.toContain('lock');
   });
 });
 
-describe('a node that is told to stop', () => {
-  test.each([0, 1, 2])('disturbs no client of three nodes: node %i', async (which) => {
-    const daemons = await town.voters(3);
-    const writers = await Promise.all(
-      [0, 1, 2].map(async (i) => {
-        const client = await town.client(daemons[i]);
-        await client.members();
-        return client;
-      }),
-    );
-    let isOver = false;
-    const written = writers.map(async (client, i) => {
-      let count = 0;
-      // Errors of any kind fail the test: each of these writes must be done.
-      for (; !isOver || count < 20; count++) await client.set(`/w/${i}`, String(count), -1);
-      return count;
-    });
-    await until(async () => (await read(writers[0], '/w/2')) !== null, 'writes are under way');
-    const stopped = daemons[which];
-    await stopped.stop();
-    await stopped.done;
-    isOver = true;
-    const counts = await Promise.all(written);
-    const rest = await town.client(...daemons.filter((daemon) => daemon !== stopped));
-    for (const [i, count] of counts.entries()) {
-      expect(await read(rest, `/w/${i}`)).toBe(String(count - 1));
-    }
-  });
+describe('stopping a node', () => {
+  test.each([0, 1, 2])(
+    'does not disturb the clients of a three-node cluster: node %i',
+    async (which) => {
+      const daemons = await town.voters(3);
+      const writers = await Promise.all(
+        [0, 1, 2].map(async (i) => {
+          const client = await town.client(daemons[i]);
+          await client.members();
+          return client;
+        }),
+      );
+      let isOver = false;
+      const written = writers.map(async (client, i) => {
+        let count = 0;
+        // Every write must succeed, so any error fails the test.
+        for (; !isOver || count < 20; count++) await client.set(`/w/${i}`, String(count), -1);
+        return count;
+      });
+      await until(async () => (await read(writers[0], '/w/2')) !== null, 'writes are under way');
+      const stopped = daemons[which];
+      await stopped.stop();
+      await stopped.done;
+      isOver = true;
+      const counts = await Promise.all(written);
+      const rest = await town.client(...daemons.filter((daemon) => daemon !== stopped));
+      for (const [i, count] of counts.entries()) {
+        expect(await read(rest, `/w/${i}`)).toBe(String(count - 1));
+      }
+    },
+  );
 
-  test('leaves the cluster first when it keeps nothing, as a voter and as a spare', async () => {
+  test('removes an in-memory voter or spare from the cluster first', async () => {
     const [first] = await town.voters(1);
     const attach = [first.address];
     const client = await town.client(first);
@@ -238,7 +244,7 @@ describe('a node that is told to stop', () => {
     const spare = await town.start('c', { attach, dataFolder: null });
     const members = async () => [...(await client.members()).membership.addresses.values()];
     expect(await members()).toHaveLength(3);
-    // It may not even know yet who the members are.
+    // The spare may not know the members yet.
     await spare.stop();
     expect(await members()).toEqual([first.address, voter.address]);
     await voter.stop();
@@ -246,14 +252,14 @@ describe('a node that is told to stop', () => {
     expect(await slots(client)).toEqual([await client.self(), '']);
   });
 
-  test('may be told twice', async () => {
+  test('is idempotent', async () => {
     const daemon = await town.start('a');
     await Promise.all([daemon.stop(), daemon.stop()]);
     await daemon.done;
   });
 });
 
-test('a node that was removed comes back as a spare under a new id, its old data aside', async () => {
+test('a removed node sets its data aside and rejoins as a spare under a new id', async () => {
   const [first] = await town.voters(1);
   const second = await town.start('b', { attach: [first.address] });
   const client = await town.client(first);
@@ -270,7 +276,7 @@ test('a node that was removed comes back as a spare under a new id, its old data
   }, 'it answers');
 });
 
-test('a removed node that finds nobody to come back to can still be stopped', async () => {
+test('a removed node that cannot reach its cluster can still be stopped', async () => {
   const [first] = await town.voters(1);
   const second = await town.start('b', { attach: [first.address] });
   const client = await town.client(first);

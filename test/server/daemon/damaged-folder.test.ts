@@ -1,4 +1,5 @@
-// Folders that rotted while their node was down: what the node does, and what it tells its operator.
+// Data directories that were corrupted while their node was down: how the node reacts and what it
+// reports.
 
 import { createHash } from 'node:crypto';
 import {
@@ -24,7 +25,7 @@ function flip(path: string, ...offsets: number[]): void {
   writeFileSync(path, bytes);
 }
 
-/** All bytes below a folder, as one digest. */
+/** Returns one digest of all files under a directory. */
 function digestOf(folder: string): string {
   const hash = createHash('sha256');
   for (const name of readdirSync(folder, { recursive: true }).map(String).sort()) {
@@ -36,12 +37,12 @@ function digestOf(folder: string): string {
 }
 
 const stateSlots = [40, 4096 + 40] as const;
-/** In the last record that is not zero: the commit of the last sync. */
+/** Returns an offset in the last non-zero record, which is the commit record of the last sync. */
 const lastRecord = (path: string): number =>
   readFileSync(path).findLastIndex((byte) => byte !== 0) - 4;
 
 describe('a node that lost its vote and term', () => {
-  test('comes back under a new id, through the members its log tells of', async () => {
+  test('rejoins under a new id through the members listed in its log', async () => {
     const daemons = await town.voters(3, { silenceMs: 1000 });
     const [first, , last] = daemons;
     const client = await town.client(first);
@@ -60,7 +61,7 @@ describe('a node that lost its vote and term', () => {
     expect(await (await town.client(back)).get('/kept')).not.toBeNull();
   });
 
-  test('says what to type when it knows nobody else, and leaves the folder as it is', async () => {
+  test('prints the command to run if it knows no other member, and leaves the directory unchanged', async () => {
     await (await town.start('0')).stop();
     flip(join(town.data('0'), 'state'), ...stateSlots);
     await expect(town.start('0')).rejects.toMatchObject({
@@ -73,7 +74,7 @@ describe('a node that lost its vote and term', () => {
     expect(existsSync(join(town.data('0'), 'rejoin'))).toBe(false);
   });
 
-  test('does not set the folder aside for a cluster that is another', async () => {
+  test('does not set its data aside for a different cluster', async () => {
     await (await town.start('0')).stop();
     const other = await town.start('other');
     flip(join(town.data('0'), 'state'), ...stateSlots);
@@ -84,7 +85,7 @@ describe('a node that lost its vote and term', () => {
     expect(existsSync(join(town.data('0'), 'aside'))).toBe(false);
   });
 
-  test('does not set the folder aside for the epoch before its own', async () => {
+  test('does not set its data aside for an earlier epoch', async () => {
     await (await town.start('0')).stop();
     cpSync(town.data('0'), town.data('earlier'), { recursive: true });
     expect((await inFolder('new-epoch', '--yes', town.data('0'))).status).toBe(0);
@@ -99,21 +100,22 @@ describe('a node that lost its vote and term', () => {
   });
 });
 
-describe('a node that votes alone and cannot show what it acknowledged', () => {
-  test('refuses to serve, until its operator gives up what is lost', async () => {
+describe('a sole voter that lost acknowledged entries', () => {
+  test('refuses to start until the operator discards the lost entries', async () => {
     const daemon = await town.start('0');
     const client = await town.client(daemon);
     for (let i = 0; i < 3; i++) await client.set(`/${i}`, 'x', 0);
     await daemon.stop();
     const segment = join(town.data('0'), 'log/00000001.seg');
-    // The one before the last sync: the last is taken for a torn write by a node that votes alone.
+    // Corrupt the sync before the last one. A sole voter treats damage to the last one as a torn
+    // write.
     const commit = lastRecord(segment);
     flip(segment, commit - 400);
     const refusal = expect.stringMatching(
       /this node alone votes, and of what it acknowledged up to index \d+ of term \d+ it can show no more than index \d+ .* "doozerd new-epoch DIR"/,
     );
     await expect(town.start('0')).rejects.toMatchObject({ message: refusal });
-    // Also the next time: what it found is noted.
+    // The second start fails too, because the damage was recorded.
     await expect(town.start('0')).rejects.toMatchObject({ message: refusal });
     const checked = await inFolder('check', town.data('0'));
     expect(checked.status).toBe(1);
@@ -122,13 +124,13 @@ describe('a node that votes alone and cannot show what it acknowledged', () => {
     expect(given.status).toBe(0);
     expect(given.output).toMatch(/^holds .*once held more, up to index \d+ of term \d+, and that/m);
     const again = await town.start('0');
-    // Past all that anybody was told of what is gone.
+    // The revision is beyond any that a client saw for the lost writes.
     expect(await (await town.client(again)).set('/after', 'x', 0)).toBeGreaterThan(1e9);
   });
 });
 
 describe('doozerd check', () => {
-  test('tells a sound folder, for people and for programs, and changes no byte', async () => {
+  test('reports an intact directory as text and as JSON without modifying it', async () => {
     await (await town.start('0')).stop();
     const before = digestOf(town.data('0'));
     const people = await inFolder('check', town.data('0'));
@@ -146,10 +148,10 @@ describe('doozerd check', () => {
     expect(digestOf(town.data('0'))).toBe(before);
   });
 
-  test('tells damage with file, byte, what was expected and found, and what to do', async () => {
+  test('reports damage with the file, offset, expected and actual contents, and advice', async () => {
     await (await town.start('0')).stop();
     flip(join(town.data('0'), 'state'), stateSlots[0]);
-    // A disk that takes no writes any more takes no lock either.
+    // Simulate an unwritable disk, on which the lock cannot be taken.
     mkdirSync(join(town.data('0'), 'lock'));
     const before = digestOf(town.data('0'));
     const one = await inFolder('check', town.data('0'));
@@ -170,7 +172,7 @@ describe('doozerd check', () => {
     expect(digestOf(town.data('0'))).toBe(before);
   });
 
-  test('says so when a node runs on the folder', async () => {
+  test('reports that a node is using the directory', async () => {
     await town.start('0');
     expect(await inFolder('check', town.data('0'))).toMatchObject({
       status: 2,
@@ -179,7 +181,7 @@ describe('doozerd check', () => {
     });
   });
 
-  test('makes no folder where there is none, and knows one that is nobodys', async () => {
+  test('does not create a missing directory, and recognises one that is not a data directory', async () => {
     const nowhere = join(town.folder, 'nowhere');
     expect(await inFolder('check', nowhere)).toMatchObject({
       status: 2,
@@ -192,7 +194,7 @@ describe('doozerd check', () => {
   });
 
   test.each([[[]], [['--json']], [['a', 'b']], [['-x', 'a']]])(
-    'is used rightly: not %j',
+    'prints the usage for the arguments %j',
     async (words) => {
       expect(await inFolder('check', ...words)).toMatchObject({
         status: 2,

@@ -4,7 +4,7 @@ import { LogOutput } from '../../../src/io/system/log-output.ts';
 import { pinoLogger } from '../../../src/io/system/logger.ts';
 import { ProcessHost } from '../../../src/server/daemon/host.ts';
 
-test('a log that cannot be written is told of, tried again, and says where lines are missing', () => {
+test('an unwritable log raises an alarm, is retried, and records where lines are missing', () => {
   let room = 1000;
   let text = '';
   const output = new LogOutput((bytes) => {
@@ -35,7 +35,7 @@ test('a log that cannot be written is told of, tried again, and says where lines
   ]);
 });
 
-test('a log whose reader is slow is waited for, but not for long', () => {
+test('waits for a slow log reader, but only briefly', () => {
   let busy = 2;
   let text = '';
   const output = new LogOutput((bytes) => {

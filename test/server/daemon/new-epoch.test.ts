@@ -1,4 +1,4 @@
-// A majority is gone for good: one folder goes on as a cluster of its own.
+// After a majority is permanently lost, one data directory continues as the cluster.
 
 import { mkdirSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
@@ -20,7 +20,7 @@ const newEpoch = (...words: string[]) => inFolder('new-epoch', ...words);
 
 const ended = (daemons: readonly Daemon[]) => Promise.all(daemons.map((daemon) => daemon.stop()));
 
-test('one of three becomes the cluster, with all it holds, and new members come to it', async () => {
+test('one of three nodes continues with all its data, and new members can join', async () => {
   const daemons = await town.voters(3);
   const client = await town.client(...daemons);
   for (let i = 0; i < 20; i++) await client.set(`/kept/${i}`, `${i}`, 0);
@@ -57,7 +57,7 @@ test('one of three becomes the cluster, with all it holds, and new members come 
   expect(await read(await town.client(survivor), '/kept/7')).toBe('7');
 });
 
-test('a cluster of two hears that its survivor holds everything', async () => {
+test('reports that the survivor of two voters has every acknowledged write', async () => {
   const daemons = await town.voters(2);
   const client = await town.client(...daemons);
   await client.set('/x', 'y', 0);
@@ -67,7 +67,7 @@ test('a cluster of two hears that its survivor holds everything', async () => {
   );
 });
 
-test('what clients were told before is never told again, and no watch goes on across the gap', async () => {
+test('never reuses a revision, and no watch resumes across the gap', async () => {
   const daemons = await town.voters(3);
   const client = await town.client(...daemons);
   const seen = await client.set('/lock', 'a', 0);
@@ -79,7 +79,7 @@ test('what clients were told before is never told again, and no watch goes on ac
   const watch = later.watch('/lock', { from: seen })[Symbol.asyncIterator]();
   await expect(watch.next()).rejects.toMatchObject({ code: 'ERR_COMPACTED' });
   expect(await later.set('/lock', 'c', -1)).toBeGreaterThan(seen + 1_000_000_000);
-  // Twice is once more, and nothing is lost by it.
+  // Running the command again starts another epoch and loses nothing.
   await survivor.stop();
   expect((await newEpoch('--yes', town.data('2'))).output).toMatch(/^becomes {3}epoch 3 /m);
   expect(await read(await town.client(await town.start('2')), '/lock')).toBe('c');
@@ -111,7 +111,7 @@ test('a replica follows its cluster into the new epoch, and not back', async () 
   expect((await reader.members()).lineage).toMatchObject({ epoch: 2 });
 });
 
-test('of two survivors that ask one store each begins an epoch of its own', async () => {
+test('two survivors that use the same backup store start different epochs', async () => {
   await ended(await town.voters(2));
   const folder = town.data('the store');
   mkdirSync(folder);
@@ -124,7 +124,7 @@ test('of two survivors that ask one store each begins an epoch of its own', asyn
   expect((await begin('1')).output).toMatch(/^becomes {3}epoch 3 /m);
 });
 
-test('a folder that holds less than the backup is sent to the end of its own epoch, and not to a successor', async () => {
+test('if the backup is ahead of the directory, suggests restoring the end of the same epoch, not a successor', async () => {
   const [node] = await town.voters(1);
   const { lineage } = await (await town.client(node!)).members();
   await ended([node!]);
@@ -149,7 +149,7 @@ test('a folder that holds less than the backup is sent to the end of its own epo
   expect(errors).toContain(`-c test -replace -at ${revision}`);
 });
 
-test('it is refused while another member answers, or runs on the folder, and changes nothing', async () => {
+test('changes nothing while another member responds or a node is using the directory', async () => {
   const [first, second, third] = await town.voters(3);
   const running = await newEpoch('--yes', town.data('0'));
   expect(running).toMatchObject({ status: 2, output: '' });
@@ -167,7 +167,7 @@ test('it is refused while another member answers, or runs on the folder, and cha
   expect(await client.rev()).toBeLessThan(1000);
 });
 
-test('a folder without a node, and none at all, are refused with a reason', async () => {
+test('rejects an empty or missing directory with a reason', async () => {
   const missing = await newEpoch('--yes', town.data('nobody'));
   expect(missing).toMatchObject({ status: 2, output: '' });
   expect(missing.errors).toMatch(/"\S+nobody" as a data folder: it does not exist/);

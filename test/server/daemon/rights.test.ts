@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { accessFile } from '../api/rpc/support/names.ts';
 import { Town, textOf } from './support/town.ts';
 
-test('rights hold on every node: for locks on the way through another one or a replica, and until they are taken away', async () => {
+test('enforces permissions on every node and replica, including for forwarded locks, and applies their revocation', async () => {
   const town = new Town();
   try {
     const options = { dataFolder: null, secrets: { rw: 'w', ro: '' } };
@@ -16,7 +16,7 @@ test('rights hold on every node: for locks on the way through another one or a r
     const operator = await clientOf('w');
     const rights = { read: ['/config/**'], write: ['/locks/**'] };
     await operator.set('/ctl/access/app', accessFile(rights, 'app.one'), -1);
-    // Behind a barrier: the other node has it, too.
+    // A linearizable read ensures that the other nodes have the file too.
     for (const node of [second, third]) await (await clientOf('w', node)).get('/ctl/access/app');
     const apps = await Promise.all(nodes.map((node) => clientOf('app.one', node)));
     const locks = await Promise.all(apps.map((app, i) => app.lock(`/locks/${i}`)));

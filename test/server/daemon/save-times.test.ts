@@ -37,7 +37,7 @@ test('slow syncs are forgotten after a minute', async () => {
   expect(isSlow()).toBe(false);
 });
 
-test('a sync that hangs counts before it ends', () => {
+test('a hung sync counts as slow before it completes', () => {
   const { clock, times, isSlow } = disk();
   void times.time(() => new Promise(() => {}));
   clock.nowMs += 1000;

@@ -1,4 +1,4 @@
-// Nodes started with one list, whole and in this process.
+// Real in-process nodes that share a seed list.
 
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -17,7 +17,7 @@ afterEach(() => town.end());
 const startAt = (place: number, options: Partial<DaemonOptions> = {}): Promise<Daemon> =>
   town.start(String(place), { listen: seeds[place] ?? '', seeds, promoteAfterMs: 50, ...options });
 
-/** All three vote, in one cluster, whose id it says. */
+/** Checks that all three nodes are voters of one cluster, and returns its id. */
 async function allVote(daemons: readonly Daemon[], secret = ''): Promise<string> {
   const clusters = new Set<string>();
   for (const daemon of daemons) {
@@ -35,8 +35,8 @@ async function allVote(daemons: readonly Daemon[], secret = ''): Promise<string>
   return [...clusters].join();
 }
 
-describe('nodes started with one list', () => {
-  test('at once form one cluster with a slot for each, and go on in it after all were down', async () => {
+describe('nodes started with the same seed list', () => {
+  test('form one cluster with a slot each when started together, and resume after a full restart', async () => {
     const first = await Promise.all([0, 1, 2].map((place) => startAt(place)));
     const cluster = await allVote(first);
     await Promise.all(first.map((daemon) => daemon.stop()));
@@ -46,7 +46,7 @@ describe('nodes started with one list', () => {
     });
   });
 
-  test('form none while one of them is missing, whichever it is', async () => {
+  test('do not form a cluster while one of them is missing', async () => {
     const two = [startAt(0), startAt(1)];
     for (const address of seeds.slice(0, 2)) {
       const client = await town.clientWith({ addresses: [address] });
@@ -56,7 +56,7 @@ describe('nodes started with one list', () => {
     await allVote(all);
   });
 
-  test('the lowest, come back without its folder, joins the others as a new member', async () => {
+  test('add the lowest address as a new member after it loses its data directory', async () => {
     const all = await Promise.all([0, 1, 2].map((place) => startAt(place)));
     const cluster = await allVote(all);
     const [lowest] = all;
@@ -67,7 +67,7 @@ describe('nodes started with one list', () => {
     expect((await client.members()).lineage?.clusterId).toBe(cluster);
   });
 
-  test('without data form one cluster as well, and with a secret, which they ask each other with', async () => {
+  test('also form a cluster in memory and with a secret', async () => {
     const options = { secrets: { rw: 'hush', ro: '' }, dataFolder: null };
     const all = await Promise.all([0, 1, 2].map((place) => startAt(place, options)));
     await allVote(all, 'hush');

@@ -34,7 +34,7 @@ beforeAll(async () => {
 });
 afterAll(() => town.end());
 
-/** What a client that is to fail says, and that it says so in time. */
+/** Returns a client's connection error and checks that it arrives in time. */
 async function failure(options: Parameters<Town['clientWith']>[0]): Promise<string> {
   const begin = performance.now();
   const said = await town.clientWith({ openTimeoutMs: 3000, ...options }).then(
@@ -46,7 +46,7 @@ async function failure(options: Parameters<Town['clientWith']>[0]): Promise<stri
 }
 
 describe('three nodes with mutual TLS', () => {
-  it('are a cluster: writes, reads and watches go through doozers:', async () => {
+  it('serve writes, reads and watches through a doozers: URI', async () => {
     const client = await town.clientWith({ uri: uri() });
     const seen: string[] = [];
     const watching = (async () => {
@@ -71,7 +71,7 @@ describe('three nodes with mutual TLS', () => {
     await expect(client.set('/tls/a', 'x', revision)).rejects.toThrow();
   });
 
-  it('are seen by an operator whose CA stands in the environment', async () => {
+  it('are reachable from the command line with the CA in the environment', async () => {
     const env = { DOOZER_URI: `doozers:?${addresses()}`, DOOZER_TLSCA: pemFile('ca') };
     const terminal = new FakeTerminal('', env);
     expect(await doozer(['-json', 'status'], terminal)).toBe(0);
@@ -79,7 +79,7 @@ describe('three nodes with mutual TLS', () => {
     expect(members.map(({ state }) => state)).toEqual(['ready', 'ready', 'ready']);
   });
 
-  it("take doozer's own frames over TLS", async () => {
+  it('accept the legacy protocol over TLS', async () => {
     const [host = '', port] = (nodes[1] as Daemon).address.split(':');
     const socket = dialTls({ host, port: Number(port), ca: readFileSync(pemFile('ca')) });
     await once(socket, 'secureConnect');
@@ -94,7 +94,7 @@ describe('three nodes with mutual TLS', () => {
     socket.destroy();
   });
 
-  it('show their page and answer health questions over https', async () => {
+  it('serve the web view and health checks over HTTPS', async () => {
     const [host = '', port] = ((nodes[0] as Daemon).webAddress ?? '').split(':');
     for (const [path, answer] of [
       ['/', 'doozer viewer'],
@@ -108,7 +108,7 @@ describe('three nodes with mutual TLS', () => {
     }
   });
 
-  it('refuse versions of TLS before 1.2', async () => {
+  it('reject TLS versions before 1.2', async () => {
     const [host = '', port] = (nodes[1] as Daemon).address.split(':');
     const old = dialTls({
       host,
@@ -123,8 +123,8 @@ describe('three nodes with mutual TLS', () => {
   });
 });
 
-// Side by side: a client tries until its time is up.
-describe('who does not fit is told why, and soon', { concurrent: true }, () => {
+// Run concurrently, because each client retries until its timeout.
+describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   it.each([
     ['ca2', 'its certificate is not signed by a trusted CA: check the CA file'],
     [null, 'its certificate is not signed by a trusted CA: check the CA file'],
@@ -134,7 +134,7 @@ describe('who does not fit is told why, and soon', { concurrent: true }, () => {
     expect(await failure({ uri: `doozers:?ca=${node.address}${file}` })).toContain(why);
   });
 
-  it('a client that dials by a name that the certificate does not hold', async () => {
+  it('a client that connects by a name that the certificate does not list', async () => {
     const files = {
       cert: readFileSync(pemFile('elsewhere')),
       key: readFileSync(pemFile('elsewhere-key')),
@@ -185,13 +185,13 @@ describe('who does not fit is told why, and soon', { concurrent: true }, () => {
   });
   let demanding: Promise<Daemon> | null = null;
 
-  it('a node of another CA, and one without TLS, that attach: each is told why', async () => {
+  it('an attaching node with another CA or without TLS', async () => {
     const [node] = nodes as [Daemon];
     const strangers = [
       ['another CA', { tls: nodeTls('node2', 'ca2') }, 'not signed by a trusted CA'],
       ['no TLS', {}, 'This node speaks TLS only'],
     ] as const;
-    // Each tries for ten seconds: both at once.
+    // Each attempt takes ten seconds, so run both at once.
     const attempts = strangers.map(async ([name, options, why]) => {
       const stranger = town.start(name, { ...options, attach: [node.address] });
       await expect(stranger).rejects.toMatchObject({ message: expect.stringContaining(why) });

@@ -1,4 +1,4 @@
-// The web view of real nodes with TLS: its page and its stream take who may come, and nobody else.
+// The web view of real nodes with TLS. Its page and its stream admit only authorised clients.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { get } from 'node:https';
@@ -25,7 +25,7 @@ const statusOf = (url: string, options: object): Promise<number> =>
     }).once('error', reject);
   });
 
-/** What a stream says first, or the status with which it is refused. */
+/** Returns the stream's first message, or the HTTP status with which it is rejected. */
 const streamAt = (web: string, options: object): Promise<string> =>
   new Promise((resolve, reject) => {
     const socket = new WebSocket(`wss://${web}/$live`, {
@@ -45,14 +45,14 @@ const streamAt = (web: string, options: object): Promise<string> =>
     socket.once('error', reject);
   });
 
-test('page and stream speak TLS, and the stream says its first word through it', async () => {
+test('serves the page and the stream over TLS', async () => {
   const node = await town.start('0', { tls: nodeTls(), web: '127.0.0.1:0' });
   const web = node.webAddress ?? '';
   expect(await statusOf(`https://${web}/`, {})).toBe(200);
   expect(await streamAt(web, {})).toMatch(/^\[\{"kind":"welcome","clusterName":/);
 });
 
-test('where clients need a certificate, page, ticket, streams and HTTP want one as well', async () => {
+test('requires a client certificate for the page, ticket, stream and HTTP API if clients need one', async () => {
   const node = await town.start('1', { tls: nodeTls('node', 'ca', true), web: '127.0.0.1:0' });
   const web = node.webAddress ?? '';
   const known = certificateOf('client');
@@ -66,7 +66,7 @@ test('where clients need a certificate, page, ticket, streams and HTTP want one 
   expect(await streamAt(web, known)).toMatch(/^\[\{"kind":"welcome"/);
 });
 
-test('connections that say nothing hold no stop up, and clients are told of it', async () => {
+test('idle connections do not delay a stop, and clients are notified', async () => {
   const node = await town.start('2', { tls: nodeTls(), web: '127.0.0.1:0' });
   const client = new WebSocket(`wss://${node.address}/client`, { ca });
   await once(client, 'open');

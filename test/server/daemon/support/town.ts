@@ -12,13 +12,16 @@ import {
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';
 import { until } from '../../../support/until.ts';
 
-/** Real nodes in this process, on free ports, with their folders in one that goes at the end. */
+/**
+ * Runs real nodes in this process on free ports. Their data directories are in a temporary
+ * directory that `end` removes.
+ */
 export class Town {
   #folder: string | null = null;
   readonly #daemons = new Set<Daemon>();
   readonly #clients = new Set<Client>();
 
-  /** Starts a node on a free port, with its data in the folder `name`. */
+  /** Starts a node on a free port, with its data in the directory `name`. */
   async start(name: string, options: Partial<DaemonOptions> = {}): Promise<Daemon> {
     const daemon = await started({
       clusterName: 'test',
@@ -43,7 +46,7 @@ export class Town {
     return daemon;
   }
 
-  /** A cluster of `count` voters, the founder first. */
+  /** Starts a cluster of `count` voters. The first one returned is the one that bootstrapped it. */
   async voters(count: number, options: Partial<DaemonOptions> = {}): Promise<Daemon[]> {
     const first = await this.start('0', options);
     const all = [first];
@@ -66,7 +69,7 @@ export class Town {
     return join(this.folder, name);
   }
 
-  /** A client that was told of these nodes. */
+  /** Connects a client to these nodes. */
   client(...daemons: readonly Daemon[]): Promise<Client> {
     return this.clientWith({ addresses: daemons.map(({ address }) => address) });
   }
@@ -77,7 +80,7 @@ export class Town {
     return client;
   }
 
-  /** Nothing is left; another test may begin. */
+  /** Closes all clients, stops all nodes and deletes their data. The object can then be reused. */
   async end(): Promise<void> {
     await Promise.all([...this.#clients].map((client) => client.close()));
     await Promise.all([...this.#daemons].map((daemon) => daemon.stop()));
@@ -88,7 +91,10 @@ export class Town {
   }
 }
 
-/** A free port is let go before the node listens on it, and another process may be faster: then the next one. */
+/**
+ * Starts a daemon, and retries if another process takes the free port before the node listens on
+ * it.
+ */
 async function started(options: DaemonOptions, tries = 3): Promise<Daemon> {
   try {
     return await startDaemon(options);
@@ -99,7 +105,10 @@ async function started(options: DaemonOptions, tries = 3): Promise<Daemon> {
   }
 }
 
-/** What `doozerd check` or `doozerd new-epoch` says of a folder. */
+/**
+ * Runs an offline `doozerd` command, such as `check` or `new-epoch`, and returns its status and
+ * output.
+ */
 export async function inFolder(...words: string[]) {
   const terminal = new FakeTerminal('', {});
   const status = await doozerd(words, terminal, async () => {
@@ -108,7 +117,7 @@ export async function inFolder(...words: string[]) {
   return { status, output: terminal.output, errors: terminal.errors };
 }
 
-/** Who holds the slots, in their order; an empty one is an empty text. */
+/** Returns the id in each voter slot, in order. An empty slot gives an empty string. */
 export async function slots(client: Client): Promise<string[]> {
   const found: string[] = [];
   for await (const file of client.walk('/ctl/cal/*')) found.push(textOf(file.body));
