@@ -97,7 +97,7 @@ export const encodeEpochClaim = (value: EpochClaim): Uint8Array =>
   encode((to) => epochClaim.write(to, value));
 /** @throws ERR_BAD_FRAME */
 export const decodeEpochClaim = (bytes: Uint8Array): EpochClaim =>
-  decode(bytes, 'the claim of an epoch', epochClaim.read);
+  decode(bytes, 'an epoch claim', epochClaim.read);
 
 /**
  * The outcome of a claim: the epoch has started, or the claim was abandoned. The first outcome
@@ -109,4 +109,4 @@ export const encodeEpochOutcome = (hasBegun: boolean): Uint8Array =>
   encode((to) => epochOutcome.write(to, { hasBegun }));
 /** @throws ERR_BAD_FRAME */
 export const decodeEpochOutcome = (bytes: Uint8Array): boolean =>
-  decode(bytes, 'what became of an epoch', epochOutcome.read).hasBegun;
+  decode(bytes, 'an epoch outcome', epochOutcome.read).hasBegun;

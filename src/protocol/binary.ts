@@ -78,7 +78,8 @@ export const word = <const Word extends string>(words: readonly Word[], first = 
   read(from) {
     const number = from.u8();
     return (
-      words[number - first] ?? from.fail(`${number} is none of ${words.join(', ')}`, from.at - 1)
+      words[number - first] ??
+      from.fail(`invalid enum value ${number}, expected one of ${words.join(', ')}`, from.at - 1)
     );
   },
 });
@@ -105,7 +106,7 @@ export const list = <T>(
   read(from) {
     const { at } = from;
     const count = from.count(from[width](), 1);
-    if (count > countMax) from.fail(`${count} items, at most ${countMax}`, at);
+    if (count > countMax) from.fail(`${count} items exceed the limit of ${countMax}`, at);
     const values: T[] = [];
     for (let i = 0; i < count; i++) values.push(read(from));
     return values;
@@ -128,7 +129,7 @@ export const lineage: Part<Lineage> = record({
     write: (to: Writer, value: Lineage['clusterId']) => to.ascii(value),
     read: (from: Reader) =>
       parseClusterId(from.ascii(16)) ??
-      from.fail('a cluster id is 16 characters of A-Z2-7', from.at - 16),
+      from.fail('a cluster id must be 16 characters of A-Z2-7', from.at - 16),
   },
   epoch: whole,
   epochId: text,

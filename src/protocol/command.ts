@@ -224,7 +224,7 @@ export const nilOrigin: Origin = {
 export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
   const { command, origin, session, by } = envelope;
   if (command.kind === 'unreadable') {
-    throw new AssertionError('a command that cannot be read is never written');
+    throw new AssertionError('cannot encode an unreadable command');
   }
   const it = withLease(command);
   const { number, write } = commands.kindOf(it);

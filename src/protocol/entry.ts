@@ -101,14 +101,14 @@ export function takeEntry(reader: Reader, length: number): Entry {
   const time = clusterTime.read(reader);
   const left = length - entryHeaderBytes;
   if (left !== payloadLength) {
-    reader.fail(`the payload has ${left} bytes, its header says ${payloadLength}`, at + 4);
+    reader.fail(`the payload has ${left} bytes, but the header declares ${payloadLength}`, at + 4);
   }
   const bytes = reader.take(left);
   switch (kind) {
     case kinds.command:
       return { index, term: entryTerm, time, kind: 'command', bytes };
     case kinds.noop:
-      if (left > 0) reader.fail(`${left} bytes too many`, at + entryHeaderBytes);
+      if (left > 0) reader.fail(`${left} trailing bytes`, at + entryHeaderBytes);
       return { index, term: entryTerm, time, kind: 'noop' };
     case kinds.membership:
       return {
@@ -119,7 +119,7 @@ export function takeEntry(reader: Reader, length: number): Entry {
         membership: decodeMembership(bytes),
       };
     default:
-      return reader.fail(`kind ${kind} is not known`, at + 1);
+      return reader.fail(`unknown kind ${kind}`, at + 1);
   }
 }
 
@@ -140,7 +140,7 @@ export const encodeSnapshotMeta = (meta: SnapshotMeta): Uint8Array =>
 
 /** @throws ERR_BAD_FRAME unless `bytes` contains exactly one metadata record. */
 export const decodeSnapshotMeta = (bytes: Uint8Array): SnapshotMeta =>
-  decode(bytes, 'a snapshot meta', (from) => {
+  decode(bytes, 'snapshot metadata', (from) => {
     from.form(formVersion);
     return snapshotMeta.read(from);
   });

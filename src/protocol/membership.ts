@@ -23,8 +23,11 @@ const addresses = list(record({ id: nodeId, address: text }), limits.membersMax,
 
 export function encodeMembership(m: Membership): Uint8Array {
   const members = membersOf(m);
-  assert(members.length <= limits.membersMax, `a membership has at most ${limits.membersMax}`);
-  assert(members.length === m.addresses.size, 'a membership has one address for each member');
+  assert(
+    members.length <= limits.membersMax,
+    `a membership cannot have more than ${limits.membersMax} members`,
+  );
+  assert(members.length === m.addresses.size, 'a membership must have one address per member');
   return encode((to) => {
     to.u8(formVersion);
     to.u8(m.outgoing === null ? 0 : jointFlag);
@@ -44,10 +47,10 @@ export function decodeMembership(bytes: Uint8Array): Membership {
   const reader = new Reader(bytes, 'a membership');
   reader.form(formVersion);
   const flags = reader.u8();
-  if ((flags & ~jointFlag) !== 0) reader.fail(`flags ${flags} are not known`, 1);
+  if ((flags & ~jointFlag) !== 0) reader.fail(`unknown flags ${flags}`, 1);
   const pairs = addresses.read(reader);
   const members = pairs.map(({ id }) => id);
-  if (new Set(members).size !== members.length) reader.fail('a member is named twice');
+  if (new Set(members).size !== members.length) reader.fail('duplicate member');
   const voters = readList(reader, members);
   const outgoing = readList(reader, members);
   const learners = readList(reader, members);
@@ -56,13 +59,13 @@ export function decodeMembership(bytes: Uint8Array): Membership {
   reader.end();
   const joint = (flags & jointFlag) !== 0;
   if (!joint && outgoing.length + learnersNext.length > 0) {
-    reader.fail('a final membership has no outgoing voters');
+    reader.fail('a final membership cannot have outgoing voters');
   }
   const membership = {
     ...{ voters, outgoing: joint ? outgoing : null, learners, learnersNext, parked },
     addresses: new Map(pairs.map(({ id, address }) => [id, address])),
   };
-  if (membersOf(membership).length !== members.length) reader.fail('an address belongs to nobody');
+  if (membersOf(membership).length !== members.length) reader.fail('an address has no member');
   return membership;
 }
 
@@ -71,8 +74,10 @@ function readList(reader: Reader, members: readonly NodeId[]): NodeId[] {
   const list: NodeId[] = [];
   for (let i = 0; i < count; i++) {
     const place = reader.u8();
-    list.push(members[place] ?? reader.fail(`there is no member ${place}`, reader.at - 1));
+    list.push(
+      members[place] ?? reader.fail(`member index ${place} is out of range`, reader.at - 1),
+    );
   }
-  if (new Set(list).size !== count) reader.fail('a list names a member twice');
+  if (new Set(list).size !== count) reader.fail('duplicate member in a list');
   return list;
 }

@@ -49,7 +49,7 @@ export class Reader {
 
   flag(): boolean {
     const value = this.u8();
-    if (value > 1) this.fail(`a flag is 0 or 1, not ${value}`, this.#at - 1);
+    if (value > 1) this.fail(`a flag must be 0 or 1, not ${value}`, this.#at - 1);
     return value === 1;
   }
 
@@ -73,7 +73,7 @@ export class Reader {
   nodeId(): NodeId {
     const at = this.#at;
     const id = nodeIdAt(this.bytes, this.#step(16));
-    return id ?? this.fail('a node id is 16 characters of A-Z2-7', at);
+    return id ?? this.fail('a node id must be 16 characters of A-Z2-7', at);
   }
 
   /** Skips `length` bytes and returns the offset where they start. */
@@ -101,7 +101,7 @@ export class Reader {
   form(version: number): void {
     const at = this.#at;
     const found = this.u8();
-    if (found !== version) this.fail(`form ${found} is not known`, at);
+    if (found !== version) this.fail(`unknown format ${found}`, at);
   }
 
   /** Reads the magic string that identifies a record, and fails if it differs. */
@@ -148,15 +148,16 @@ export class Reader {
     const length = this.u16();
     const from = this.#step(length);
     const { bytes } = this;
-    if (length === 0 || bytes[from] !== slash) this.fail('a path begins with a slash', from);
+    if (length === 0 || bytes[from] !== slash) this.fail('a path must start with a slash', from);
     let before = 0;
     for (let i = from; i < from + length; i++) {
       const byte = bytes[i] ?? 0;
-      if (byte <= 0x20 || byte >= 0x7f) this.fail('a path is visible ASCII', from);
-      if (byte === slash && before === slash) this.fail('a name is empty', from);
+      if (byte <= 0x20 || byte >= 0x7f) this.fail('a path must be visible ASCII', from);
+      if (byte === slash && before === slash) this.fail('a path contains an empty name', from);
       before = byte;
     }
-    if (length > 1 && before === slash && !mayEndInSlash) this.fail('a name is empty', from);
+    if (length > 1 && before === slash && !mayEndInSlash)
+      this.fail('a path contains an empty name', from);
     return asciiAt(bytes, from, length);
   }
 
@@ -172,7 +173,7 @@ export class Reader {
 
   /** Fails if any bytes remain. */
   end(): void {
-    if (this.left > 0) this.fail(`${this.left} bytes too many`);
+    if (this.left > 0) this.fail(`${this.left} trailing bytes`);
   }
 
   /**
@@ -180,14 +181,14 @@ export class Reader {
    * remaining input.
    */
   count(count: number, sizeMin: number): number {
-    if (count * sizeMin > this.left) this.fail(`${count} items cannot fit ${this.left} bytes`);
+    if (count * sizeMin > this.left) this.fail(`${count} items cannot fit in ${this.left} bytes`);
     return count;
   }
 
   #step(length: number): number {
     const at = this.#at;
     if (length > this.bytes.length - at) {
-      this.fail(`${length} bytes wanted, ${this.bytes.length - at} left`);
+      this.fail(`needed ${length} bytes, only ${this.bytes.length - at} left`);
     }
     this.#at = at + length;
     return at;

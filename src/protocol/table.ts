@@ -101,7 +101,7 @@ export function tables<To extends Target, From extends Source>() {
   function byKind<K extends Kinds, Unknown = never>(
     kinds: K,
     unknown: (number: number, from: From) => Unknown = (number, from) =>
-      from.fail(`kind ${number} is not known`),
+      from.fail(`unknown kind ${number}`),
   ) {
     type Kind = { number: number; write: (to: To, value: OneOf<K>, first?: number) => void };
     const byName = new Map(Object.entries(kinds)) as unknown as Map<unknown, Kind>;
@@ -111,7 +111,7 @@ export function tables<To extends Target, From extends Source>() {
     return {
       kindOf(value: OneOf<K>): Kind {
         const kind = byName.get(value.kind);
-        assert(kind !== undefined, 'what is not known is never written');
+        assert(kind !== undefined, 'cannot encode an unknown kind');
         return kind;
       },
       read(number: number, from: From): OneOf<K> | Unknown {

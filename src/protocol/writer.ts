@@ -27,7 +27,7 @@ export class Writer extends Output {
 
   /** Writes a safe integer as an i64. */
   signed(value: number): void {
-    assert(Number.isSafeInteger(value), 'a number on the wire is whole and safe');
+    assert(Number.isSafeInteger(value), 'an encoded number must be a safe integer');
     this.u32(value >>> 0);
     this.u32(Math.floor(value / twoTo32));
   }
@@ -41,7 +41,7 @@ export class Writer extends Output {
 
   /** Writes bytes with a u16 length prefix. */
   short(bytes: Uint8Array): void {
-    assert(bytes.length <= 0xffff, 'a short field holds at most 65535 bytes');
+    assert(bytes.length <= 0xffff, 'a short field cannot exceed 65535 bytes');
     this.u16(bytes.length);
     this.raw(bytes);
   }

@@ -34,13 +34,13 @@ describe('native hellos', () => {
       clusterName: 'local',
     });
     const present = packed(['doozer', nativeProtocol.newest, 'local', '', 'x', 'more']);
-    expect(failureOf(() => decodeClientHello(present))).toContain('a list has 1 values too many');
+    expect(failureOf(() => decodeClientHello(present))).toContain('a list has 1 extra values');
   });
 
   test('rejects a welcome with an unsupported version, naming both versions', () => {
     const hello = encodeServerHello({ ...welcome, version: nativeProtocol.newest + 1 });
     expect(failureOf(() => decodeServerHello(hello))).toBe(
-      'ERR_BAD_FRAME Cannot speak version 12 of the native protocol: this client speaks 4 to 11',
+      'ERR_BAD_FRAME Unsupported native protocol version 12: this client supports 4 to 11',
     );
   });
 
@@ -52,7 +52,7 @@ describe('native hellos', () => {
       failureOf(() => decodeServerHello(encodeRequests([{ kind: 'ping', tag: 1 }]))),
     ).toContain('ERR_BAD_FRAME');
     expect(failureOf(() => decodeServerHello(packed(['doozer', 3, 4])))).toContain(
-      'kind 3 is not known',
+      'unknown kind 3',
     );
   });
 });

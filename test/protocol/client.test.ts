@@ -45,7 +45,7 @@ describe('the native protocol', () => {
       { kind: 'unknown', tag: 5, verb: 77 },
       { kind: 'ping', tag: 6 },
     ]);
-    expect(() => encodeRequests([{ kind: 'unknown', tag: 5, verb: 77 }])).toThrow('never written');
+    expect(() => encodeRequests([{ kind: 'unknown', tag: 5, verb: 77 }])).toThrow('cannot encode');
   });
 
   test('maps an unknown error code to one with the same effect', () => {
@@ -66,51 +66,55 @@ describe('the native protocol', () => {
   });
 
   test.each<[string, unknown, string]>([
-    ['no list', 5, 'expected a list, not type 0x5'],
-    ['no list of lists', [5], 'expected a list, not type 0x5'],
+    ['a message that is not a list', 5, 'expected a list, not type 0x5'],
+    ['an item that is not a list', [5], 'expected a list, not type 0x5'],
     ['no verb', [[]], 'a list has too few values'],
-    ['a field too few', [[1, 1, '/a']], 'a list has too few values'],
-    ['a field too many', [[18, 1, 1]], 'a list has 1 values too many'],
-    ['a negative tag', [[18, -1]], 'a number is negative: -1'],
-    ['half a tag', [[18, 0.5]], 'a number is not whole'],
-    ['a tag above 2^53', [[18, 2 ** 53]], 'a number is not whole, or beyond 2^53 - 1'],
-    ['a path of bytes', [[1, 1, utf8('/a'), null]], 'expected a text, not type 0xc4'],
-    ['a body of text', [[2, 1, '/a', 'x', 0, 0, 0, 0]], 'expected bytes, not type 0xa1'],
-    ['no node id', [[16, 1, 'x', 'a:1', 'local', null, null]], 'no node id'],
-    ['leases of text', [[24, 1, ['x'], true]], 'expected a whole number, not type 0xa1'],
-    ['no flag', [[24, 1, [], 1]], 'expected true or false, not type 0x1'],
-    ['no compare', [[21, 1, [[9, '/a']], [], [], 0, 0, 0]], 'kind 9 is not known'],
-    ['no relation', [[21, 1, [[1, '/a', 4, 0]], [], [], 0, 0, 0]], 'none of equal, unequal'],
-    ['an operation too long', [[21, 1, [], [], [[5, '/a', 1]], 0, 0, 0]], '1 values too many'],
-    ['operations in no list', [[21, 1, [], 5, [], 0, 0, 0]], 'expected a list, not type 0x5'],
-    ['a get with too much', [[1, 1, '/a', null, 5, 5]], 'a list has 1 values too many'],
-    ['a negative least', [[1, 1, '/a', null, -5]], 'a number is negative: -5'],
+    ['a missing field', [[1, 1, '/a']], 'a list has too few values'],
+    ['an extra field', [[18, 1, 1]], 'a list has 1 extra values'],
+    ['a negative tag', [[18, -1]], 'expected a non-negative number, not -1'],
+    ['a fractional tag', [[18, 0.5]], 'expected an integer'],
+    ['a tag above 2^53', [[18, 2 ** 53]], 'expected an integer within 2^53 - 1'],
+    ['a binary path', [[1, 1, utf8('/a'), null]], 'expected a string, not type 0xc4'],
+    ['a string body', [[2, 1, '/a', 'x', 0, 0, 0, 0]], 'expected bytes, not type 0xa1'],
+    ['an invalid node id', [[16, 1, 'x', 'a:1', 'local', null, null]], 'invalid node id'],
+    ['string lease ids', [[24, 1, ['x'], true]], 'expected an integer, not type 0xa1'],
+    ['a non-boolean flag', [[24, 1, [], 1]], 'expected true or false, not type 0x1'],
+    ['an unknown compare', [[21, 1, [[9, '/a']], [], [], 0, 0, 0]], 'unknown kind 9'],
+    [
+      'an unknown relation',
+      [[21, 1, [[1, '/a', 4, 0]], [], [], 0, 0, 0]],
+      'expected one of equal, unequal',
+    ],
+    [
+      'an extra field in an operation',
+      [[21, 1, [], [], [[5, '/a', 1]], 0, 0, 0]],
+      '1 extra values',
+    ],
+    [
+      'operations that are not a list',
+      [[21, 1, [], 5, [], 0, 0, 0]],
+      'expected a list, not type 0x5',
+    ],
+    ['an extra field in a get', [[1, 1, '/a', null, 5, 5]], 'a list has 1 extra values'],
+    ['a negative least', [[1, 1, '/a', null, -5]], 'expected a non-negative number, not -5'],
   ])('rejects requests with %s', (_, value, message) => {
     expect(failureOf(() => decodeRequests(packed(value)))).toContain(message);
   });
 
   test.each<[string, string, string]>([
     ['a map', '81 a1 61 01', 'at byte 0: expected a list, not type 0x81'],
-    [
-      'a date',
-      '91 94 01 01 a1 61 d6ff 00000000',
-      'at byte 6: expected a whole number, not type 0xd6',
-    ],
-    [
-      "one of msgpackr's records",
-      'd47240 91 a1 61 01',
-      'at byte 0: expected a list, not type 0xd4',
-    ],
+    ['a date', '91 94 01 01 a1 61 d6ff 00000000', 'at byte 6: expected an integer, not type 0xd6'],
+    ['a msgpackr record', 'd47240 91 a1 61 01', 'at byte 0: expected a list, not type 0xd4'],
     [
       'a map in an unknown verb',
       '91 93 4d 01 81 01 01',
-      'at byte 4: expected a whole number, not type 0x81',
+      'at byte 4: expected an integer, not type 0x81',
     ],
-    ['undefined', '91 92 12 d40000', 'at byte 3: expected a whole number, not type 0xd4'],
-    ['a text that is cut short', '91 94 01 01 a5 61', 'at byte 5: 5 bytes wanted, 1 left'],
-    ['a list longer than its bytes', '91 dd ffffffff', 'at byte 6: 1 bytes wanted, 0 left'],
-    ['bytes after the end', '91 92 12 01 00', 'at byte 4: 1 bytes too many'],
-    ['nothing', '', 'at byte 0: 1 bytes wanted, 0 left'],
+    ['undefined', '91 92 12 d40000', 'at byte 3: expected an integer, not type 0xd4'],
+    ['a truncated string', '91 94 01 01 a5 61', 'at byte 5: needed 5 bytes, only 1 left'],
+    ['a truncated list', '91 dd ffffffff', 'at byte 6: needed 1 bytes, only 0 left'],
+    ['trailing bytes', '91 92 12 01 00', 'at byte 4: 1 trailing bytes'],
+    ['nothing', '', 'at byte 0: needed 1 bytes, only 0 left'],
   ])('rejects %s in a request message and reports the byte offset', (_, hex, message) => {
     expect(failureOf(() => decodeRequests(fromHex(hex)))).toBe(
       `ERR_BAD_FRAME Cannot read a request ${message}`,
@@ -119,7 +123,9 @@ describe('the native protocol', () => {
 
   test('rejects a message with more requests than may be in flight', () => {
     const many = Array.from({ length: 4097 }, (_, tag): NativeRequest => ({ kind: 'ping', tag }));
-    expect(failureOf(() => decodeRequests(encodeRequests(many)))).toContain('at most 4096');
+    expect(failureOf(() => decodeRequests(encodeRequests(many)))).toContain(
+      'exceeds the limit of 4096',
+    );
   });
 
   test('rejects a membership with an extra or missing address', () => {

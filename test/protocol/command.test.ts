@@ -22,7 +22,7 @@ describe('commands', () => {
   test('copies the body, so that a file does not retain its frame', () => {
     const bytes = encodeEnvelope(envelopeOf(set));
     const { command } = decodeEnvelope(bytes);
-    if (command.kind !== 'set') throw new Error('no set');
+    if (command.kind !== 'set') throw new Error('expected a set');
     expect(command.body.buffer).not.toBe(bytes.buffer);
     expect(command.body.buffer.byteLength).toBeLessThanOrEqual(1024);
   });
@@ -77,7 +77,7 @@ describe('commands', () => {
   );
 
   test('cannot encode an unreadable command', () => {
-    expect(() => encodeEnvelope(envelopeOf({ kind: 'unreadable' }))).toThrow('never written');
+    expect(() => encodeEnvelope(envelopeOf({ kind: 'unreadable' }))).toThrow('cannot encode');
   });
 
   test('decodes arbitrary bytes without throwing', () => {

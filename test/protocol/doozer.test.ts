@@ -160,7 +160,7 @@ describe('the legacy wire format', () => {
 
   test('asserts when encoding a revision that is not a safe integer', () => {
     expect(() => encodeDoozerResponse({ ...emptyDoozerResponse, rev: 2 ** 53 })).toThrow(
-      'a rev is a safe whole number',
+      'rev must be a safe integer',
     );
   });
 });

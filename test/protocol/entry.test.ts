@@ -65,14 +65,14 @@ describe('entries', () => {
   });
 
   test.each([
-    ['another version', 0, 2, 'at byte 0: form 2 is not known'],
-    ['another kind', 1, 9, 'at byte 1: kind 9 is not known'],
-    ['bytes that must be zero', 2, 1, 'at byte 2: bytes 2 and 3 are not zero'],
+    ['an unknown format', 0, 2, 'at byte 0: unknown format 2'],
+    ['an unknown kind', 1, 9, 'at byte 1: unknown kind 9'],
+    ['nonzero reserved bytes', 2, 1, 'at byte 2: bytes 2 and 3 are not zero'],
     [
-      'a payload length that is not so',
+      'a wrong payload length',
       4,
       2,
-      'at byte 4: the payload has 1 bytes, its header says 2',
+      'at byte 4: the payload has 1 bytes, but the header declares 2',
     ],
   ])('rejects %s', (_, at, value, message) => {
     const bytes = encodeEntry(commandEntry(1, 1, 'x'));
@@ -81,12 +81,14 @@ describe('entries', () => {
 
   test('rejects an entry with trailing bytes', () => {
     const longer = new Uint8Array([...encodeEntry(commandEntry(1, 1, 'x')), 0]);
-    expect(failureOf(() => decodeEntry(longer))).toContain('has 2 bytes, its header says 1');
+    expect(failureOf(() => decodeEntry(longer))).toContain(
+      'has 2 bytes, but the header declares 1',
+    );
   });
 
   test('rejects a no-op with a payload', () => {
     const bytes = withByte(encodeEntry(commandEntry(1, 1, 'x')), 1, 0);
-    expect(failureOf(() => decodeEntry(bytes))).toContain('1 bytes too many');
+    expect(failureOf(() => decodeEntry(bytes))).toContain('1 trailing bytes');
   });
 });
 
@@ -114,14 +116,14 @@ describe('memberships', () => {
   test('asserts when encoding a member without an address', () => {
     const addresses = addressesOf(nodeA, nodeC);
     expect(() => encodeMembership({ ...jointMembership, addresses })).toThrow(
-      'a membership has one address for each member',
+      'a membership must have one address per member',
     );
   });
 
   test.each([
-    [1, 2, 'flags 2 are not known'],
-    [1, 0, 'a final membership has no outgoing voters'],
-    [4, 0x61, 'a node id is 16 characters of A-Z2-7'],
+    [1, 2, 'unknown flags 2'],
+    [1, 0, 'a final membership cannot have outgoing voters'],
+    [4, 0x61, 'a node id must be 16 characters of A-Z2-7'],
   ])('rejects byte %i set to %i', (at, value, message) => {
     const bytes = withByte(encodeMembership(jointMembership), at, value);
     expect(failureOf(() => decodeMembership(bytes))).toContain(message);
@@ -131,15 +133,15 @@ describe('memberships', () => {
     const bytes = encodeMembership(jointMembership);
     const parkedAt = bytes.length - 1;
     expect(failureOf(() => decodeMembership(withByte(bytes, parkedAt, 3)))).toContain(
-      'there is no member 3',
+      'member index 3 is out of range',
     );
     const outgoingSecond = bytes.length - 6;
     expect(failureOf(() => decodeMembership(withByte(bytes, outgoingSecond, 0)))).toContain(
-      'a list names a member twice',
+      'duplicate member in a list',
     );
     const learnersNextAt = bytes.length - 3;
     const stray = withByte(withByte(bytes, outgoingSecond, 1), learnersNextAt, 0);
-    expect(failureOf(() => decodeMembership(stray))).toContain('an address belongs to nobody');
+    expect(failureOf(() => decodeMembership(stray))).toContain('an address has no member');
   });
 });
 
@@ -154,6 +156,6 @@ describe('snapshot metadata', () => {
 
   test('rejects an unknown format', () => {
     const bytes = withByte(encodeSnapshotMeta(meta), 0, 7);
-    expect(failureOf(() => decodeSnapshotMeta(bytes))).toContain('form 7 is not known');
+    expect(failureOf(() => decodeSnapshotMeta(bytes))).toContain('unknown format 7');
   });
 });

@@ -51,7 +51,7 @@ describe('DoozerFramer', () => {
     const framer = new DoozerFramer();
     const frames = framer.push(joined([framed(utf8('a')), fromHex('ffffffff'), framed(utf8('b'))]));
     expect(frames).toEqual([utf8('a')]);
-    expect(framer.broken).toBe("A frame's length is negative: -1");
+    expect(framer.broken).toBe('Invalid negative frame length -1');
     expect(framer.push(framed(utf8('c')))).toEqual([]);
   });
 
@@ -62,7 +62,7 @@ describe('DoozerFramer', () => {
     const other = new DoozerFramer(10);
     expect(other.push(fromHex('0000'))).toEqual([]);
     expect(other.push(fromHex('000b'))).toEqual([]);
-    expect(other.broken).toBe('A frame has 11 bytes, at most 10 are allowed');
+    expect(other.broken).toBe('A frame of 11 bytes exceeds the limit of 10');
   });
 
   test('accepts a frame of exactly the limit, split across chunks', () => {

@@ -41,7 +41,7 @@ function golden({ encode, decode }: Codec) {
     const value: unknown = JSON.parse(directive.input, revive);
     const bytes = encode(value as never);
     const again = decode(new Uint8Array(bytes));
-    if (!holds(again, value)) throw new Error(`it reads back as ${JSON.stringify(again)}`);
+    if (!holds(again, value)) throw new Error(`the message decoded as ${JSON.stringify(again)}`);
     return inLines(bytes);
   };
 }

@@ -83,9 +83,9 @@ describe('peer frames', () => {
       'entry 13 follows 11',
     );
     expect(refused(commandEntry(11, 3, 'x'), commandEntry(12, 2, 'y'))).toContain(
-      'an entry of term 2 between 3 and 3',
+      'entry term 2 is not between 3 and 3',
     );
-    expect(refused(commandEntry(11, 4, 'x'))).toContain('an entry of term 4 between 2 and 3');
+    expect(refused(commandEntry(11, 4, 'x'))).toContain('entry term 4 is not between 2 and 3');
   });
 
   test('rejects impossible counts before allocating', () => {
@@ -100,11 +100,11 @@ describe('peer frames', () => {
 
   test('rejects an oversized frame, and a chunk that is too large or out of range', () => {
     const large = new Uint8Array(limits.frameBytesMax + 1);
-    expect(failureOf(() => decodePeerFrame(large))).toContain('at most 8388608');
+    expect(failureOf(() => decodePeerFrame(large))).toContain('exceed the limit of 8388608');
     const bytes = new Uint8Array(limits.snapshotPieceBytesMax + 1);
     const tooLarge = { ...piece, size: bytes.length, bytes };
     expect(failureOf(() => received({ messages: [], nodeMessages: [tooLarge] }))).toContain(
-      'a piece is too large',
+      'snapshot chunk too large',
     );
     const many = {
       ...digest,
@@ -114,11 +114,11 @@ describe('peer frames', () => {
       })),
     };
     expect(failureOf(() => received({ messages: [], nodeMessages: [many] }))).toContain(
-      `at most ${limits.digestPointsMax}`,
+      `exceed the limit of ${limits.digestPointsMax}`,
     );
     const tooFar = { ...piece, position: 6 };
     expect(failureOf(() => received({ messages: [], nodeMessages: [tooFar] }))).toContain(
-      'a piece goes beyond its snapshot',
+      'chunk extends past the end of the snapshot',
     );
   });
 
@@ -147,7 +147,7 @@ describe('peer hellos', () => {
 
   test('rejects a nonce of the wrong length', () => {
     const short = encodePeerHello({ ...hello, nonce: new Uint8Array(31) });
-    expect(failureOf(() => decodePeerHello(short))).toContain('a nonce is 32 bytes, or none');
+    expect(failureOf(() => decodePeerHello(short))).toContain('a nonce must be 32 bytes or empty');
   });
 
   test('decodes a newer hello, so that a rejection can name both versions', () => {
@@ -155,7 +155,7 @@ describe('peer hellos', () => {
     const bytes = new Uint8Array([...encodePeerHello(later), 1, 2, 3]);
     expect(decodePeerHello(bytes)).toEqual(later);
     const present = new Uint8Array([...encodePeerHello(hello), 1, 2, 3]);
-    expect(failureOf(() => decodePeerHello(present))).toContain('3 bytes too many');
+    expect(failureOf(() => decodePeerHello(present))).toContain('3 trailing bytes');
   });
 
   test('rejects input that is not a hello', () => {

@@ -43,13 +43,13 @@ export function parseInstance(body: Uint8Array): Instance | string {
     return `it has more than ${limits.serviceFileBytesMax} bytes`;
   }
   const text = decodeText(body);
-  if (text === null) return 'it is no text';
+  if (text === null) return 'it is not UTF-8 text';
   if (isTooDeep(text)) return tooDeep;
   let json: unknown;
   try {
     json = JSON.parse(trimmed(text));
   } catch {
-    return 'it is no JSON, as in {"address":"10.0.0.5:8080"}';
+    return 'it is not valid JSON, such as {"address":"10.0.0.5:8080"}';
   }
   return readInstance(json);
 }
@@ -88,35 +88,36 @@ const isOneWay = (value: unknown): value is boolean => typeof value === 'boolean
 
 /** For each field, a validator and a description of the expected value. */
 const fields: Readonly<Record<string, readonly [(value: unknown) => boolean, string]>> = {
-  address: [isText, 'a text, as in "10.0.0.5:8080"'],
+  address: [isText, 'a string, such as "10.0.0.5:8080"'],
   ports: [
     (value) => isRecord(value) && Object.values(value).every(isPort),
-    'ports by name, as in {"metrics":9090}',
+    'an object of named ports, such as {"metrics":9090}',
   ],
-  tags: [(value) => Array.isArray(value) && value.every(isText), 'a list of texts'],
-  version: [isText, 'a text'],
-  meta: [(value) => isRecord(value) && Object.values(value).every(isText), 'texts by name'],
+  tags: [(value) => Array.isArray(value) && value.every(isText), 'a list of strings'],
+  version: [isText, 'a string'],
+  meta: [(value) => isRecord(value) && Object.values(value).every(isText), 'an object of strings'],
   state: [(value) => isText(value) && states.includes(value), `one of ${states.join(', ')}`],
-  reason: [isText, 'a text'],
+  reason: [isText, 'a string'],
   static: [isOneWay, 'true or false'],
   single: [isOneWay, 'true or false'],
-  lengthMs: [(value) => Number.isInteger(value) && Number(value) > 0, 'a whole number'],
+  lengthMs: [(value) => Number.isInteger(value) && Number(value) > 0, 'a positive integer'],
 };
 
 function readInstance(json: unknown): Instance | string {
-  if (!isRecord(json)) return 'it is no JSON object, as in {"address":"10.0.0.5:8080"}';
+  if (!isRecord(json)) return 'it is not a JSON object, such as {"address":"10.0.0.5:8080"}';
   // Ignore unknown fields, which may come from a later release.
   for (const [name, [isRight, wanted]] of Object.entries(fields)) {
-    if (json[name] !== undefined && !isRight(json[name])) return `"${name}" has to be ${wanted}`;
+    if (json[name] !== undefined && !isRight(json[name])) return `"${name}" must be ${wanted}`;
   }
   const { address: given, ...rest } = json as Partial<Instance> & {
     readonly static?: boolean;
     readonly single?: boolean;
   };
-  if (given === undefined) return '"address" is missing, as in {"address":"10.0.0.5:8080"}';
+  if (given === undefined)
+    return '"address" is missing; expected for example {"address":"10.0.0.5:8080"}';
   const address = instanceAddress(given);
   if (address === null) {
-    return `"address" has to be an IP address and a port, as in "10.0.0.5:8080", not ${JSON.stringify(shown(given))}`;
+    return `"address" must be an IP address and a port, such as "10.0.0.5:8080", not ${JSON.stringify(shown(given))}`;
   }
   return {
     address,

@@ -14,10 +14,10 @@ const weightEnding = '.weight';
 export function whyNoName(name: string): string | null {
   if (name === '') return 'it is empty';
   if (name.length > 63)
-    return `it has ${name.length} characters, and a part of a DNS name has 63 at most`;
+    return `it has ${name.length} characters, but a DNS label allows at most 63`;
   if (!/^[a-z0-9-]+$/.test(name)) {
     const like = nameLike(name);
-    return `it may hold a-z, 0-9 and "-" only${like && `, as in "${like}"`}`;
+    return `it may contain only a-z, 0-9 and "-"${like && `, as in "${like}"`}`;
   }
   return /^-|-$/.test(name) ? 'it may not begin or end with "-"' : null;
 }

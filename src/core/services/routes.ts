@@ -75,23 +75,24 @@ export function parseRoutes(body: Uint8Array): HostRoutes | string {
   try {
     json = JSON.parse(trimmed(text));
   } catch {
-    return 'it is no JSON, as in {"/":"web"}';
+    return 'it is not valid JSON, such as {"/":"web"}';
   }
   if (!isRecord(json)) {
-    return 'it is no JSON object, as in {"/":"web"}';
+    return 'it is not a JSON object, such as {"/":"web"}';
   }
   const routes = new Map<string, Route>();
   for (const [prefix, to] of Object.entries(json)) {
     const path = routePrefix(prefix);
     if (path === null) {
-      return `${JSON.stringify(shown(prefix))} is no path, as in "/api", without "?", "#", "." and ".." as parts`;
+      return `${JSON.stringify(shown(prefix))} is not a valid path: expected one like "/api", without "?", "#", or "." and ".." segments`;
     }
     const { service, tag = null } = isRecord(to) ? to : { service: to };
     if (typeof service !== 'string' || (tag !== null && typeof tag !== 'string')) {
-      return `${JSON.stringify(shown(prefix))} has to lead to a service, as in "web" or {"service":"web","tag":"blue"}`;
+      return `${JSON.stringify(shown(prefix))} must map to a service, such as "web" or {"service":"web","tag":"blue"}`;
     }
     const why = whyNoName(service);
-    if (why !== null) return `${JSON.stringify(shown(service))} is no name of a service: ${why}`;
+    if (why !== null)
+      return `${JSON.stringify(shown(service))} is not a valid service name: ${why}`;
     routes.set(path, { service, tag });
   }
   return routes;

@@ -290,14 +290,14 @@ function judged(
 ): Pick<Entry, 'instance' | 'trouble'> {
   for (const name of [service, id]) {
     const why = whyNoName(name);
-    if (why !== null) return { instance: null, trouble: `"${name}" is no name: ${why}` };
+    if (why !== null) return { instance: null, trouble: `"${name}" is not a valid name: ${why}` };
   }
   const instance = parseInstance(file.body);
   if (typeof instance === 'string') return { instance: null, trouble: instance };
   // A plain write detaches a file from its lease, so the instance would never expire.
   const trouble =
     file.lease === 0 && !instance.isStatic
-      ? 'it has no lease, and does not say "static":true'
+      ? 'it has no lease and does not set "static":true'
       : null;
   return { instance, trouble };
 }

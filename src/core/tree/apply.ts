@@ -51,7 +51,7 @@ export type Applied = {
  * Client input never triggers an assertion: an invalid command is rejected.
  */
 export function apply(state: TreeState, change: Change): Applied {
-  assert(change.index === state.appliedIndex + 1, 'entries are applied in order, each once');
+  assert(change.index === state.appliedIndex + 1, 'entries must be applied in order, exactly once');
   const { body } = change;
   switch (body.kind) {
     case 'command':
@@ -188,7 +188,7 @@ function finish(
   };
   assert(
     state.revision === before.revision + events.length,
-    'T1: each event has a revision of its own',
+    'T1: each event must take exactly one revision',
   );
   return { state, reply, events };
 }

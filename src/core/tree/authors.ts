@@ -94,6 +94,6 @@ export class AuthorReader {
     const kind = reader.byte();
     if (kind === 0) return null;
     if (kind === 2) this.#last = authorOf(reader.text(), reader.text());
-    return kind > 2 || this.#last === null ? reader.fail('an author is not known') : this.#last;
+    return kind > 2 || this.#last === null ? reader.fail('invalid author tag') : this.#last;
   }
 }

@@ -33,7 +33,10 @@ export class ByteWriter {
 
   /** Writes a non-negative safe integer as an unsigned LEB128 varint. */
   number(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, 'a written number is safe and whole');
+    assert(
+      Number.isSafeInteger(value) && value >= 0,
+      'a varint must be a non-negative safe integer',
+    );
     let rest = value;
     while (rest > 127) {
       this.byte((rest % 128) + 128);
@@ -93,7 +96,7 @@ export class ByteWriter {
 
   /** Removes and returns the first `length` bytes. */
   take(length: number): Uint8Array {
-    assert(length <= this.#length, 'what is taken was written');
+    assert(length <= this.#length, 'cannot take more bytes than were written');
     const bytes = this.#buffer.slice(0, length);
     this.#buffer.copyWithin(0, length, this.#length);
     this.#length -= length;
@@ -124,7 +127,7 @@ export class ByteReader {
 
   /** Starts reading the record in `bytes` from `at` to `end`. */
   begin(bytes: Uint8Array, at: number, end: number): void {
-    assert(at <= end && end <= bytes.length, 'a record lies in its bytes');
+    assert(at <= end && end <= bytes.length, 'a record must lie within its buffer');
     this.#bytes = bytes;
     this.#at = at;
     this.#end = end;
@@ -144,7 +147,7 @@ export class ByteReader {
   }
 
   byte(): number {
-    if (this.#at === this.#end) return this.fail('a record ends too early');
+    if (this.#at === this.#end) return this.fail('truncated record');
     return this.#bytes[this.#at++] ?? 0;
   }
 
@@ -154,13 +157,13 @@ export class ByteReader {
     for (;;) {
       const byte = this.byte();
       value += (byte & 127) * scale;
-      if (!Number.isSafeInteger(value)) return this.fail('a number is too large');
+      if (!Number.isSafeInteger(value)) return this.fail('number too large');
       if (byte < 128) {
-        if (byte === 0 && scale > 1) return this.fail('a number has more bytes than it needs');
+        if (byte === 0 && scale > 1) return this.fail('overlong number encoding');
         return value;
       }
       scale *= 128;
-      if (scale > 2 ** 53) return this.fail('a number is too large');
+      if (scale > 2 ** 53) return this.fail('number too large');
     }
   }
 
@@ -171,7 +174,7 @@ export class ByteReader {
 
   /** Skips `length` bytes and returns the offset where they start. */
   skip(length: number): number {
-    if (length > this.left) return this.fail('a record ends too early');
+    if (length > this.left) return this.fail('truncated record');
     const from = this.#at;
     this.#at += length;
     return from;
@@ -203,6 +206,6 @@ export class ByteReader {
   }
 
   end(): void {
-    if (this.#at !== this.#end) this.fail('a record is too long');
+    if (this.#at !== this.#end) this.fail('record too long');
   }
 }

@@ -121,7 +121,7 @@ export class Cursors {
   #size = 0;
 
   constructor(positionsMax: number) {
-    assert(positionsMax > 0, 'cursors keep at least one position');
+    assert(positionsMax > 0, 'positionsMax must be positive');
     this.#positionsMax = positionsMax;
   }
 

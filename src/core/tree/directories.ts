@@ -92,7 +92,7 @@ export class Directories {
 
   /** Returns the lowest existing ancestor of `path`. `path` must not be the root. */
   nearestAbove(path: Path): Path {
-    const parent = must(parentOf(path), 'only the root has no parent');
+    const parent = must(parentOf(path), 'a path other than the root must have a parent');
     if (this.#entry(parent) !== undefined) return parent;
     if (isDeep(parent)) {
       // Every deep directory has an entry at or below it, so one of the two neighbours leads to it.
@@ -113,7 +113,7 @@ export class Directories {
 
   /** Returns the directories after a file was created at `path`. */
   withFile(path: Path): Directories {
-    const parent = must(parentOf(path), 'the root is no file');
+    const parent = must(parentOf(path), 'the root cannot be a file');
     const count = this.#entry(parent);
     if (count !== undefined) return this.withCount(parent, count + 1);
     const nearest = this.nearestAbove(path);
@@ -125,8 +125,12 @@ export class Directories {
   /** Returns the directories after the file at `path` was deleted, without those it left empty. */
   withoutFile(path: Path): Directories {
     let result: Directories = this;
-    for (let at = must(parentOf(path), 'the root is no file'); ; at = result.nearestAbove(at)) {
-      const count = must(result.get(at), 'T3: a file stands in directories');
+    for (
+      let at = must(parentOf(path), 'the root cannot be a file');
+      ;
+      at = result.nearestAbove(at)
+    ) {
+      const count = must(result.get(at), 'T3: the ancestors of a file must exist');
       if (count === 2 && isDeep(at) && result.#hasEntryBelow(at)) return result.#without(at);
       if (count > 1 || at === rootPath) return result.withCount(at, count - 1);
       result = result.#without(at);

@@ -196,7 +196,7 @@ export class Draft {
   }
 
   #must(id: LeaseId): Lease {
-    return must(this.lease(id), 'T4: the lease of a file exists');
+    return must(this.lease(id), 'T4: the lease of a file must exist');
   }
 
   #changedLeases(): DigestSum {

@@ -41,7 +41,7 @@ export class LeasesReader {
     const id = leaseId(reader.number());
     const key = leaseKey(id);
     if (this.#last !== null && comparePaths(this.#last, key) >= 0) {
-      reader.fail('leases are out of order');
+      reader.fail('leases out of order');
     }
     this.#last = key;
     const lengthMs = reader.number();
@@ -94,7 +94,8 @@ function readSession(reader: ByteReader, id: LeaseId, window: number): Session {
   let least = ackedBelow;
   for (let left = reader.number(); left > 0; left--) {
     const seq = reader.number();
-    if (seq < least || seq >= ackedBelow + window) reader.fail('an answer is not in the window');
+    if (seq < least || seq >= ackedBelow + window)
+      reader.fail('saved reply outside the session window');
     least = seq + 1;
     const saved = savedReply(id, seq, readReply(reader));
     replies.push(saved);

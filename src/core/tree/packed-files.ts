@@ -31,7 +31,7 @@ export type Block = {
 };
 
 const reader = new ByteReader((what) => {
-  throw new AssertionError(`a record that was read can be read again: ${what}`);
+  throw new AssertionError(`cannot decode a packed record that was already validated: ${what}`);
 });
 
 /**
@@ -138,7 +138,10 @@ export class PackedFiles implements Packed<File> {
   }
 
   #block(nth: number): Block {
-    return must(this.#blocks[Math.floor(nth / blockFiles)] ?? null, 'a block in use is there');
+    return must(
+      this.#blocks[Math.floor(nth / blockFiles)] ?? null,
+      'a block in use must not have been released',
+    );
   }
 }
 

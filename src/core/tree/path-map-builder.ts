@@ -26,7 +26,7 @@ export class PathMapBuilder<V> {
   add(path: Path, value: V): void {
     assert(
       this.#last === null || comparePaths(this.#last, path) < 0,
-      'a map is built from paths in walk order',
+      'paths must be added in walk order',
     );
     this.#last = path;
     this.#values.set(path, value);
@@ -36,7 +36,7 @@ export class PathMapBuilder<V> {
 
   /** Replaces the value of a path that was already added. */
   replace(path: Path, value: V): void {
-    assert(this.#values.has(path), 'what is replaced was added');
+    assert(this.#values.has(path), 'cannot replace a path that was not added');
     this.#values.set(path, value);
   }
 

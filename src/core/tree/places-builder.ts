@@ -48,13 +48,13 @@ export class PlacesBuilder {
   next(place: PathPlace): string | null {
     if (this.#last === null || !isNextBeside(this.#last, this.#nameAt, place)) {
       const path = parsePath(asciiAt(place.bytes, place.at, place.length));
-      if (path === null) return 'a path is malformed';
+      if (path === null) return 'malformed path';
       const last = this.#last && pathAt(this.#last);
-      if (last !== null && comparePaths(last, path) >= 0) return 'paths are out of order';
+      if (last !== null && comparePaths(last, path) >= 0) return 'paths out of order';
       // In walk order, the descendants of a path follow it immediately, so checking the previous
       // file is enough.
       if (path === rootPath || (last !== null && isBelow(path, last))) {
-        return 'a file stands below a file';
+        return 'file below another file';
       }
       this.#enterAbove(path, last ?? rootPath);
       this.#nameAt = path.lastIndexOf('/') + 1;

@@ -115,16 +115,16 @@ export function readReply(reader: ByteReader): Reply {
     }
     case 'refused': {
       const code: string = reader.text();
-      if (!isErrorCode(code)) return reader.fail('an error code is not known');
+      if (!isErrorCode(code)) return reader.fail('unknown error code');
       return { kind, code: code satisfies ErrorCode, detail: reader.text(), revision: at };
     }
     case 'keys': {
-      const form = keyForms[reader.byte()] ?? reader.fail('the form of keys is not known');
+      const form = keyForms[reader.byte()] ?? reader.fail('unknown key form');
       const [first, random, count] = [reader.number(), reader.number(), reader.number()];
       return { kind, revision: at, form, first, random, count };
     }
     default:
-      return reader.fail('the kind of an answer is not known');
+      return reader.fail('unknown reply kind');
   }
 }
 
@@ -146,7 +146,7 @@ function readResult(reader: ByteReader): OperationResult {
       return { kind: 'read', file };
     }
     default:
-      return reader.fail('the kind of a result is not known');
+      return reader.fail('unknown result kind');
   }
 }
 

@@ -230,7 +230,7 @@ function* scanCount<T>(source: Source<T>, cursors: Cursors | null): Scan<number>
   }
   const cursor = cursors.open(source.view.files, source.key);
   yield* scanPage(source, { offset: Number.MAX_SAFE_INTEGER, take: () => false }, cursors);
-  return must(cursor.count, 'a scan that reached the end has counted the items');
+  return must(cursor.count, 'a scan that reached the end must have counted the items');
 }
 
 /** The result of one step through a directory. */

@@ -53,7 +53,10 @@ export function remember(
   if (added.bytes > 0 && replyBytes > sessionReplyBytesMax) return false;
   const replies = session.replies.with(added, gone);
   const { window } = session;
-  assert(seq >= ackedBelow && replies.length <= window, 'S1: answers are in the window');
+  assert(
+    seq >= ackedBelow && replies.length <= window,
+    'S1: saved replies must be within the window',
+  );
   const { deadline, files, lengthMs, owner } = lease;
   const next = { window, ackedBelow, replies, replyBytes };
   // Fields are listed explicitly because spreading took a tenth of the time of a write.

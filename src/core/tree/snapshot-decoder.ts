@@ -128,25 +128,25 @@ class Decoder {
   }
 
   finish(): TreeState {
-    if (this.#digest === null || this.#window.length > 0) this.#fail('the snapshot ends too early');
+    if (this.#digest === null || this.#window.length > 0) this.#fail('unexpected end of data');
     const state = this.#state();
     if (!sameBytes(bytesOfDigest(snapshotDigest(state)), this.#digest)) {
-      this.#fail('the digest is not that of what was read');
+      this.#fail('digest mismatch');
     }
     return state;
   }
 
   #read(length: number): void {
     const { bytes, at } = this.#window;
-    if (this.#digest !== null) this.#fail('something follows the digest');
+    if (this.#digest !== null) this.#fail('unexpected data after the digest');
     if (this.#version === null) {
       this.#version = bytes[at] ?? 0;
       if (this.#version < 1 || this.#version > newestSnapshotFormat) {
-        this.#fail(`format ${this.#version} is not known`);
+        this.#fail(`unknown format ${this.#version}`);
       }
     } else if (this.#length === null) {
       this.#length = wordAt(bytes, at);
-      if (this.#length > recordBytesMax) this.#fail('a record is too long');
+      if (this.#length > recordBytesMax) this.#fail('record too long');
     } else {
       this.#length = null;
       this.#reader.begin(bytes, at, at + length);
@@ -164,7 +164,7 @@ class Decoder {
     } else if (this.#places.size < header.files) this.#file(reader, header);
     else {
       this.#digest = reader.rest();
-      if (this.#digest.length !== digestBytes) reader.fail('a digest has 16 bytes');
+      if (this.#digest.length !== digestBytes) reader.fail('the digest is not 16 bytes long');
     }
     reader.end();
   }
@@ -187,10 +187,10 @@ class Decoder {
     const record = readFile(reader, authors);
     const { created, changed, lease } = record;
     if (created < 1 || created > changed || changed > header.state.revision) {
-      reader.fail('the revisions of a file are out of order');
+      reader.fail('file revisions out of order');
     }
     if (lease !== noLease && !this.#leases.tie(pathAt(path), lease)) {
-      reader.fail('a file has no lease');
+      reader.fail('file refers to a missing lease');
     }
     const { left } = reader;
     const bodyAt = reader.skip(left);
@@ -200,7 +200,7 @@ class Decoder {
   }
 
   #state(): TreeState {
-    const header = this.#header ?? this.#fail('the snapshot ends too early');
+    const header = this.#header ?? this.#fail('unexpected end of data');
     const { files, directories } = this.#places.finish(hasAuthors(header));
     return {
       ...header.state,
@@ -223,7 +223,8 @@ class Decoder {
     const common = { ...lastEvent, revision: state.revision, previous: this.#previous ?? null };
     if (kind !== 'set') return { ...common, body: noBytes, lease: noLease };
     const file = files.get(path);
-    if (file?.changed !== state.revision) return this.#fail('the last event is not in the files');
+    if (file?.changed !== state.revision)
+      return this.#fail('the last event does not match the files');
     return { ...common, body: file.body, lease: file.lease };
   }
 
@@ -247,9 +248,9 @@ function readHeader(reader: ByteReader): Header {
   const membership = readMembership(reader);
   const membershipInForce = readMembership(reader);
   const kind = eventKinds[reader.byte()];
-  if (kind === undefined) return reader.fail('an event kind is not known');
-  if ((kind === null) !== (newest === 0)) reader.fail('the last event and the revision disagree');
-  const path = kind === null ? null : (parsePath(reader.text()) ?? reader.fail('a path is bad'));
+  if (kind === undefined) return reader.fail('unknown event kind');
+  if ((kind === null) !== (newest === 0)) reader.fail('the last event does not match the revision');
+  const path = kind === null ? null : (parsePath(reader.text()) ?? reader.fail('malformed path'));
   const by = behaviourVersion >= authorsVersion ? new AuthorReader().read(reader) : null;
   const wallSeconds = by === null ? 0 : reader.number();
   const lastEvent = kind === null || path === null ? null : { kind, path, by, wallSeconds };
@@ -286,22 +287,22 @@ function readLimits(reader: ByteReader, behaviourVersion: number): TreeLimits {
 }
 
 function readLeasesCount(reader: ByteReader): number {
-  if (reader.number() !== 0) return reader.fail('there are no sessions apart from leases');
+  if (reader.number() !== 0) return reader.fail('nonzero count in the unused sessions field');
   return reader.number();
 }
 
 function readFlag(reader: ByteReader): boolean {
   const byte = reader.byte();
-  return byte > 1 ? reader.fail('a flag is 0 or 1') : byte === 1;
+  return byte > 1 ? reader.fail('a flag is neither 0 nor 1') : byte === 1;
 }
 
 function readLineage(reader: ByteReader): Lineage {
-  const clusterId = parseClusterId(reader.text()) ?? reader.fail('a cluster id is malformed');
+  const clusterId = parseClusterId(reader.text()) ?? reader.fail('malformed cluster id');
   return { clusterId, epoch: reader.number(), epochId: reader.text() };
 }
 
 const readId = (reader: ByteReader): NodeId =>
-  parseNodeId(reader.text()) ?? reader.fail('a node id is malformed');
+  parseNodeId(reader.text()) ?? reader.fail('malformed node id');
 
 function readIds(reader: ByteReader): NodeId[] {
   const ids: NodeId[] = [];

@@ -57,7 +57,7 @@ export class SortedPaths<V> {
   delete(path: Path): void {
     const [nth, piece] = this.open(path);
     const at = firstFrom(piece, path);
-    assert(piece[at] === path, 'what is deleted is there');
+    assert(piece[at] === path, 'cannot delete a path that is not in the set');
     if (piece.length > 1) piece.splice(at, 1);
     else this.#pieces.splice(nth, 1);
   }

@@ -81,7 +81,10 @@ export class DoozerFramer {
     }
     this.#held.set(chunk.subarray(from, to), this.#size);
     this.#size = size;
-    assert(size <= lengthBytes + this.#frameBytesMax, 'an unfinished frame is within its bound');
+    assert(
+      size <= lengthBytes + this.#frameBytesMax,
+      'an incomplete frame must not exceed the frame limit',
+    );
   }
 
   /**
@@ -97,9 +100,9 @@ export class DoozerFramer {
   #lengthAt(bytes: Uint8Array, at: number): number {
     const high = ((bytes[at] ?? 0) << 24) | ((bytes[at + 1] ?? 0) << 16);
     const length = high | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
-    if (length < 0) this.#broken = `A frame's length is negative: ${length}`;
+    if (length < 0) this.#broken = `Invalid negative frame length ${length}`;
     else if (length > this.#frameBytesMax) {
-      this.#broken = `A frame has ${length} bytes, at most ${this.#frameBytesMax} are allowed`;
+      this.#broken = `A frame of ${length} bytes exceeds the limit of ${this.#frameBytesMax}`;
     }
     return length;
   }

@@ -86,7 +86,7 @@ export function encodeDoozerResponses(
 /** Writes fields in ascending order, like the legacy doozerd. */
 function putResponse(response: DoozerResponse): void {
   const { rev } = response;
-  assert(rev === null || Number.isSafeInteger(rev), 'a rev is a safe whole number');
+  assert(rev === null || Number.isSafeInteger(rev), 'rev must be a safe integer');
   writer.beginFrame();
   writer.number(1, response.tag);
   writer.number(2, response.flags);

@@ -30,7 +30,7 @@ function bytesOf(event: NativeEvent, version: number): Uint8Array {
 /** Encodes a message of replies of the given kind, each with exactly one event. */
 export function fanOut(kind: number, replies: readonly Told[], version: number): Uint8Array {
   const events = replies.map(({ events: [event] }) =>
-    bytesOf(must(event, 'each has an event'), version),
+    bytesOf(must(event, 'each reply must have an event'), version),
   );
   const size = events.reduce((sum, { length }) => sum + beforeMax + length, headMax);
   const to = new HeadWriter(size);

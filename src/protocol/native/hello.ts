@@ -69,7 +69,7 @@ const spoken: Part<number> = {
     if (version >= oldest && version <= newest) return version;
     throw new ClusterError(
       'ERR_BAD_FRAME',
-      `Cannot speak version ${version} of the native protocol: this client speaks ${oldest} to ${newest}`,
+      `Unsupported native protocol version ${version}: this client supports ${oldest} to ${newest}`,
     );
   },
 };
@@ -120,7 +120,7 @@ export const decodeServerHello = (bytes: Uint8Array): ServerHello =>
   unpackHello(bytes, "a node's hello", (from) => {
     const kind = from.whole();
     if (kind === 1) return { kind: 'welcome', ...welcome.read(from) };
-    if (kind !== 2) from.fail(`kind ${kind} is not known`);
+    if (kind !== 2) from.fail(`unknown kind ${kind}`);
     const { code, ...rest } = refused.read(from);
     from.skipRest();
     return { kind: 'refused', ...rest, code: isErrorCode(code) ? code : 'ERR_BAD_FRAME' };

@@ -41,22 +41,22 @@ export class Packer {
   }
 
   flag(value: boolean): void {
-    assert(typeof value === 'boolean', 'a flag is true or false');
+    assert(typeof value === 'boolean', 'expected a boolean');
     this.#add(value);
   }
 
   number(value: number): void {
-    assert(typeof value === 'number', 'a number is a number');
+    assert(typeof value === 'number', 'expected a number');
     this.#add(value);
   }
 
   text(value: string): void {
-    assert(typeof value === 'string', 'a text is a string');
+    assert(typeof value === 'string', 'expected a string');
     this.#add(value);
   }
 
   binary(value: Uint8Array): void {
-    assert(value instanceof Uint8Array, 'bytes are a Uint8Array');
+    assert(value instanceof Uint8Array, 'expected a Uint8Array');
     this.#add(value);
   }
 
@@ -97,7 +97,8 @@ export class Unpacker {
     this.#bytes = bytes;
     this.#what = what;
     const { frameBytesMax } = limits;
-    if (bytes.length > frameBytesMax) this.fail(`${bytes.length} bytes, at most ${frameBytesMax}`);
+    if (bytes.length > frameBytesMax)
+      this.fail(`${bytes.length} bytes exceed the limit of ${frameBytesMax}`);
   }
 
   fail(reason: string): never {
@@ -127,7 +128,7 @@ export class Unpacker {
   /** Reads an integer from 0 to 2^53 - 1. */
   whole(): number {
     const value = this.signed();
-    return value >= 0 ? value : this.fail(`a number is negative: ${value}`);
+    return value >= 0 ? value : this.fail(`expected a non-negative number, not ${value}`);
   }
 
   /** Reads a safe integer in any msgpack width, including floats. */
@@ -139,12 +140,12 @@ export class Unpacker {
     // Adding 0 turns the float -0 into 0.
     return Number.isSafeInteger(value)
       ? value + 0
-      : this.fail('a number is not whole, or beyond 2^53 - 1');
+      : this.fail('expected an integer within 2^53 - 1');
   }
 
   text(): string {
     const type = this.#type();
-    const length = this.#textLength(type) ?? this.#wrong('a text', type);
+    const length = this.#textLength(type) ?? this.#wrong('a string', type);
     return textAt(this.#bytes, this.#skip(length), length);
   }
 
@@ -165,7 +166,7 @@ export class Unpacker {
     const outer = this.#left;
     this.#left = length;
     const value = read();
-    if (this.#left > 0) this.fail(`a list has ${this.#left} values too many`);
+    if (this.#left > 0) this.fail(`a list has ${this.#left} extra values`);
     this.#left = outer;
     return value;
   }
@@ -214,14 +215,15 @@ export class Unpacker {
   #openList(lengthMax: number): number {
     const type = this.#type();
     const length = this.#listLength(type) ?? this.#wrong('a list', type);
-    if (length > lengthMax) this.fail(`a list of ${length} items, at most ${lengthMax}`);
+    if (length > lengthMax)
+      this.fail(`a list of ${length} items exceeds the limit of ${lengthMax}`);
     return length;
   }
 
   /** Fails unless the message ends here. */
   end(): void {
     const { length } = this.#bytes;
-    if (this.#at < length) this.fail(`${length - this.#at} bytes too many`);
+    if (this.#at < length) this.fail(`${length - this.#at} trailing bytes`);
   }
 
   #type(): number {
@@ -255,7 +257,7 @@ export class Unpacker {
       const negative = (this.#bytes[this.#at] ?? 0) > 0x7f;
       return this.#integer(1 << (type - 0xd0), negative ? -1 : 0);
     }
-    if (type !== 0xca && type !== 0xcb) this.#wrong('a whole number', type);
+    if (type !== 0xca && type !== 0xcb) this.#wrong('an integer', type);
     const width = type === 0xca ? 4 : 8;
     const at = this.#skip(width);
     const view = new DataView(this.#bytes.buffer, this.#bytes.byteOffset + at, width);
@@ -275,7 +277,7 @@ export class Unpacker {
   #skip(length: number): number {
     const at = this.#at;
     const left = this.#bytes.length - at;
-    if (length > left) this.fail(`${length} bytes wanted, ${left} left`);
+    if (length > left) this.fail(`needed ${length} bytes, only ${left} left`);
     this.#at = at + length;
     return at;
   }

@@ -50,17 +50,17 @@ export const bytes: Part<Uint8Array> = {
 };
 export const nodeId: Part<NodeId> = {
   write: text.write,
-  read: (from) => parseNodeId(from.text()) ?? from.fail('no node id'),
+  read: (from) => parseNodeId(from.text()) ?? from.fail('invalid node id'),
 };
 export const clusterId: Part<ClusterId> = {
   write: text.write,
-  read: (from) => parseClusterId(from.text()) ?? from.fail('no cluster id'),
+  read: (from) => parseClusterId(from.text()) ?? from.fail('invalid cluster id'),
 };
 
 /** An enum, encoded as its index in `words`. */
 export const word = <const Word extends string>(words: readonly Word[]): Part<Word> => ({
   write: (to, value) => to.number(words.indexOf(value)),
-  read: (from) => words[from.whole()] ?? from.fail(`none of ${words.join(', ')}`),
+  read: (from) => words[from.whole()] ?? from.fail(`expected one of ${words.join(', ')}`),
 });
 
 export const orNull = <T>({ write, read }: Part<T>): Part<T | null> => ({
@@ -83,7 +83,7 @@ export const later = <T>(since: number, part: Part<T>): LastPart<T | null> => ({
 
 export const list = <T>({ write, read }: Part<T>, lengthMax?: number): Part<readonly T[]> => ({
   write(to, values) {
-    assert(Array.isArray(values), 'a list is an array');
+    assert(Array.isArray(values), 'expected an array');
     to.list(values.length);
     for (const value of values) write(to, value);
   },

@@ -71,7 +71,7 @@ export const entries: Part<readonly Uint8Array[]> = {
     const values: Uint8Array[] = [];
     for (let at = 0; at < all.length; ) {
       const length = entryLengthAt(all, at);
-      if (at + length > all.length) from.fail('an entry is cut short');
+      if (at + length > all.length) from.fail('truncated entry');
       values.push(all.subarray(at, at + length));
       at += length;
     }
@@ -108,7 +108,7 @@ export const membership: Part<Membership> = {
     const read = { ...lists, addresses: new Map(addresses.map((it) => [it.id, it.address])) };
     const named = membersOf(read);
     if (named.length !== read.addresses.size || !named.every((id) => read.addresses.has(id))) {
-      from.fail('a membership has one address for each member');
+      from.fail('a membership must have one address per member');
     }
     return read;
   },

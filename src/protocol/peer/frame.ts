@@ -32,7 +32,7 @@ export const encodePeerFrame = ({ messages, nodeMessages }: PeerFrame): Uint8Arr
 export const decodePeerFrame = (bytes: Uint8Array): PeerFrame =>
   decode(bytes, 'a peer frame', (from) => {
     if (bytes.length > limits.frameBytesMax) {
-      from.fail(`${bytes.length} bytes, at most ${limits.frameBytesMax}`);
+      from.fail(`${bytes.length} bytes exceed the limit of ${limits.frameBytesMax}`);
     }
     const messageCount = from.count(from.u32(), 9);
     const nodeMessageCount = from.count(from.u32(), 9);

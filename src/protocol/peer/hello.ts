@@ -38,7 +38,7 @@ const nonce: Part<Uint8Array> = {
     const { at } = from;
     const bytes = from.short();
     const fits = bytes.length === 0 || bytes.length === proofBytes;
-    return fits ? bytes : from.fail(`a nonce is ${proofBytes} bytes, or none`, at);
+    return fits ? bytes : from.fail(`a nonce must be ${proofBytes} bytes or empty`, at);
   },
 };
 

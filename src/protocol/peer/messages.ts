@@ -39,7 +39,7 @@ const voteReply = (number: number) => ({
   read(from: Reader, kind: object): Vote {
     const ofTerm = term.read(from);
     const answer = from.u8();
-    if (answer > 2) from.fail(`an answer of ${answer}`, from.at - 1);
+    if (answer > 2) from.fail(`invalid vote result ${answer}`, from.at - 1);
     const doubt = answer === 2 ? position.read(from) : null;
     return { ...kind, term: ofTerm, granted: answer > 0, doubt };
   },
@@ -81,7 +81,7 @@ const appendRequest = {
         from.fail(`entry ${entry.index} follows ${before.index}`, at);
       }
       if (entry.term < before.term || entry.term > ofTerm) {
-        from.fail(`an entry of term ${entry.term} between ${before.term} and ${ofTerm}`, at);
+        from.fail(`entry term ${entry.term} is not between ${before.term} and ${ofTerm}`, at);
       }
       entries.push(entry);
       before = entry;

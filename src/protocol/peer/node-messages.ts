@@ -111,9 +111,9 @@ const snapshotPiece = kind(3, {
 
 function readPiece(from: Reader, start: { kind: string }) {
   const piece = snapshotPiece.read(from, start);
-  if (piece.bytes.length > limits.snapshotPieceBytesMax) from.fail('a piece is too large');
+  if (piece.bytes.length > limits.snapshotPieceBytesMax) from.fail('snapshot chunk too large');
   if (piece.position + piece.bytes.length > piece.size) {
-    from.fail('a piece goes beyond its snapshot');
+    from.fail('chunk extends past the end of the snapshot');
   }
   return piece;
 }

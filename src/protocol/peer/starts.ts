@@ -80,7 +80,7 @@ export const encodeStartsReport = (it: StartsReport): Uint8Array =>
 
 /** @throws ERR_BAD_FRAME if `bytes` is not a report. */
 export const decodeStartsReport = (bytes: Uint8Array): StartsReport =>
-  decode(bytes, "a report of a node's starts", (from) => {
+  decode(bytes, 'a start report', (from) => {
     from.magic(magic);
     return report.read(from);
   });
@@ -106,7 +106,7 @@ export const encodeKnownStarts = (known: KnownStarts): Uint8Array =>
 
 /** @throws ERR_BAD_FRAME if `bytes` is malformed. */
 export const decodeKnownStarts = (bytes: Uint8Array): KnownStarts =>
-  decode(bytes, 'the starts that a node knows', (from) => {
+  decode(bytes, 'the start history', (from) => {
     const own = starts.read(from);
     return { own, peers: new Map(peers.read(from).map(({ id, start }) => [id, start])) };
   });

@@ -175,10 +175,10 @@ describe('CLI commands', { timeout: 60_000 }, () => {
       ['/ctl/access/App', accessFile({ read: ['/**'] }, 'App.x')],
     ]);
     expect(await run('services')).toMatch(
-      /its weight file is ignored.*\n.*a ignored: "state" has to be one of/,
+      /its weight file is ignored.*\n.*a ignored: "state" must be one of/,
     );
     expect(await run('route')).toMatch(
-      /Shop .*must be lower case.*\n.*shop .*has to lead to a service/,
+      /Shop .*must be lower case.*\n.*shop .*must map to a service/,
     );
     expect(await run('access')).toMatch(
       /not a valid client name.*\n.*"read" must be a list of globs/,

@@ -92,15 +92,15 @@ it.each([
 });
 
 it.each([
-  ['nothing', 'no JSON'],
-  ['["/"]', 'no JSON object'],
-  ['{"api":"web"}', '"api" is no path'],
-  ['{"/a?b":"web"}', '"/a?b" is no path'],
-  ['{"/a/../b":"web"}', 'is no path'],
-  ['{"/\\ud800":"web"}', 'is no path'],
-  ['{"/":7}', 'has to lead to a service'],
-  ['{"/":{"service":"web","tag":1}}', 'has to lead to a service'],
-  ['{"/":"Web"}', '"Web" is no name of a service: it may hold a-z'],
+  ['nothing', 'not valid JSON'],
+  ['["/"]', 'not a JSON object'],
+  ['{"api":"web"}', '"api" is not a valid path'],
+  ['{"/a?b":"web"}', '"/a?b" is not a valid path'],
+  ['{"/a/../b":"web"}', 'is not a valid path'],
+  ['{"/\\ud800":"web"}', 'is not a valid path'],
+  ['{"/":7}', 'must map to a service'],
+  ['{"/":{"service":"web","tag":1}}', 'must map to a service'],
+  ['{"/":"Web"}', '"Web" is not a valid service name: it may contain only a-z'],
   [`{"/":"${'x'.repeat(65_536)}"}`, 'more than 65536 bytes'],
 ])('explains why %.30s is not a valid route file', (text, why) => {
   expect(parseRoutes(utf8(text))).toContain(why);

@@ -145,16 +145,16 @@ describe('when all instances disappear', () => {
 
 describe('instance file validation', () => {
   it.each([
-    ['web/a', 'hello', 'it is no JSON'],
-    ['web/a', [], 'it is no JSON object'],
+    ['web/a', 'hello', 'it is not valid JSON'],
+    ['web/a', [], 'it is not a JSON object'],
     ['web/a', {}, '"address" is missing'],
-    ['web/a', { address: 'db:80' }, 'has to be an IP address and a port'],
-    ['web/a', { address: '10.0.0.1' }, 'has to be an IP address and a port'],
-    ['web/a', { address: '10.0.0.01:80' }, 'has to be an IP address and a port'],
-    ['web/a', at(1, { tags: 'blue' }), '"tags" has to be a list of texts'],
-    ['web/a', at(1, { ports: { x: 99_999 } }), '"ports" has to be'],
-    ['web/a', at(1, { state: 'up' }), '"state" has to be one of'],
-    ['web/Big', at(1), '"Big" is no name: it may hold a-z'],
+    ['web/a', { address: 'db:80' }, 'must be an IP address and a port'],
+    ['web/a', { address: '10.0.0.1' }, 'must be an IP address and a port'],
+    ['web/a', { address: '10.0.0.01:80' }, 'must be an IP address and a port'],
+    ['web/a', at(1, { tags: 'blue' }), '"tags" must be a list of strings'],
+    ['web/a', at(1, { ports: { x: 99_999 } }), '"ports" must be'],
+    ['web/a', at(1, { state: 'up' }), '"state" must be one of'],
+    ['web/Big', at(1), '"Big" is not a valid name: it may contain only a-z'],
     ['web/a', { ...at(1), meta: { x: 'y'.repeat(17_000) } }, 'it has more than'],
   ])('ignores %s containing %j and gives the reason', (name, content, why) => {
     const { answering, table } = tableOf({ [name]: content });

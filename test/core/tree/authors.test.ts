@@ -26,7 +26,7 @@ function ask(driver: Driver, name: string | null, command: Command, inSession?: 
   driver.authorship = { by, wallSeconds: by === null ? 0 : 1_798_034_707 };
   const [session, seq] = inSession ?? [];
   if (session === undefined || seq === undefined) {
-    return must(driver.command(command).reply, 'a command has a reply');
+    return must(driver.command(command).reply, 'a command must have a reply');
   }
   return driver.ask(command, session, seq);
 }
@@ -39,7 +39,7 @@ const revoke = (lease: number): Command => ({ kind: 'revoke', lease: leaseId(lea
 
 function granted(driver: Driver, name: string): number {
   const reply = ask(driver, name, grant);
-  if (reply.kind !== 'granted') throw new Error(`it was ${reply.kind}`);
+  if (reply.kind !== 'granted') throw new Error(`expected a granted reply, got ${reply.kind}`);
   return reply.lease;
 }
 

@@ -8,7 +8,7 @@ import type { File } from '../../../src/core/tree/types.ts';
 import { childAt, matchAt } from '../../support/scan.ts';
 import { Driver } from './driver.ts';
 
-const glob = (text: string) => must(compileGlob(text), 'a glob');
+const glob = (text: string) => must(compileGlob(text), 'the glob must be valid');
 
 /**
  * Returns a tree with `count` names in /d, every third a directory. It uses builders, because
@@ -17,7 +17,7 @@ const glob = (text: string) => must(compileGlob(text), 'a glob');
 function treeOf(count: number): View {
   const driver = new Driver();
   driver.set('/d/x');
-  const file = must(fileAt(driver.state, path('/d/x')), 'it is there');
+  const file = must(fileAt(driver.state, path('/d/x')), 'the file must exist');
   const files = new PathMapBuilder<File>();
   files.add(path('/c'), file);
   for (let i = 0; i < count; i++) {
@@ -98,7 +98,7 @@ describe('listing and walking by offset', () => {
       const { view, steps } = counted(treeOf(count));
       const cursors = new Cursors(10_000);
       for (let offset = 0; offset < count; offset++) {
-        if (!ask(view, offset, cursors)) expect.fail(`nothing at ${offset}`);
+        if (!ask(view, offset, cursors)) expect.fail(`no item at offset ${offset}`);
       }
       expect(ask(view, count, cursors)).toBe(false);
       expect(ask(view, count, cursors)).toBe(false);

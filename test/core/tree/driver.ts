@@ -95,7 +95,7 @@ export class Driver {
   ask(command: Command, session: number, seq: number, ackedBelow = 1): Reply {
     const inSession = { session: sessionId(session), seq, ackedBelow };
     const envelope = { ...envelopeOf(command), ...inSession, ...this.authorship };
-    return must(this.take({ kind: 'command', envelope }).reply, 'a command has a reply');
+    return must(this.take({ kind: 'command', envelope }).reply, 'a command must have a reply');
   }
 
   set(at: string, body: string | Uint8Array = 'x', guard = -1): Applied {

@@ -18,25 +18,25 @@ const file = must(state.files.get(path('/a/b')), 'a file');
 
 describe('checkTree() detects violations', () => {
   const table: readonly [claim: RegExp, broken: () => TreeState][] = [
-    [/T1: no file was changed after/, () => ({ ...state, revision: revision(2) })],
+    [/T1: a file cannot be newer/, () => ({ ...state, revision: revision(2) })],
     [/T1: the last event/, () => ({ ...state, revision: revision(9) })],
-    [/T1: a file was changed when/, () => changed({ created: revision(4) })],
-    [/T1: a file was created/, () => changed({ created: revision(0) })],
-    [/T2: the digest/, () => changed({ body: noBytes })],
-    [/T2: the digest/, () => ({ ...state, filesDigest: { ...state.filesDigest, a: 1 } })],
-    [/T3: a directory counts/, () => counted('/a', 2)],
-    [/T3: every directory holds/, () => counted('/empty', 0)],
-    [/T3: no path is both/, () => counted('/a/b', 1)],
+    [/T1: a file cannot change before/, () => changed({ created: revision(4) })],
+    [/T1: the created revision/, () => changed({ created: revision(0) })],
+    [/T2: the files digest/, () => changed({ body: noBytes })],
+    [/T2: the files digest/, () => ({ ...state, filesDigest: { ...state.filesDigest, a: 1 } })],
+    [/T3: a directory's count/, () => counted('/a', 2)],
+    [/T3: only the root/, () => counted('/empty', 0)],
+    [/T3: a path cannot be both/, () => counted('/a/b', 1)],
     [
-      /T3: every directory/,
+      /T3: only the root/,
       () => ({ ...state, directories: state.directories.withoutFile(path('/a/b')) }),
     ],
     [/T4: the lease/, () => changed({ lease: leaseId(5) })],
     [/fileBytes/, () => ({ ...state, fileBytes: 0 })],
     [/leaseBytes/, () => ({ ...state, leaseBytes: 1 })],
-    [/T7: a slot is empty/, () => withBody('/ctl/cal/1', 'nobody')],
-    [/T7: a slot holds/, () => withBody('/ctl/cal/1', idOf('Z'))],
-    [/T7: a member stands/, () => withBody('/ctl/cal/1', idOf('A'))],
+    [/T7: a slot must be empty/, () => withBody('/ctl/cal/1', 'nobody')],
+    [/T7: a slot must contain/, () => withBody('/ctl/cal/1', idOf('Z'))],
+    [/T7: a member cannot occupy/, () => withBody('/ctl/cal/1', idOf('A'))],
   ];
   const changed = (change: object): TreeState => ({
     ...state,
@@ -77,7 +77,7 @@ describe('checkTreeStep() detects violations', () => {
     [/T5/, { clusterTime: -1 }],
     [/R1/, { appliedIndex: 0 }],
     [/R2/, { appliedTerm: 0 }],
-    [/stays founded/, { lineage: null }],
+    [/keep its lineage/, { lineage: null }],
   ];
   for (const [claim, change] of table) {
     test(String(claim), () => {

@@ -38,7 +38,7 @@ const founded = (version = newestVersion, files = {}): Driver => {
 };
 
 const ask = (driver: Driver, space: string, asked?: Asked): Reply =>
-  must(driver.command(take(space, asked)).reply, 'a command has a reply');
+  must(driver.command(take(space, asked)).reply, 'a command must have a reply');
 
 /** Returns the issued keys, or the refusal's detail. */
 function keys(driver: Driver, space: string, asked?: Asked): readonly unknown[] | string {
@@ -49,7 +49,9 @@ function keys(driver: Driver, space: string, asked?: Asked): readonly unknown[] 
 }
 
 const spaceAt = (state: TreeState, space: string): unknown =>
-  JSON.parse(textOf(must(fileAt(state, path(`/ctl/keys/${space}`)), 'it is there').body));
+  JSON.parse(
+    textOf(must(fileAt(state, path(`/ctl/keys/${space}`)), 'the key space file must exist').body),
+  );
 
 test('number keys start with the epoch, and short keys at the requested start', () => {
   const driver = founded();
@@ -108,20 +110,20 @@ test('a retried session request returns the same keys, also after loading a snap
 });
 
 test.each<[string, string, Asked, RegExp]>([
-  ['another form', 'orders', { form: 'number' }, /has the form uuid for good.*ask for uuid/],
+  ['a different form', 'orders', { form: 'number' }, /has the form uuid for good.*ask for uuid/],
   ['a capital letter', 'Orders', {}, /has a capital letter.*take "orders"/],
   ['a slash', 'orders/eu', {}, /has a slash.*take "orders-eu"/],
-  ['a blank', 'my orders', {}, /has a blank.*take "my-orders"/],
-  ['a line end', 'orders\r\n', {}, /has a blank.*take "orders"$/s],
+  ['a space', 'my orders', {}, /has a blank.*take "my-orders"/],
+  ['a trailing newline', 'orders\r\n', {}, /has a blank.*take "orders"$/s],
   ['quotes', '"orders"', {}, /take "orders"$/],
-  ['no name', '', {}, /^"" is no name of a key space: it begins with/],
-  ['no keys', 'orders', { count: 0 }, /^Cannot take 0 keys: ask for 1 to 1000000$/],
+  ['an empty name', '', {}, /^"" is no name of a key space: it begins with/],
+  ['a count of 0', 'orders', { count: 0 }, /^Cannot take 0 keys: ask for 1 to 1000000$/],
   ['too many keys', 'orders', { count: 1_000_001 }, /only 1000000: take several sets/],
   ['a start for UUIDs', 'new', { start: 7 }, /ask for short/],
-  ['another start', 'invoices', { start: 7 }, /began at 1 .* -begin 2 or higher/],
-  ['a beginning below what was given', 'invoices', { begin: 1 }, /given 1: begin above it/],
-  ['an epoch that was', 'tickets', { begin: 1 }, /an epoch from 2 to 9006, not 1/],
-  ['a beginning for UUIDs', 'orders', { begin: 7 }, /leave -begin out/],
+  ['a different start', 'invoices', { start: 7 }, /began at 1 .* -begin 2 or higher/],
+  ['a begin below the issued keys', 'invoices', { begin: 1 }, /given 1: begin above it/],
+  ['an epoch that was already used', 'tickets', { begin: 1 }, /an epoch from 2 to 9006, not 1/],
+  ['a begin for UUIDs', 'orders', { begin: 7 }, /leave -begin out/],
 ])('rejects %s and suggests a fix', (_, space, asked, words) => {
   const driver = founded();
   for (const form of ['uuid', 'number', 'short'] as const) {

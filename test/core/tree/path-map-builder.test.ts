@@ -32,7 +32,7 @@ describe('a map built from sorted paths', () => {
       expect([...map.entries()]).toEqual([...written(paths).entries()]);
       for (const [i, one] of paths.entries()) {
         if (map.get(one) !== i || map.nextAfter(one) !== (paths[i + 1] ?? null)) {
-          expect.fail(`${one} is not found as the ${i}th`);
+          expect.fail(`${one} was not found at index ${i}`);
         }
       }
     });
@@ -45,7 +45,7 @@ describe('a map built from sorted paths', () => {
         let map = built(paths);
         for (const [i, one] of order.entries()) {
           map = map.without(one);
-          if (map.size !== size - i - 1 || map.has(one)) expect.fail(`${one} stays`);
+          if (map.size !== size - i - 1 || map.has(one)) expect.fail(`${one} was not deleted`);
         }
         expect([...map.entries()]).toEqual([]);
         expect([...map.with(path('/a'), 1).entries()]).toEqual([['/a', 1]]);

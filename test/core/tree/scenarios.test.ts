@@ -36,7 +36,7 @@ describeScenarios(new URL('../../scenarios/tree/', import.meta.url), () => {
     return described(applied);
   };
   const word = ({ words }: Directive, i: number): string =>
-    full(must(words[i], 'a word is missing'));
+    full(must(words[i], 'missing argument'));
   const numberOf = ({ args }: Directive, name: string, otherwise: number): number =>
     Number(args.get(name) ?? otherwise);
   const viewOf = (d: Directive): View =>

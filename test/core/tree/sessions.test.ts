@@ -250,6 +250,6 @@ describe('a lease', () => {
     driver.command(set('/a', '1', lease));
     driver.command(set('/a', '2', lease));
     expect(driver.command(set('/b', '1', lease)).reply).toMatchObject({ code: 'ERR_TOO_LARGE' });
-    expect(must(fileAt(driver.state, path('/a')), 'it is there').lease).toBe(lease);
+    expect(must(fileAt(driver.state, path('/a')), 'the file must exist').lease).toBe(lease);
   });
 });

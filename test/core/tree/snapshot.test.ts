@@ -137,7 +137,7 @@ describe('loading', () => {
       const state = fullState(version);
       const loaded = load(wholeOf(state));
       checkTree(loaded);
-      const lastEvent = must(state.lastEvent, 'something happened');
+      const lastEvent = must(state.lastEvent, 'the state must have a last event');
       expect(textOf(lastEvent.previous ?? noBytes)).toBe('body');
       // A behaviour version 1 snapshot does not store the last event's previous value.
       const known = version === 1 ? { ...plainEvent(lastEvent), previous: null } : lastEvent;
@@ -247,14 +247,14 @@ describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version)
 
   test('is detected when truncated at any byte', () => {
     for (let length = 0; length < whole.length; length++) {
-      expect(errorOf(whole.subarray(0, length))?.message).toContain('ends too early');
+      expect(errorOf(whole.subarray(0, length))?.message).toContain('unexpected end of data');
     }
   });
 
   const table: readonly [name: string, at: number, byte: number, message: RegExp][] = [
-    ['another version', 0, 3, /format 3 is not known at byte 0/],
-    ['a length from garbage', 4, 0xff, /a record is too long at byte 1/],
-    ['a digest that is not the state', whole.length - 1, 0, /the digest is not that of/],
+    ['an unknown format', 0, 3, /unknown format 3 at byte 0/],
+    ['an invalid record length', 4, 0xff, /record too long at byte 1/],
+    ['a digest mismatch', whole.length - 1, 0, /digest mismatch/],
   ];
   for (const [name, at, byte, message] of table) {
     test(`reports ${name}`, () => {
@@ -276,7 +276,7 @@ describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version)
       let files = PathMap.empty<File>();
       for (const one of paths) files = files.with(path(one), file);
       const impossible = { ...fullState(), files };
-      expect(errorOf(wholeOf(impossible))?.message).toMatch(/a file stands below a file/);
+      expect(errorOf(wholeOf(impossible))?.message).toMatch(/file below another file/);
     });
   }
 
@@ -285,12 +285,12 @@ describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version)
     const bytes = wholeOf({ ...fullState(), files });
     const at = bytes.findIndex((_, i) => textOf(bytes.subarray(i, i + 3)) === '\x02/a');
     bytes[at + 2] = 'b'.charCodeAt(0);
-    expect(errorOf(bytes)?.message).toMatch(/paths are out of order/);
+    expect(errorOf(bytes)?.message).toMatch(/paths out of order/);
   });
 
   test('reports trailing data', () => {
-    expect(errorOf(new Uint8Array([...whole, 0, 0, 0, 0]))?.message).toMatch(/follows the digest/);
-    expect(errorOf(new Uint8Array([...whole, 0]))?.message).toMatch(/ends too early|follows/);
+    expect(errorOf(new Uint8Array([...whole, 0, 0, 0, 0]))?.message).toMatch(/data after the digest/);
+    expect(errorOf(new Uint8Array([...whole, 0]))?.message).toMatch(/unexpected end|after the digest/);
   });
 });
 

@@ -67,7 +67,7 @@ function nameBytes(query: DnsQuery | null, name: string): number[] {
       return [...bytes, 0xc0 | (at >> 8), at & 0xff];
     }
     const [label = ''] = rest.split('.', 1);
-    assert(label.length > 0 && label.length <= 63, 'a part of a DNS name has 1 to 63 characters');
+    assert(label.length > 0 && label.length <= 63, 'a DNS label must have 1 to 63 characters');
     bytes.push(label.length, ...utf8(label));
     rest = rest.slice(label.length + 1);
   }
