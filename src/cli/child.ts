@@ -3,13 +3,19 @@ import { randomUUID } from 'node:crypto';
 import { constants } from 'node:os';
 import { Complaint, status } from './complaint.ts';
 
-/** A program that was started. */
+/** A child program and its descendants. */
 export type Child = {
-  /** Its process group and the id in its environment, by which other processes find it; `null`: it is no process. */
+  /**
+   * The process group and the id in the environment, by which other processes can find it. `null`
+   * for a fake in tests.
+   */
   readonly identity: { readonly group: number; readonly id: string } | null;
-  /** Its exit status as shells give it: 128 and the signal's number when it died of one. */
+  /**
+   * Resolves with the exit status, which as in a shell is 128 plus the signal number if it was
+   * killed.
+   */
   readonly ended: Promise<number>;
-  /** Sends a signal to it and to everything it has started. */
+  /** Sends a signal to the program and all its descendants. */
   readonly signal: (name: NodeJS.Signals) => void;
   /** The ids of its running processes, including descendants that outlived it. */
   readonly running: () => readonly number[];
@@ -21,11 +27,11 @@ export const holdMark = (id: string): string => `doozer-hold-${id}`;
 export const statusOfSignal = (name: NodeJS.Signals): number => 128 + constants.signals[name];
 
 /**
- * Starts a program in a session of its own, so that signals reach all of its processes and not only the
- * first: a shell that is killed leaves its children behind. It has no controlling terminal; its streams may
- * be one.
+ * Starts a program in its own session, so that signals reach all its processes: killing only a
+ * shell would leave its children running. The program has no controlling terminal, though its
+ * streams may be a terminal.
  *
- * @throws Complaint, with status 127 when there is no such program, 126 when it cannot be run.
+ * @throws CliError with status 127 if the program does not exist, or 126 if it cannot be run.
  */
 export async function startChild(
   words: readonly string[],

@@ -1,4 +1,4 @@
-// `doozer access change`: replaces a client's rights and keeps its secrets.
+// `doozer access change`: replaces a client's permissions and keeps its secrets.
 import { decodeText, utf8 } from '../../base/index.ts';
 import { accessFolder } from '../../core/paths/index.ts';
 import { formatAccess, parseAccess, type SecretHash } from '../../protocol/index.ts';

@@ -1,4 +1,4 @@
-// Clients with a secret of their own, as the cluster has them.
+// Reads and formats the named clients, each of which has its own secret and permissions.
 import type { Client } from '../../client/index.ts';
 import { accessFolder, seenFolder } from '../../core/paths/index.ts';
 import {
@@ -15,17 +15,17 @@ export type Rights = Pick<AccessEntry, 'read' | 'write'>;
 
 export type NamedClient = {
   readonly name: string;
-  /** `null`: what the cluster holds of it cannot be read, and it has none. */
+  /** `null` if the client's file is invalid, in which case it has no permissions. */
   readonly rights: Rights | null;
-  /** Why its file is ignored; `null`: it is valid. */
+  /** The reason why the client's file is ignored, or `null` if it is valid. */
   readonly trouble: string | null;
-  /** How many count. */
+  /** The number of valid secrets. */
   readonly secrets: number;
-  /** `null`: never. */
+  /** `null` if the client has never connected. */
   readonly seen: LastSeen | null;
 };
 
-/** @param timeoutMs  for each request; absent: as usual. */
+/** Lists the named clients. `timeoutMs` overrides the default timeout of each request. */
 export async function namedClients(client: Client, timeoutMs?: number): Promise<NamedClient[]> {
   const within = timeoutMs === undefined ? {} : { timeoutMs };
   const seen = new Map<string, LastSeen | null>();
@@ -54,7 +54,7 @@ export const clientJson = ({ name, rights, secrets, seen, trouble }: NamedClient
   ...(trouble !== null && { trouble }),
 });
 
-/** Patterns stand below each other: a line stays as wide as a terminal. */
+/** Formats the clients as a table, with one pattern per line so that it fits a terminal. */
 export function clientTable(clients: readonly NamedClient[], nowMs: number): string {
   const rows = clients.flatMap(({ name, rights, seen }) => {
     const { read, write } = rights ?? { read: [], write: [] };
@@ -75,7 +75,7 @@ export function clientTable(clients: readonly NamedClient[], nowMs: number): str
   return columns([['NAME', 'READ', 'WRITE', 'LAST SEEN', 'FROM'], ...rows]);
 }
 
-/** In words. Who may write somewhere may read there. */
+/** Describes the permissions in words. Write permission implies read permission. */
 export function rightsText({ read, write }: Rights): string {
   const reads = read.filter((pattern) => !write.includes(pattern));
   if (write.length === 0) return `may read ${reads.join(', ')}`;
@@ -83,7 +83,7 @@ export function rightsText({ read, write }: Rights): string {
   return reads.length === 0 ? `may ${both}` : `may ${both}, and read ${reads.join(', ')}`;
 }
 
-/** The one of `names` that takes the fewest changes to become `text`; `null`: there are none. */
+/** Returns the name with the smallest edit distance to `text`, or `null` if `names` is empty. */
 export function nearest(text: string, names: readonly string[]): string | null {
   const [first] = names
     .map((name) => ({ name, changes: changesBetween(text, name) }))
@@ -91,7 +91,7 @@ export function nearest(text: string, names: readonly string[]): string | null {
   return first?.name ?? null;
 }
 
-/** Characters that are put in, taken out or replaced (Levenshtein). */
+/** Returns the Levenshtein distance between two strings. */
 function changesBetween(a: string, b: string): number {
   let above = Array.from({ length: b.length + 1 }, (_, i) => i);
   for (let i = 1; i <= a.length; i++) {

@@ -1,4 +1,5 @@
-// What people type for names and patterns: taken as they mean it, or refused with the reason and the way out.
+// Parses the client names and patterns of `doozer access`. Tolerates harmless slips and explains
+// how to fix the others.
 import { existsSync } from 'node:fs';
 import { blanks, limits, utf8 } from '../../base/index.ts';
 import { accessFolder, controlFolder, keysFolder, seenFolder } from '../../core/paths/index.ts';
@@ -9,13 +10,16 @@ import { typographicQuotes } from '../quoted.ts';
 import type { VerbContext } from '../verb.ts';
 import type { Rights } from './clients.ts';
 
-/** Blanks and quotes around a word: they came with what was copied, or a shell knows only others. */
+/**
+ * Whitespace and quotes around an argument, left by copy and paste or by a shell that uses other
+ * quotes.
+ */
 const wrapping = `[${blanks}'"\`${typographicQuotes}]+`;
 const outer = new RegExp(`^${wrapping}|${wrapping}$`, 'g');
 const between = new RegExp(`[${blanks}]+`);
 const isWild = (text: string): boolean => /[*?]/.test(text);
 
-/** The name of a client, however it was typed. @throws Complaint */
+/** Normalises and validates a client name. @throws CliError */
 export function nameGiven(text: string): string {
   const name = text.replace(outer, '').toLowerCase().replace(`${accessFolder}/`, '');
   if (isAccessName(name)) return name;
@@ -27,7 +31,10 @@ export function nameGiven(text: string): string {
   throw wrong(`"${text}" is no name: it has letters, digits, - and _, 63 at most, such as ${such}`);
 }
 
-/** Words that stand where only a name may: patterns whose option is missing, or names of files. @throws Complaint */
+/**
+ * Rejects arguments that look like a mistyped option, a pattern without its option, or a shell
+ * expansion. @throws CliError
+ */
 export function refuseStray(words: readonly string[]): void {
   const dashed = words.find((word) => /^[\u2010-\u2015\u2212]/.test(word));
   if (dashed !== undefined) {
@@ -47,7 +54,7 @@ const rightsFlags = ({ flags }: VerbContext): string[] => [
 
 export const hasRightsGiven = (context: VerbContext): boolean => rightsFlags(context).length > 0;
 
-/** Parses `-read` and `-write` for the client `name`. @throws Complaint */
+/** Parses `-read` and `-write` for the client `name`. @throws CliError */
 export function rightsGiven({ flags }: VerbContext, name: string): Rights {
   const read = patternsGiven('read', allGiven(flags, 'read'));
   const write = patternsGiven('write', allGiven(flags, 'write'));
@@ -74,10 +81,10 @@ export function noteLocalFiles(context: VerbContext): void {
 }
 
 /**
- * The patterns that `texts` mean. A path without * and ? is the file there, or the directory with all that is in it:
- * which of them, may change.
+ * Converts arguments to patterns. A path without * or ? covers both a file and a directory tree at
+ * that path, since one may replace the other later.
  *
- * @throws Complaint
+ * @throws CliError
  */
 function patternsGiven(right: 'read' | 'write', texts: readonly string[]): string[] {
   const words = texts.flatMap((text) => text.replace(outer, '').split(between));

@@ -1,4 +1,5 @@
-// A client's secret is changed without a pause: two count until everybody has the new one.
+// Rotates a client's secret without downtime: both secrets are valid until every process uses the
+// new one.
 import { createHash, randomBytes } from 'node:crypto';
 import { limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
@@ -19,10 +20,13 @@ import type { VerbContext } from '../verb.ts';
 import { namedClients, nearest } from './clients.ts';
 import { nameGiven } from './given.ts';
 
-/** As characters behind the name they are twice as many. */
+/** The random part of a secret, which is written in hex after the name. */
 const secretBytes = 16;
 
-/** A secret that says whose it is, and what the cluster keeps of it. */
+/**
+ * Generates a secret that starts with the client's name, and the salted hash that the cluster
+ * stores.
+ */
 export function newSecret(name: string): { readonly secret: string; readonly hash: SecretHash } {
   const secret = `${name}.${randomBytes(secretBytes).toString('hex')}`;
   const salt = randomBytes(secretBytes).toString('hex');
@@ -30,7 +34,7 @@ export function newSecret(name: string): { readonly secret: string; readonly has
   return { secret, hash: { salt, sha256 } };
 }
 
-/** Who was meant is not among `names`. */
+/** Creates the error for an unknown client, with a suggestion from `names`. */
 export function unknownClient(name: string, names: readonly string[]): Complaint {
   const near = nearest(name, names);
   const hint = near === null ? 'nobody has a secret of its own' : `the nearest name is ${near}`;
@@ -49,7 +53,7 @@ export async function renew(context: VerbContext, text: string): Promise<void> {
     );
   }
   const { secret, hash } = newSecret(name);
-  // Whoever was seen before has shown what is old from now on.
+  // The last recorded connection used a secret that now becomes the old one.
   const before = seen && { ...seen, old: { at: seen.at, address: seen.address } };
   await change(client, found, [...entry.secrets, hash], before);
   await context.print(`${secret}\n`, { name, secret });
@@ -82,7 +86,10 @@ export async function dropOld(context: VerbContext, text: string): Promise<void>
   await context.print(`${name} has no old secret any more\n`, { name, dropped });
 }
 
-/** When and from where, if that was lately, or nobody has shown a newer one since; `null`: it is not in use. */
+/**
+ * Describes the last use of the old secret if it was recent or no newer secret was used since.
+ * Otherwise returns `null`.
+ */
 function useOfOld({ at, old }: LastSeen): string | null {
   if (old === null) return null;
   const agoMs = Date.now() - msOf(old.at);
@@ -99,7 +106,7 @@ type Found = {
   readonly seen: LastSeen | null;
 };
 
-/** @throws Complaint when there is none, or what the cluster holds of it cannot be read. */
+/** @throws CliError if the client does not exist or its file is invalid. */
 async function clientCalled(client: Client, text: string): Promise<Found> {
   const name = nameGiven(text);
   const file = await client.get(`${accessFolder}/${name}`);

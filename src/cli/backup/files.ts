@@ -1,4 +1,5 @@
-// Files of a backup, without a restored cluster: looked at, and put back where they are missing.
+// `doozer backup get` and `put`: read files from a backup without restoring a cluster, and write
+// missing ones back.
 
 import { ClusterError, limits, utf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
@@ -18,7 +19,7 @@ import type { VerbContext } from '../verb.ts';
 import type { Action } from './action.ts';
 import { progressTold, wantedAt } from './wanted.ts';
 
-/** Lines gathered before they are written together. */
+/** The number of lines that are buffered for one write. */
 const linesTogether = 256;
 
 export const get: Action = {
@@ -66,7 +67,7 @@ const wrong = (reason: string): Complaint => new Complaint(`doozer: ${reason}`, 
 
 const jsonOf = ({ body, ...file }: StoredFile): Json => ({ ...file, ...bytesField('body', body) });
 
-/** Files that are written at once. */
+/** The number of files that are written concurrently. */
 const putsTogether = 64;
 
 export const put: Action = {
@@ -94,10 +95,13 @@ export const put: Action = {
   },
 };
 
-/** What `get -json` printed of a file. */
+/** A file as printed by `get -json`. */
 type FileText = { readonly path: string; readonly body: Uint8Array; readonly lease: number };
 
-/** @throws Complaint, with the line that cannot be read: nothing was written then. */
+/**
+ * @throws CliError with the number of the first invalid line. Nothing has been written at that
+ * point.
+ */
 function readFiles(input: Uint8Array): FileText[] {
   const text = exactText(input);
   if (text === null) throw wrong('standard input is no text: it takes what "get -json" prints');
@@ -111,7 +115,7 @@ function readFiles(input: Uint8Array): FileText[] {
 
 function readFile(line: string): FileText | null {
   try {
-    // An editor may have put a byte order mark before it.
+    // Trimming also removes a byte order mark that an editor may have added.
     const { path, lease, body, bodyBase64 } = JSON.parse(line.trim());
     if (typeof path !== 'string' || typeof lease !== 'number') return null;
     if (typeof body === 'string') return { path, lease, body: utf8(body) };
@@ -122,7 +126,10 @@ function readFile(line: string): FileText | null {
   }
 }
 
-/** `kept`: another one is there. `left`: it is not for people to write, or went with a lease that is over. */
+/**
+ * The outcome is `kept` if a file already exists at the path, and `left` if the file is in /ctl or
+ * had a lease.
+ */
 type PutBack = {
   readonly path: string;
   readonly outcome: 'put' | 'kept' | 'left' | 'failed';

@@ -1,12 +1,16 @@
-/** `ms` since 1970; `zone`: which was taken because none was given. */
+/**
+ * A Unix time in ms. `zone` is the local offset that was assumed, or `null` if the text included
+ * one.
+ */
 export type Moment = { readonly ms: number; readonly zone: string | null };
 
 const form =
   /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2})(?:[.,](\d{1,3}))?)?)? ?(Z|UTC|[+-]\d{2}:?\d{2})?$/i;
 
 /**
- * A time as people write it: `2026-12-01`, `2026-12-01 10:00`, `2026-12-01T10:00:05.5+01:00`. Without a zone it is that of
- * this machine. `null`: there is no such time; `new Date()` would take the 30th of February for the 2nd of March.
+ * Parses a time such as `2026-12-01`, `2026-12-01 10:00` or `2026-12-01T10:00:05.5+01:00`. The
+ * default zone is the local one. Returns `null` for an invalid time, whereas `new Date()` would
+ * turn 30 February into 2 March.
  */
 export function parseMoment(text: string): Moment | null {
   const [, year, month, day, hour, minute, second, fraction = '', zone] =

@@ -1,4 +1,5 @@
-// How the backup of a cluster is, as its nodes know it: whoever asks needs no way to the store.
+// `doozer backup status`: reports the backup as the nodes see it, so the caller needs no access to
+// the store.
 import { limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import { healthsOf, type Survey, survey } from '../operators/survey.ts';
@@ -15,7 +16,10 @@ export const backupStatus: Action = {
   },
 };
 
-/** `unhealthy`: nothing new gets into the backup. `degraded`: somebody should look. */
+/**
+ * `unhealthy` means that no new data is being backed up; `degraded` that the backup needs
+ * attention.
+ */
 type Verdict = 'healthy' | 'degraded' | 'unhealthy';
 
 const statusFor = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies Record<
@@ -27,25 +31,28 @@ export type BackupStatus = {
   readonly cluster: string;
   readonly verdict: Verdict;
   readonly store: string | null;
-  /** When the newest stored change was committed, and how long ago that is; `null`: not known. */
+  /** The commit time and the age of the latest backed-up change, or `null` if unknown. */
   readonly newest: string | null;
   readonly ageMs: number | null;
-  /** For how long something has been missing in it; 0: nothing is, `null`: not known. */
+  /** The age of the oldest change that is not backed up: 0 if there is none, `null` if unknown. */
   readonly behindMs: number | null;
-  /** The address of the node beside which the copies are made; `null`: of none. */
+  /** The address of the node that writes the backup, or `null` if no node does. */
   readonly copiedBy: string | null;
-  /** When a restore last gave the right state, and how long it took. */
+  /** The time and duration of the last successful verification restore. */
   readonly proved: string | null;
   readonly restoreMs: number | null;
   readonly keyFingerprint: string | null;
-  /** What is wrong and what to do. `at`: the addresses where it is so; none: it is the whole. */
+  /**
+   * Each problem with its remedy. `at` lists the affected nodes, and is empty if the problem is
+   * cluster-wide.
+   */
   readonly problems: readonly { readonly at: readonly string[]; readonly what: string }[];
 };
 
 type Copying = NonNullable<Health['backup']> & Pick<Health, 'address' | 'clockMs'>;
 
 export function backupStatusOf({ best, answers }: Survey): BackupStatus {
-  // Replicas are no part of it.
+  // Replicas do not take part in backups.
   const healths = healthsOf(answers).filter(({ replica }) => !replica);
   const copiers = healths.flatMap(({ backup, address, clockMs }): Copying[] =>
     backup === null ? [] : [{ ...backup, address, clockMs }],
@@ -69,7 +76,7 @@ export function backupStatusOf({ best, answers }: Survey): BackupStatus {
     behindMs: known?.behindMs ?? null,
     copiedBy: working?.address ?? null,
     proved: isoOf(proofs[0]?.provedMs ?? null),
-    // Only the copier that did it knows.
+    // Only the copier that ran the restore knows its duration.
     restoreMs: proofs.find(({ restoreMs }) => restoreMs !== null)?.restoreMs ?? null,
     keyFingerprint: known?.keyFingerprint ?? null,
     problems,
@@ -79,7 +86,7 @@ export function backupStatusOf({ best, answers }: Survey): BackupStatus {
 const isoOf = (ms: number | null): string | null =>
   ms === null ? null : new Date(ms).toISOString();
 
-/** Nodes that speak an older protocol have no backup. */
+/** The first protocol version with backups. */
 const tellsSince = 6;
 
 function problemsOf(
@@ -91,7 +98,7 @@ function problemsOf(
     .filter(({ backup, protocol }) => backup === null && protocol >= tellsSince)
     .map(({ address }) => address);
   const isWaiting = healths.every(({ life }) => life === 'joining');
-  // The same may be wrong at several nodes.
+  // Several nodes may report the same problem.
   const troubles = new Map<string, string[]>();
   for (const { address, trouble, proofTrouble } of copiers) {
     for (const what of [trouble, proofTrouble]) {

@@ -1,4 +1,4 @@
-// A store as a whole: marked once, and what is in it.
+// `doozer backup init` and `list`: initialise a backup store and list its contents.
 
 import { bytesText } from '../../base/index.ts';
 import type { StoredCluster, StoredEpoch, Vault } from '../../server/backup/index.ts';
@@ -13,7 +13,7 @@ export const init: Action = {
     const { store } = vault;
     const { clustersWithData, initStore } = await import('../../server/backup/index.ts');
     const { holdsClaims, verifyStore } = await import('../../io/object-store/index.ts');
-    // One that is out of reach says so more plainly to a read than to a claim.
+    // Read first, because an unreachable store gives a clearer error on a read than on a claim.
     await store.read('doozer-backup');
     await verifyStore(store);
     const marker = await initStore(vault, await holdsClaims(store));
@@ -56,13 +56,13 @@ export const list: Action = {
   },
 };
 
-/** An epoch of a cluster, as it is told. */
+/** One epoch of a cluster, as `list` prints it. */
 type Held = {
   readonly cluster: string;
   readonly clusterId: string;
   readonly epoch: number;
   readonly state: StoredEpoch['state'];
-  /** The first and the last moment that can be restored; `null`: nothing is stored of it. */
+  /** The earliest and latest restorable times, or `null` if the epoch has no data. */
   readonly from: string | null;
   readonly to: string | null;
   readonly bytes: number;

@@ -1,11 +1,11 @@
-// What `doozerd restore` and `doozer backup get` share.
+// Shared by `doozerd restore` and `doozer backup get`.
 import type { Wanted } from '../../server/backup/index.ts';
 import type { Complaint } from '../complaint.ts';
 import { parseMoment } from './moments.ts';
 
 /**
- * Which state `-at` means. Digits alone are a revision. A time that was given without a zone is told with the one that
- * was taken.
+ * Parses `-at` as a revision if it has only digits, and otherwise as a time. If the time has no
+ * zone, reports the zone that was assumed.
  */
 export function wantedAt(
   at: string | null,
@@ -28,7 +28,7 @@ export function wantedAt(
 
 const toldEveryMs = 2000;
 
-/** A line now and then: somebody waits at the worst of times. */
+/** Returns a throttled progress reporter, since an operator may be waiting during an outage. */
 export function progressTold(tell: (line: string) => void): (step: string) => void {
   let toldMs = Date.now();
   return (step) => {

@@ -107,7 +107,7 @@ async function add(context: VerbContext, text: string): Promise<void> {
   const { del, get, put, when } = await import('../../client/connect/index.ts');
   const decision = await client.transact({
     compares: [when.absent(file)],
-    // Who was seen under this name before was another.
+    // Any last-seen record belongs to an earlier client with this name.
     ifTrue: [
       put(file, formatAccess({ read, write, secrets: [hash] })),
       del(`${seenFolder}/${name}`),
@@ -135,7 +135,7 @@ async function add(context: VerbContext, text: string): Promise<void> {
 async function remove(context: VerbContext, text: string): Promise<void> {
   const client = await context.connect();
   const names = (await namedClients(client)).map(({ name }) => name);
-  // What was written by hand may have a name that is none.
+  // A manually written file may have an invalid name.
   const name = names.includes(text) ? text : nameGiven(text);
   const { del, when } = await import('../../client/connect/index.ts');
   const file = `${accessFolder}/${name}`;

@@ -1,4 +1,5 @@
-// `history -at`: files as they were, made of what changed since. So it reaches as far back as changes are known.
+// `history -at`: reconstructs past files from the changes since then, so it reaches back as far as
+// the change history.
 import { ClusterError } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
 import { Complaint, status } from '../complaint.ts';
@@ -7,10 +8,13 @@ import { bytesField, jsonLine } from '../output.ts';
 import type { VerbContext } from '../verb.ts';
 import { parseWhen, whenWanted } from '../when.ts';
 
-/** `lease`: with which it went, as far as that is known; 0: none. */
+/** A past version of a file. `lease` is 0 if the file had none or the lease is unknown. */
 type Then = { readonly body: Uint8Array; readonly lease: number };
 
-/** Prints the file at `path`, or the paths that it matches as a glob; all of them with -json, for `backup put`. */
+/**
+ * Prints the file at `path`, or the paths that match it as a glob. With -json, prints whole files
+ * for `backup put`.
+ */
 export async function printAsItWas(
   context: VerbContext,
   path: string,
@@ -66,7 +70,7 @@ async function filesAt(
     const { kind, lease, path: at, previous } = event;
     if (kind === 'nop') continue;
     if (event.revision <= revision) leases.set(at, kind === 'set' ? Number(lease ?? 0) : 0);
-    // What it held before the first change since then.
+    // The first later change carries the value that the file had at `revision`.
     else if (!files.has(at)) {
       files.set(at, previous && { body: previous, lease: leases.get(at) ?? 0 });
     }

@@ -12,7 +12,7 @@ import {
 import { columns, spanText } from '../operators/table.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
-/** A machine, or one connection from it. */
+/** Selects all connections from an address or, with a port, a single one. */
 type From = { readonly address: string; readonly port: number | null };
 
 export const clients: Verb = {
@@ -81,7 +81,7 @@ function nobody(context: VerbContext, from: From, whole: number): number {
   return whole === status.done ? status.not : whole;
 }
 
-/** @throws Complaint. */
+/** Parses an IP address with an optional port. @throws CliError */
 function fromOf(text: string): From {
   const [, bracketed, plain, port] = /^(?:\[(.*)\]|([^:]*)):([0-9]{1,5})$/.exec(text) ?? [];
   const host = bracketed ?? plain ?? text.replace(/^\[(.*)\]$/, '$1');
@@ -91,7 +91,7 @@ function fromOf(text: string): From {
       `Error: "${shown(text)}" is no address of a client: it has numbers, such as 10.0.0.7 or 10.0.0.7:41234`,
     );
   }
-  // As the nodes write it: IPv6 has many ways.
+  // An IPv6 address has many spellings, so convert it to the one that the nodes use.
   const { address } = new SocketAddress({ address: host, family: family === 6 ? 'ipv6' : 'ipv4' });
   return { address: plainAddress(address), port: port === undefined ? null : Number(port) };
 }

@@ -4,9 +4,9 @@ import { type Offer, offerDoozer, offerDoozerd } from '../shells/offer.ts';
 import { scripts } from '../shells/scripts.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
-/** The user waits: what takes longer is left out. */
+/** The user is waiting at the prompt, so slower lookups are abandoned. */
 const patienceMs = 1000;
-/** Names that are looked at and offered, at most: more than anybody reads. */
+/** The maximum number of candidates, which is more than a user would read. */
 const namesMax = 256;
 
 const shells = Object.keys(scripts);
@@ -36,7 +36,7 @@ completes nothing.
   },
 };
 
-/** What the scripts ask for. Prints nothing when something is wrong. */
+/** Prints the candidates for the completion scripts, or nothing if an error occurs. */
 async function candidates(
   context: VerbContext,
   program: string,
@@ -70,7 +70,7 @@ async function linesOf(offer: Offer, { connect }: VerbContext): Promise<string[]
   }
 }
 
-/** Paths that begin with `prefix`, one level deep; a directory ends with a slash. */
+/** Lists the paths that start with `prefix`, one level deep. Directories get a trailing slash. */
 async function pathsBelow(client: Client, prefix: string, signal: AbortSignal): Promise<string[]> {
   const folder = prefix.slice(0, prefix.lastIndexOf('/') + 1);
   const found: string[] = [];

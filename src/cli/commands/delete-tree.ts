@@ -1,4 +1,4 @@
-// `del -recursive`: everything below a folder.
+// `del -recursive`: deletes a directory tree.
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { Complaint, status } from '../complaint.ts';
@@ -9,12 +9,17 @@ import type { VerbContext } from '../verb.ts';
 
 type Seen = { readonly path: string; readonly revision: number };
 
-/** Paths of files that somebody changed meanwhile, of which so many are named. */
+/** The maximum number of concurrently changed files that the error message lists. */
 const namedMax = 10;
-/** Listings in a row that may lose their revision without returning a file. */
+/**
+ * The maximum number of consecutive listings that may lose their revision without returning a file.
+ */
 const attemptsMax = 5;
 
-/** Deletes what is at `given` and below it, each file as it was seen; `guard`: none may be newer. */
+/**
+ * Deletes the files at and below `given`, each only if it is unchanged since the listing. No file
+ * may be newer than `guard`.
+ */
 export async function deleteTree(
   context: VerbContext,
   given: string,
@@ -81,7 +86,7 @@ async function filesAt(
         after = file.path;
         attempts = 0;
         if (file.path.startsWith('/ctl/')) continue;
-        // Only the path and the revision, so that the values can be collected.
+        // Keep only the path and the revision, so that the values can be garbage-collected.
         seen.push({ path: file.path, revision: file.revision });
         found(seen.length);
         if (seen.length > limits.deletedTogetherMax) throw tooMany(path);
@@ -99,7 +104,7 @@ const tooMany = (path: string): Complaint =>
     `Error: ${path} has more than ${limits.deletedTogetherMax} files; delete the folders in it one after the other`,
   );
 
-/** @throws Complaint when the answer is no, or nobody can be asked. */
+/** @throws CliError if the user declines, or if there is no terminal and -yes was not given. */
 async function confirm(
   { flags, terminal }: VerbContext,
   path: string,
@@ -117,7 +122,10 @@ async function confirm(
   if (!/^y(es)?$/i.test(answer.trim())) throw new Complaint('doozer: nothing was deleted');
 }
 
-/** At one moment where it fits; else in parts. Gives the paths that somebody changed since they were seen. */
+/**
+ * Deletes the files in as few transactions as possible. Returns the paths that were skipped because
+ * they changed.
+ */
 async function deleteAll(
   { note, terminal }: VerbContext,
   client: Client,

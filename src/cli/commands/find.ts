@@ -8,7 +8,7 @@ import { byHelp } from '../records.ts';
 import { revisionFlag } from '../shared-flags.ts';
 import type { Verb } from '../verb.ts';
 
-/** Lines gathered before they are written together. */
+/** The number of lines that are buffered for one write. */
 const linesTogether = 256;
 
 export const find: Verb = {
@@ -33,7 +33,7 @@ ${byHelp}`,
       if (lines.length > 0) await terminal.write(lines.splice(0).join(''));
     };
     let count = 0;
-    // Where the list itself is on the screen, it shows how far it is.
+    // No progress line is needed when the list itself goes to the terminal.
     const screen = terminal.isForPeople === true ? {} : terminal;
     try {
       await showing(screen, async (show) => {
@@ -49,7 +49,7 @@ ${byHelp}`,
       if (!(error instanceof ClusterError)) throw error;
       await print();
       if (count > 0) note(`doozer: the list is incomplete: it ends after ${count} lines`);
-      // As in doozer of 2011, a missing path is an empty list.
+      // As in the legacy client, a missing path gives an empty list.
       if (error.code !== 'ERR_NO_ENTRY' || count > 0) throw error;
       note(error);
     }
@@ -58,7 +58,10 @@ ${byHelp}`,
 
 type Found = { readonly path: string; readonly [key: string]: Json };
 
-/** `path` and what is below it. Directories are not stored: they show in the paths of their files. */
+/**
+ * Yields `path` and everything below it. Directories are not stored, so they are derived from the
+ * file paths.
+ */
 async function* tree(client: Client, path: string, revision: number): AsyncGenerator<Found> {
   const found = canBe(path) ? await client.stat(path, { revision }) : null;
   if (found === null)
@@ -74,7 +77,7 @@ async function* tree(client: Client, path: string, revision: number): AsyncGener
     const directories = file.path.split('/').slice(0, -1);
     for (let depth = folder.split('/').length; depth < directories.length; depth++) {
       const directory = directories.slice(0, depth + 1).join('/');
-      // Walk order is depth first: a directory that is not above the last file is met for the first time.
+      // The walk is depth-first, so a directory is new unless it contains the previous file.
       if (!above.startsWith(`${directory}/`)) yield { path: directory, kind: 'directory' };
     }
     above = file.path;

@@ -74,7 +74,7 @@ TCP load balancer or NAT, where all clients look private, use -implicit none.`,
       domain: domainGiven(lastGiven(flags, 'domain') ?? 'doozer'),
       logForm: process.stderr.isTTY ? 'pretty' : 'json',
     }).catch((error: unknown) => {
-      // An address, a certificate: what is wrong with the line is told as every mistake is.
+      // Report a bad address or certificate like any other command-line error.
       if (!(error instanceof ClusterError)) throw error;
       throw new Complaint(`Error: ${error.message}`);
     });
@@ -110,7 +110,7 @@ function tlsGiven(flags: VerbContext['flags']) {
 }
 
 function usualTable({ STATE_DIRECTORY: ofUnit, XDG_STATE_HOME: ofUser }: Terminal['env']): string {
-  // systemd separates several by colons.
+  // systemd separates multiple directories with colons.
   const folder = ofUnit ? ofUnit.split(':', 1)[0] : null;
   return join(
     folder ?? join(ofUser || join(homedir(), '.local', 'state'), 'doozer'),
@@ -118,7 +118,7 @@ function usualTable({ STATE_DIRECTORY: ofUnit, XDG_STATE_HOME: ofUser }: Termina
   );
 }
 
-/** At most so long that names of instances below it are DNS names still. */
+/** Leaves room for instance names below the domain within the length limit of DNS names. */
 const domainCharactersMax = 100;
 
 function domainGiven(text: string): string {

@@ -82,10 +82,14 @@ ${byHelp}`,
   },
 };
 
-/** How to have back what was deleted last, and is gone: `deleted` are those events. */
+/**
+ * Returns the command that restores the most recently deleted files, given their delete events, or
+ * `null`.
+ */
 function wayBack(path: string, deleted: readonly Event[]): string | null {
   const [first] = deleted;
-  // What the cluster itself deletes went with a lease: a lock, or a service.
+  // The cluster itself deletes only leased files, such as locks and service instances, which should
+  // not be restored.
   if (first === undefined || !deleted.some(({ by }) => by)) return null;
   const revision = first.revision - 1;
   if (deleted.every((event) => event.path === first.path)) {
@@ -95,12 +99,13 @@ function wayBack(path: string, deleted: readonly Event[]): string | null {
   return `doozer history -json -at ${revision} '${glob}' | doozer backup put`;
 }
 
-/** What -by and -since leave. */
+/** Creates the filter for -by and -since. */
 function choiceOf({ flags }: VerbContext): (event: Event) => boolean {
   const names = allGiven(flags, 'by');
   const since = lastGiven(flags, 'since');
   const sinceMs = since === null ? 0 : timeOf(since);
-  // The cluster's own changes have no time: they are as late as what came before them.
+  // The cluster's own changes have no timestamp, so they count as being as recent as the change
+  // before them.
   let isLate = since === null;
   return ({ by }) => {
     isLate ||= (by?.time ?? 0) >= sinceMs;

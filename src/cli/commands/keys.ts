@@ -10,7 +10,7 @@ import { type Json, jsonLine } from '../output.ts';
 import { startFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
-/** Keys that are written together. */
+/** The number of keys that are buffered for one write. */
 const linesAtOnce = 10_000;
 
 export const keys: Verb = {
@@ -108,7 +108,7 @@ type Space = {
   readonly space: string;
   readonly form: string;
   readonly sets: number;
-  /** `null`: it has no end, and no number comes next. */
+  /** `null` for a space that has no counter and no limit. */
   readonly next: number | null;
   readonly left: number | null;
   readonly held: boolean;

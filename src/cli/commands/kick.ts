@@ -61,7 +61,10 @@ function settled(health: Health): Health {
   return health;
 }
 
-/** Whether an outcome that is unknown came about shows afterwards. */
+/**
+ * Requests the removal. An unknown outcome is not an error, because the caller then polls for the
+ * result.
+ */
 async function remove(context: VerbContext, { id }: Member): Promise<void> {
   const client = await context.connect();
   try {

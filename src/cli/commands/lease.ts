@@ -8,9 +8,9 @@ import { parseLease } from '../numbers.ts';
 import type { EndingSignal } from '../signals.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
-/** Keep-alives in one length: one may be late, and the next as well. */
+/** Keep-alives per lease length, so that the lease survives two late ones in a row. */
 const signsPerLength = 3;
-/** After a keep-alive without an answer. */
+/** The delay before retrying a keep-alive that failed. */
 const pauseMs = 200;
 
 type Act = Verb['run'];
@@ -71,7 +71,7 @@ A lease that is not there: status 1. With -json: {"lease": ID, "lengthMs": MS} o
   },
 };
 
-/** Until a signal, or the end of the lease. */
+/** Sends keep-alives until a signal arrives or the lease ends. */
 async function keep({ connect, terminal }: VerbContext, id: number): Promise<number> {
   const stop = new AbortController();
   let signalled: EndingSignal = 'SIGINT';
@@ -97,7 +97,7 @@ async function keep({ connect, terminal }: VerbContext, id: number): Promise<num
   }
 }
 
-/** How long it lasts; `null`: no answer, which may pass. */
+/** Renews the lease and returns its remaining time, or `null` after a transient error. */
 async function renewed(client: Client, id: number, signal: AbortSignal): Promise<number | null> {
   try {
     const leftMs = await client.renew(id, { signal });

@@ -7,7 +7,7 @@ import { columns, spanText } from '../operators/table.ts';
 import { bytesField } from '../output.ts';
 import type { Verb } from '../verb.ts';
 
-/** As `client.lock` names the files of those who want one. */
+/** Matches the files that `client.lock` creates for holders and waiters. */
 const place = /^(.*)\/[0-9]{16}$/;
 
 export const locks: Verb = {

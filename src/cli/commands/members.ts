@@ -25,7 +25,7 @@ With -json, a line each: {"node": ID, "address": ADDRESS, "part": PART, "slot": 
       const lines = rows.map((row) => [row.node, row.address, row.part, row.slot ?? '-']);
       await print(columns(lines), null);
     }
-    // Only a leader hears all others.
+    // Only the leader receives heartbeats from all members.
     const silent = best.role === 'leader' ? best.members.filter(isSilent) : [];
     for (const { address, id, silentMs } of silent) {
       const since = silentMs === null ? '' : ` for ${spanText(silentMs)}`;

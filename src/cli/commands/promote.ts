@@ -46,7 +46,7 @@ With -json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or 
     if (target.slot !== slot) {
       const path = `${slotsFolder}/${slot}`;
       const held = await client.stat(path);
-      // What somebody wrote in there since is not written over.
+      // The guard prevents overwriting a concurrent change to the slot.
       await client.set(path, target.id, held?.kind === 'file' ? held.revision : 0);
     }
     const after = await waitUntil(
@@ -105,7 +105,7 @@ function checkMayVote(
   }
 }
 
-/** An empty slot, or the first number that is none. */
+/** Returns an empty slot, or the lowest unused slot number. */
 async function freeSlot(client: Client): Promise<string> {
   const taken = new Set<string>();
   for await (const { path, body } of client.walk(`${slotsFolder}/*`)) {

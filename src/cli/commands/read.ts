@@ -1,4 +1,4 @@
-// Commands that ask one question.
+// Commands that read from the cluster: `get`, `stat`, `rev` and `self`.
 import type { FileContent } from '../../client/index.ts';
 import { writtenByField, writtenByText } from '../../protocol/native/index.ts';
 import { Complaint, status } from '../complaint.ts';
@@ -30,7 +30,7 @@ ${byHelp}`,
     }
     for (const path of paths) notePath({ note }, path);
     const client = await connect();
-    // One path is one read; of several nobody should see a state that never was.
+    // Read multiple paths at one revision, so that the output is a consistent snapshot.
     const at = paths.length === 1 ? {} : { revision: await client.rev() };
     for (const path of paths) {
       const read = canBe(path) ? client.get(path, at) : Promise.resolve(null);
@@ -80,7 +80,7 @@ ${byHelp}`,
     }
     const { by, ...file } = found;
     const line = `${file.revision} ${file.size}\n`;
-    // Programs go by what was always printed.
+    // Scripts parse the one-line format, so the writer is shown only on a terminal.
     const author = by && terminal.isForPeople === true ? `by ${writtenByText(by)}\n` : '';
     await print(`${line}${author}`, { path, ...file, ...writtenByField(by) });
   },

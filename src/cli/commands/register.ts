@@ -34,7 +34,7 @@ In a container others reach the published port of its machine: -advertise HOST:P
 each check.`,
   run: async (context, [service = '', address = '']) => {
     const { note, terminal } = context;
-    // Loaded here, as sockets are.
+    // Imported lazily, like all networking code.
     const registrar = await import('../../agent/registration/index.ts');
     const plan = await complaining(async () => {
       const given = lastGiven(context.flags, 'advertise');

@@ -23,7 +23,7 @@ import { jsonLine } from '../output.ts';
 import { tagFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
-/** Others may write the same host's routes meanwhile, but not so often. */
+/** The maximum number of attempts when other clients change the same host's routes concurrently. */
 const triesMax = 20;
 
 export const route: Verb = {
@@ -70,7 +70,7 @@ const leadsTo = ({ service, tag }: Route): string =>
   tag === null ? service : `${service} (${escapeControls(tag)})`;
 const jsonOf = (to: Route | null) => ({ service: to?.service ?? null, tag: to?.tag ?? null });
 
-/** `shop.example/api` as a host and a path. */
+/** Splits an argument such as `shop.example/api` into a host and a path prefix. */
 function placeOf(text: string): { readonly host: string; readonly prefix: string } {
   const wrong = (why: string): Complaint =>
     new Complaint(`Error: "${shown(text)}" is no host and path, as in shop.example/api: ${why}`);
@@ -78,7 +78,7 @@ function placeOf(text: string): { readonly host: string; readonly prefix: string
   const slash = text.includes('/') ? text.indexOf('/') : text.length;
   const named = text.slice(0, slash);
   if (/:[0-9]*$/.test(named)) throw wrong('a route holds for every port, so leave it out');
-  // Browsers ask for it in this form.
+  // Browsers send international host names in Punycode.
   const host = named === anyHost ? anyHost : routeHost(domainToASCII(named));
   if (host === null) throw wrong('that host is no name');
   const prefix = routePrefix(text.slice(slash) || '/');
@@ -95,7 +95,9 @@ function routeTo(service: string | undefined, tag: string | null): Route {
   throw new Complaint(`Error: "${shown(service)}" is no name of a service: ${why}`);
 }
 
-/** Writes what was there with this one route changed, if nobody wrote it meanwhile. @returns the route that was there. */
+/**
+ * Sets or removes one route with a guarded write, retrying on conflict. Returns the previous route.
+ */
 async function change(
   client: Client,
   host: string,

@@ -228,7 +228,7 @@ With -json it prints {"name", "record", "program", "keepers", "stopped", "isDisk
   },
 };
 
-/** What a run is that concerns one machine. */
+/** The cluster settings of a `-local` run. */
 const alone = { place: null, join: null, env: {} };
 
 const useLine = 'doozer run -local NAME -- PROGRAM';
@@ -261,7 +261,8 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
   }
   const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   makeFolder(folder);
-  // A keeper that is killed before it has begun leaves its order to the next one.
+  // Write the order first, so that a successor still finds it if this supervisor is killed while
+  // starting.
   if (!isSuccessor() && !isKept(folder)) folder.write('order', 'run');
   if (!(await leaveProcessOne(again))) {
     const way = 'start the container with --init, or use Node 22.15 or later';
@@ -288,18 +289,18 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
         (await print(stream === 'stdout' ? 1 : 2, bytes)).bytesWritten,
     },
     (stop) => {
-      // A closed terminal is no wish to end what is to stay alive.
+      // Closing the terminal must not stop a supervised program.
       untake = terminal.takeSignals((signal) => signal !== 'SIGHUP' && stop());
     },
   )
     .catch((error: unknown) => {
-      // A store that is another run's.
+      // For example, the store belongs to another run.
       if (!(error instanceof ClusterError)) throw error;
       throw new Complaint(`Error: ${error.message}`);
     })
     .finally(() => untake());
   if (ended !== null) return ended;
-  // The second keeper has started one too many: somebody was faster.
+  // The watchdog started this supervisor, but another one took over first.
   if (isSuccessor()) return status.done;
   const what = `${folder.name} runs already on this machine`;
   const way = `"doozer run ${folder.name}" shows it, "doozer run -stop ${folder.name}" ends it`;
@@ -336,14 +337,18 @@ function makeFolder(folder: RunFolder): void {
   try {
     folder.make();
   } catch (error) {
-    // It has run before, and finds room for most of its notes: a full disk is no reason to stay away.
+    // After an earlier run, most state files already have their space, so a full disk need not
+    // prevent the start.
     if (folder.read('keeper')) return;
     const way = '-state FOLDER names another place';
     throw new Complaint(`Error: cannot note anything: ${errorMessage(error)}; ${way}`);
   }
 }
 
-/** As the user came there: a link that leads elsewhere after a deployment is followed anew at each start. */
+/**
+ * Returns the working directory without resolving symlinks, so that each start follows a link that
+ * a deployment has changed.
+ */
 function workingFolder(env: VerbContext['terminal']['env']): string {
   const before = env['DOOZER_RUN_CWD'];
   if (before !== undefined) return before;
@@ -356,7 +361,7 @@ function workingFolder(env: VerbContext['terminal']['env']): string {
   }
 }
 
-/** `-grace` and `-stop-time`, or what stands for them. */
+/** Returns `-grace` and `-stop-time`, or their defaults. */
 function timesOf({ flags, graceMs: grace }: VerbContext) {
   const text = lastGiven(flags, 'stop-time');
   const stopMs = text === null ? stopMsByDefault : parseDuration(text);
@@ -370,7 +375,7 @@ function timesOf({ flags, graceMs: grace }: VerbContext) {
   );
 }
 
-/** Or why that is not known. */
+/** Queries the run's cluster-wide state. Returns an error message if the query fails. */
 const askOthers = (context: VerbContext, name: string): Promise<Others | string> =>
   quickly(context, (client) => othersOf(client, name)).catch((error: unknown) => {
     if (error instanceof ClusterError) return `cannot be asked: ${error.message}`;
@@ -400,7 +405,7 @@ async function show(
   return isWell && view.record?.health?.state !== 'failing' ? status.done : status.not;
 }
 
-/** A run that only other machines have. */
+/** Prints the status of a run that exists only on other machines. */
 async function showOthers(context: VerbContext, name: string, others: Others): Promise<number> {
   const next = ['next', `where it runs: \`doozer run ${name}\``] as const;
   const text = `${name} is not kept alive on ${hostname()}, but elsewhere\n\n`;
@@ -408,7 +413,7 @@ async function showOthers(context: VerbContext, name: string, others: Others): P
   return others.instances.some(({ state }) => state === 'failing') ? status.not : status.done;
 }
 
-/** On all machines, one after the other. */
+/** Restarts the program on all machines, one at a time. */
 async function restartThem(context: VerbContext, name: string, others: Others): Promise<number> {
   const { stopMs } = timesOf(context);
   const ids = await quickly(context, (client) =>

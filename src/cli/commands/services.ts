@@ -20,7 +20,7 @@ import { jsonLine } from '../output.ts';
 import { adminFlag } from '../shared-flags.ts';
 import type { Verb, VerbContext } from '../verb.ts';
 
-/** How long a gateway may take for its table. */
+/** The timeout for fetching a gateway's service table. */
 const gatewayMs = 5000;
 
 type Services = ReadonlyMap<string, readonly ListedInstance[]>;
@@ -66,7 +66,9 @@ such service or instance.`,
   },
 };
 
-/** What the cluster knows; if it does not answer, what the gateway here does. */
+/**
+ * Reads the services from the cluster, or from the local gateway if the cluster does not respond.
+ */
 async function known(context: VerbContext, service: string | undefined): Promise<Services> {
   try {
     return await read(await context.connect(), service);
@@ -92,7 +94,7 @@ async function read(client: Client, service: string | undefined): Promise<Servic
   return new Map([...table.names()].sort().map((name) => [name, table.instances(name)]));
 }
 
-/** `null`: there is none. */
+/** Fetches the gateway's service table, or returns `null` if that fails. */
 async function askGateway(
   admin: string,
 ): Promise<{ readonly ageMs: number | null; readonly services: Services } | null> {
@@ -112,7 +114,9 @@ type GatewayTable = {
   readonly services: Readonly<Record<string, readonly ReturnType<typeof listedJson>[]>>;
 };
 
-/** @throws Complaint naming those that there are. */
+/**
+ * Selects a service's instances, or one of them. @throws CliError that lists the existing names.
+ */
 function chosen(
   all: Services,
   service: string,
@@ -236,6 +240,9 @@ function instanceRow(each: ListedInstance): string[] {
 const reasonOf = ({ instance, trouble, weightTrouble }: ListedInstance): string =>
   trouble ?? [instance?.reason, weightTrouble].filter(Boolean).join('; ');
 
-/** What an instance says of itself must not steer a terminal, nor look like another line. */
+/**
+ * Removes control characters from text that an instance supplied, so that it cannot control the
+ * terminal or fake a row.
+ */
 const plain = (text: string, before = ''): string =>
   text === '' ? '' : before + shown(text.replaceAll(/[\p{C}\p{Z}]+/gu, ' '));

@@ -89,7 +89,9 @@ ${columns([['SLOT', 'NODE', 'ADDRESS', 'PART', 'STATE', 'LAG', 'HEARD'], ...it.m
 ${columns([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...it.members.filter(({ reason }) => reason === null).map(machineRow)])}${replicasText(it.replicas)}${memoryText(it)}`;
 }
 
-/** What is the matter in the same way at several nodes is told once, with all their addresses. */
+/**
+ * Merges problems with the same cause and remedy into one that lists all the affected addresses.
+ */
 export function alikeOnce(problems: readonly Problem[]) {
   const found = new Map<string, Problem[]>();
   for (const problem of problems) {
@@ -115,7 +117,7 @@ const replicasText = (replicas: readonly ReplicaStatus[]): string =>
     ? ''
     : `\n${columns([['REPLICA', 'READS FROM', 'BEHIND', 'LAG', 'VERSION'], ...replicas.map(replicaRow)])}`;
 
-/** The cluster commits, and only its memory quota rejects writes. */
+/** Returns true if the cluster commits and only its memory quota rejects writes. */
 function isOnlyFull({ problems }: ClusterStatus): boolean {
   const has = (wanted: string): boolean => problems.some(({ name }) => name === wanted);
   return has('memory-full') && !['no-leader', 'no-commit', 'disk-full', 'superseded'].some(has);

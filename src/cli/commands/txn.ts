@@ -65,7 +65,7 @@ function textOfInput(bytes: Uint8Array): string {
   throw new Complaint('Error: the transaction is no UTF-8 text; write other bytes as \\xNN');
 }
 
-/** What came of an operation, whichever it was. */
+/** The result of any kind of operation. */
 type Result =
   | {
       readonly revision: number;
@@ -93,7 +93,7 @@ function jsonOf(operation: Operation, result: Result): Json {
   };
 }
 
-/** What is told of an operation. */
+/** Extracts the fields that are printed for an operation. */
 function partsOf(operation: Operation, result: Result) {
   return {
     name: operation.kind === 'delete' ? 'del' : operation.kind,

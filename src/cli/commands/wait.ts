@@ -20,7 +20,7 @@ ${goesOnHelp}
 ${globAndRecordHelp}`,
   run: async ({ connect, note, print, revision, terminal, timeoutMs }, [glob = '']) => {
     noteSlash({ note }, glob);
-    // The time for the connection counts too: the user asked for an end, not for a part of one.
+    // The timeout includes connecting, because the user expects it to bound the whole command.
     const deadline = timeoutMs > 0 ? signalAfter(timeoutMs) : null;
     const signal = deadline ?? terminal.interrupted;
     let isWatched = false;

@@ -58,10 +58,10 @@ async function write(
 }
 
 /**
- * Catches `doozer set /port 8080` without input, where the value is taken as the revision. Returns a warning if the
- * write would erase a value that the caller has not read.
+ * Catches `doozer set /port 8080` without input, where the value is taken as the revision. Returns
+ * a warning if the write would erase a value that the caller has not read.
  *
- * @throws Complaint if `guard` cannot be a revision that the caller has seen.
+ * @throws CliError if `guard` cannot be a revision that the caller has seen.
  */
 async function checkEmptyBody(client: Client, path: string, guard: number): Promise<string | null> {
   if (guard === 0) return null;
