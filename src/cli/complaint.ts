@@ -1,32 +1,32 @@
 import type { Effect } from '../base/index.ts';
 
-/** How a command ends: doozer's exit statuses. */
+/** The exit statuses of `doozer`. */
 export const status = {
   done: 0,
-  /** The guard did not hold. */
+  /** A revision guard failed. */
   mismatch: 1,
-  /** What was asked for is not there, or a transaction's compares did not hold. */
+  /** The requested item does not exist, or a transaction's comparisons failed. */
   not: 1,
   failed: 2,
-  /** A lock or an office was lost while a program ran under it. */
+  /** A lock or leadership was lost while a program ran under it. */
   lost: 123,
-  /** A program is there and cannot be run, as shells say it. */
+  /** The program exists but cannot be run, as in a shell. */
   cannotRun: 126,
-  /** There is no such program, as shells say it. */
+  /** The program does not exist, as in a shell. */
   notFound: 127,
-  /** No command, no such command, or a wrong number of arguments. */
+  /** The command is missing or unknown, or has the wrong number of arguments. */
   usage: 127,
   interrupted: 130,
 } as const;
 
 type ComplaintOptions = {
-  /** What people are shown below the line. */
+  /** Further text to print below the message. */
   readonly explanation?: string;
-  /** Default `none`: whatever the command was to do, it certainly did not. */
+  /** Defaults to `none`, which means that the command certainly had no effect. */
   readonly effect?: Effect;
 };
 
-/** A line for the user and the status to end with, thrown from anywhere inside a command. */
+/** An error that ends a command, with a message for the user and an exit status. */
 export class Complaint extends Error {
   override readonly name = 'Complaint';
   readonly status: number;
@@ -41,6 +41,6 @@ export class Complaint extends Error {
   }
 }
 
-/** What is wrong with a command line, and where that is explained. */
+/** Formats a usage error with a pointer to the help. */
 export const withHelp = (program: string, reason: string): string =>
   `${program}: ${reason}${reason.endsWith('?') ? '' : ';'} "${program} -h" explains`;

@@ -33,16 +33,19 @@ Environment:
                    the files of a certificate to show, and its key; "tlscert=", "tlskey=" take precedence
 `;
 
-/** Characters of a command's arguments in the list of commands. */
+/** The maximum width of a command's arguments in the command list. */
 const termMax = 30;
 
-/** The table of commands. It renders the help and counts arguments; flags were taken out before. */
+/**
+ * Creates the commander program, which only renders the help and counts arguments. Flags are parsed
+ * separately.
+ */
 export function doozerProgram(verbs: readonly Verb[]): Command {
   const termOf = (name: string): string => {
     const verb = verbs.find((known) => known.name === name);
     if (verb === undefined) return name;
     const shown = argumentsOf(verb);
-    // One long line would make the column of all others as wide.
+    // One long entry would widen the column for all commands.
     const words = shown.length > termMax ? verb.args.map(argumentForm).join(' ') : shown;
     return `${name} ${words}`.trimEnd();
   };
@@ -68,10 +71,10 @@ export function doozerProgram(verbs: readonly Verb[]): Command {
   return program;
 }
 
-/** What `doozer -h` says. */
+/** Returns the output of `doozer -h`. */
 export const usageText = (program: Command): string => program.helpInformation() + doozerNotes;
 
-/** What `doozer help NAME` says; of an unknown command only how it would be called. */
+/** Returns the output of `doozer help NAME`, which for an unknown command is only a usage line. */
 export function verbHelp(verbs: readonly Verb[], name: string): string {
   if (name === '') return usageText(doozerProgram(verbs));
   const verb = verbs.find((known) => known.name === name);
@@ -88,7 +91,10 @@ function ownOptions({ flags = [] }: Verb): string {
   return command.options.length === 0 ? '' : text.slice(text.indexOf('\nOptions:\n'));
 }
 
-/** Whether `words` are as many as `command` takes; flags among them are words like any other. */
+/**
+ * Returns true if `command` accepts this number of arguments. Anything that looks like a flag
+ * counts as an argument.
+ */
 export async function takesArguments(command: Command, words: readonly string[]): Promise<boolean> {
   let taken = false;
   const silent = { writeOut: () => undefined, writeErr: () => undefined };

@@ -20,24 +20,24 @@ import { argumentsOf, flagParserOf, type Verb, type VerbContext } from './verb.t
 import { doozerFlagTable, verbs } from './verbs.ts';
 import { releaseVersion } from './version.ts';
 
-/** How long a command looks for a node: a cluster that is just being started is waited for. */
+/** How long a command tries to connect, which allows for a cluster that is just starting. */
 const openTimeoutMs = 4000;
 
 const doozerFlags = kindsOf(doozerFlagTable);
 
-/** Runs `doozer` with the words after its name and leaves the exit status in `process.exitCode`. */
+/** Runs `doozer` with the given arguments and sets `process.exitCode`. */
 export async function runDoozer(argv: readonly string[]): Promise<void> {
   ignoreDebugSignal();
-  // First: a title renames the process, too.
+  // This must come first, because setting the title also renames the process.
   hideSecrets();
   nameProcess('doozer');
   const signals = processSignals();
   process.exitCode = await doozer(argv, processTerminal(signals));
-  // Standard input may be open still, and would be waited for.
+  // Standard input may still be open, which would keep the process alive.
   if (signals.interrupted.aborted) process.exit();
 }
 
-/** The same in any terminal; resolves with the exit status. */
+/** Runs `doozer` on the given terminal and resolves with the exit status. */
 export async function doozer(argv: readonly string[], raw: Terminal): Promise<number> {
   const terminal = escaping(raw);
   try {
@@ -72,7 +72,7 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   const verb = verbs.find((known) => known.name === name);
   const command = program.commands.find((known) => known.name() === name);
   if (name === undefined) {
-    // Who calls it bare wants to know what it is.
+    // A user who gives no arguments probably wants the help.
     const explanation = usageText(program).trimEnd();
     throw new Complaint('doozer: missing command', status.usage, { explanation });
   }
@@ -104,20 +104,23 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
 
 const verbNames = verbs.map(({ name }) => name);
 
-/** What other tools call it. */
+/** Maps command names from other tools to ours, for suggestions. */
 const othersWords: Readonly<Record<string, string | undefined>> = Object.assign(
   Object.create(null),
   { cat: 'get', create: 'add', delete: 'del', health: 'status', ls: 'find', put: 'set', rm: 'del' },
 );
 
-/** Flags that were given and that the command called `verb` does not look at: they are taken, as they always were. */
+/** Returns the given flags that the command does not use. They are accepted for compatibility. */
 function idleFlags({ given }: Pick<ParsedFlags, 'given'>, verb: string): Iterable<string> {
   const isIdle = (name: string) =>
     doozerFlagTable.find((flag) => flag.name === name)?.verbs?.includes(verb) === false;
   return new Set(given.map(([name]) => name).filter(isIdle));
 }
 
-/** Whether -json stands where options may; what is wrong with others is told as JSON then, too. */
+/**
+ * Returns true if -json is among the options, so that errors in other options are also printed as
+ * JSON.
+ */
 function asksForJson(argv: readonly string[]): boolean {
   const before = parseGoFlags(argv, doozerFlags);
   const [name, ...words] = before.kind === 'parsed' ? before.rest : [];
@@ -131,7 +134,9 @@ function asksForJson(argv: readonly string[]): boolean {
 const parseFlags = (words: readonly string[], verb: Verb | undefined) =>
   flagParserOf(verb)(words, doozerFlags);
 
-/** @throws Complaint, before anything is sent, about a value that cannot be read. */
+/**
+ * Parses and validates the flags before any request is sent. @throws CliError for an invalid value.
+ */
 function readFlags(words: readonly string[], verb?: Verb): ParsedFlags {
   const flags = parseFlags(words, verb);
   if (flags.kind === 'bad') throw new Complaint(withHelp('doozer', flags.reason));
@@ -143,7 +148,10 @@ function readFlags(words: readonly string[], verb?: Verb): ParsedFlags {
   return flags;
 }
 
-/** Runs `work` with a connection that is made when first wanted and closed in any case. Nodes know it as `program`. */
+/**
+ * Runs `work` with a lazily opened connection, and always closes it. `program` is the client name
+ * reported to nodes.
+ */
 async function withClient(
   program: string,
   flags: ParsedFlags,
@@ -170,7 +178,7 @@ async function withClient(
     connectOptions: async () => ({ ...(await whereOf(flags, terminal)), client: program }),
     connectTo: (address, timeoutMs) => openAt(address, { timeoutMs, program }, flags, terminal),
     flags,
-    // Below 1 counts as 1, as everywhere in doozer.
+    // As everywhere in doozer, a revision below 1 counts as 1.
     revision: revision === -1 ? null : Math.max(1, revision),
     timeoutMs: Math.max(0, numberOf(flags, 't') ?? 0),
     uri: uriOf(flags, terminal),
@@ -187,15 +195,18 @@ async function withClient(
   }
 }
 
-/** In full, since programs are given it, and those with an older library take no address alone. */
+/**
+ * Returns the cluster URI in full form, because child programs inherit it and older libraries
+ * reject a bare address.
+ */
 const uriOf = (flags: ParsedFlags, { env }: Pick<Terminal, 'env'>): string =>
   cleanUri(lastGiven(flags, 'a') ?? variable(env, 'DOOZER_URI') ?? defaultUri);
 
-/** As `uriOf`; empty: there is none. */
+/** Returns the boot cluster's URI in full form, or an empty string if there is none. */
 const bootUriOf = (flags: ParsedFlags, { env }: Terminal): string =>
   cleanUri(lastGiven(flags, 'b') ?? variable(env, 'DOOZER_BOOT_URI') ?? '');
 
-/** Those of the URI; where it names none, those of the environment. */
+/** Returns the TLS files named in the URI, with defaults from the environment. */
 function tlsFiles(ofUri: TlsFiles, { env }: Terminal): TlsFiles {
   const { caFile, ...certificate } = tlsVariables(env);
   const own = ofUri.certFile === undefined && certificate;
@@ -213,11 +224,11 @@ async function open(
   return connect({ ...options, client: program, signal, openTimeoutMs });
 }
 
-/** What leads to the cluster that the flags and the environment name. */
+/** Builds the connection options from the flags and the environment. */
 async function whereOf(flags: ParsedFlags, terminal: Terminal): Promise<ConnectOptions> {
   const uriText = uriOf(flags, terminal);
   const bootText = bootUriOf(flags, terminal);
-  // Loaded here, so that help and mistakes are answered without the weight of sockets.
+  // Imported lazily, so that help and usage errors do not load the networking code.
   const { parseUri } = await import('../client/connect/index.ts');
   const uri = parseUri(uriText);
   if (uri.kind === 'invalid') throw new Complaint(`Error: invalid uri: ${uri.reason}`);
@@ -236,7 +247,7 @@ async function whereOf(flags: ParsedFlags, terminal: Terminal): Promise<ConnectO
   return { ...options, ...tls, bootUri: bootText };
 }
 
-/** With the scheme and the secret of the URI in use. */
+/** Connects to one node, with the scheme and secret of the cluster URI. */
 async function openAt(
   address: string,
   { program, timeoutMs }: { readonly program: string; readonly timeoutMs: number },

@@ -3,7 +3,7 @@ import { oldestRevision } from '../client/index.ts';
 import { Complaint, status } from './complaint.ts';
 import type { Json } from './output.ts';
 
-/** What doozer calls an error. `OTHER` is followed by what happened, the rest stand alone. */
+/** The legacy protocol's name for an error. */
 type DoozerName =
   | 'OTHER'
   | 'UNKNOWN_VERB'
@@ -14,7 +14,7 @@ type DoozerName =
   | 'NOTDIR'
   | 'ISDIR'
   | 'NOENT'
-  /** Met on the way to a node: no name, only what happened. */
+  /** Client-side errors have no legacy name and are printed as a message only. */
   | null;
 
 const doozerNames = {
@@ -61,7 +61,7 @@ const doozerNames = {
   ERR_ADDRESS_IN_USE: 'OTHER',
 } as const satisfies Record<ErrorCode, DoozerName>;
 
-/** The same error with the path it is about: for a command that was given several. */
+/** Attaches the path to an error, for commands that take several paths. */
 export function errorAt(path: string, error: unknown): unknown {
   return error instanceof ClusterError ? Object.assign(error, { path }) : error;
 }
@@ -69,7 +69,7 @@ export function errorAt(path: string, error: unknown): unknown {
 const pathOf = (error: ClusterError): string | null =>
   (error as ClusterError & { readonly path?: string }).path ?? null;
 
-/** What may be done about it, where the message does not say it. */
+/** Advice that is appended to messages that do not say what to do. */
 const advice: Partial<Record<ErrorCode, string>> = {
   ERR_COMPACTED: "the nodes' -hist says how far back one can look",
   ERR_IS_DIRECTORY: '"doozer find" lists what is in it',
@@ -77,14 +77,15 @@ const advice: Partial<Record<ErrorCode, string>> = {
   ERR_NOT_DIRECTORY: 'nothing can be below a file',
   ERR_OUTCOME_UNKNOWN: 'look whether it was done before you repeat it',
   ERR_REV_MISMATCH: 'read it again, and use the revision it has now',
-  // Without a majority a write ends so.
+  // Writes time out when the cluster has no majority.
   ERR_TIMEOUT: '"doozer status" tells whether writes are committed',
   ERR_UNREACHABLE: '-a or DOOZER_URI says where the cluster is',
 };
 
 /**
- * On a terminal (`isSeen`) in words: what is wrong, and what to do; then the names to look it up by, of 2011 and ours where
- * that was none. In a file or pipe the name comes first: scripts go by how the line begins.
+ * Formats an error. On a terminal, the description and advice come first, followed by the legacy
+ * name, and by our code if that name is `OTHER` or missing. In a file or pipe the name comes first,
+ * because scripts match the start of the line.
  */
 export function errorText(error: ClusterError, isSeen: boolean): string {
   const { code } = error;
@@ -94,7 +95,10 @@ export function errorText(error: ClusterError, isSeen: boolean): string {
   return `${sentenceOf(error)} (${names})`;
 }
 
-/** Doozer's servers say exactly this, and people search for it. Before it there may be who says so. */
+/**
+ * Strips any prefix before "permission denied", which is the exact text that legacy servers send
+ * and users search for.
+ */
 const refusalIn = (message: string): string =>
   /permission denied.*/s.exec(message)?.[0] ?? 'permission denied';
 
@@ -108,7 +112,7 @@ function plainText(error: ClusterError): string {
 }
 
 function sentenceOf({ code, message: given }: ClusterError): string {
-  // Where the node says no more than that.
+  // Remove the bare code, which ends the message when the node gave no details.
   const message = given.replace(
     new RegExp(`: ${code}$`),
     code === 'ERR_COMPACTED' ? ': it is forgotten' : '',
@@ -124,21 +128,26 @@ function sentenceOf({ code, message: given }: ClusterError): string {
     return `"${mismatch.path}" is there already, written at revision ${mismatch.current}`;
   }
   const next = advice[code];
-  // A question is advice already.
+  // A message that ends with a question already contains a suggestion.
   return next === undefined || message.endsWith('?') ? message : `${message}; ${next}`;
 }
 
-/** A wrong guard has a status of its own, so that a script can tell it from a broken cluster. */
+/**
+ * A revision mismatch has its own status, so that scripts can distinguish it from a cluster
+ * failure.
+ */
 const statusOf = (error: ClusterError): number =>
   error.code === 'ERR_REV_MISMATCH' ? status.mismatch : status.failed;
 
-/** How a command ends after it. */
+/** Returns the exit status for an error. */
 export function statusAfter(error: unknown): number {
   if (error instanceof Complaint) return error.status;
   return error instanceof ClusterError ? statusOf(error) : status.failed;
 }
 
-/** With -json: what went wrong. `effect` says whether it may have been done all the same. */
+/**
+ * Converts an error for -json. `effect` says whether the operation may have taken effect anyway.
+ */
 export function errorJson(error: unknown): Json {
   const exit = statusAfter(error);
   if (error instanceof ClusterError) {
@@ -157,7 +166,7 @@ export function errorJson(error: unknown): Json {
 const optional = (name: string, value: string | number | null): { readonly [key: string]: Json } =>
   value === null ? {} : { [name]: value };
 
-/** One line for whatever was thrown; never a stack. */
+/** Formats any thrown value as one line, without a stack trace. */
 export function lineOf(error: unknown, isSeen: boolean): string {
   if (error instanceof Complaint) return error.message;
   const text =

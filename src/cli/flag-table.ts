@@ -1,27 +1,34 @@
 import { Option } from 'commander';
 import type { FlagKinds, ParsedFlags } from './go-flags.ts';
 
-/** One flag of `doozer` or `doozerd`: what parsing, help, man pages and completion go by. */
+/**
+ * A flag of `doozer` or `doozerd`. Parsing, help, man pages and completion all use this definition.
+ */
 export type Flag = {
-  /** Without dashes. */
+  /** The name without dashes. */
   readonly name: string;
-  /** What its value is, in a word, by which it is completed too; `null`: it is a switch. */
+  /** The placeholder for the value, which also selects its completion, or `null` for a switch. */
   readonly value: string | null;
-  /** One sentence, without capital and full stop. */
+  /** The description, in lower case and without a final full stop. */
   readonly text: string;
-  /** Runs before the command does anything. @throws Complaint if the flag was given with an invalid value. */
+  /**
+   * Runs before the command does anything. @throws CliError if the flag was given with an invalid
+   * value.
+   */
   readonly validate?: (flags: Pick<ParsedFlags, 'given'>) => void;
-  /** The commands that declare the flag, filled in by `flagTableOf`. Absent for a global flag. */
+  /**
+   * The commands that declare the flag, filled in by `createFlagTable`. Absent for a global flag.
+   */
   readonly verbs?: readonly string[];
-  /** What it is when it is not given, where the text does not say it. */
+  /** The default value to show, unless the description mentions it. */
   readonly byDefault?: string | undefined;
 };
 
-/** How each takes its value. */
+/** Returns for each flag whether it is a switch or takes a value. */
 export const kindsOf = (flags: readonly Flag[]): FlagKinds =>
   Object.fromEntries(flags.map(({ name, value }) => [name, value === null ? 'switch' : 'value']));
 
-/** As commander shows it: a name of several letters behind two dashes. */
+/** Converts a flag to a commander option. Names of more than one letter get two dashes. */
 export function optionOf({ byDefault, name, text, value, verbs }: Flag): Option {
   const dashes = name.length === 1 ? '-' : '--';
   const words = value === null ? '' : ` <${value}>`;

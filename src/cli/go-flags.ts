@@ -1,36 +1,36 @@
 /**
- * Flags as Go's `flag` package reads them, which commander does not: one dash or two mean the same,
- * names may be long behind one dash, a value stands behind `=` or in the next word, a switch takes a
- * value only behind `=`, and the first word that is no flag ends them all, so that `set /x -1` needs no
- * quoting. `--` ends them too and is dropped.
+ * Parses flags like Go's `flag` package, which commander cannot do. One dash and two are
+ * equivalent, even for long names. A value follows `=` or is the next argument; a switch takes a
+ * value only after `=`. Parsing stops at the first non-flag argument, so `set /x -1` needs no
+ * quoting, or at `--`, which is dropped.
  *
  * @see https://pkg.go.dev/flag
  */
 
 import { nearest } from './nearest.ts';
 
-/** What people type, and what stands for it. */
+/** Long aliases of short flags. */
 const longNames: ReadonlyMap<string, string> = new Map([
   ['help', 'h'],
   ['version', 'v'],
 ]);
 
-/** Which flags there are, and how each takes its value. */
+/** The known flags, and whether each takes a value. */
 export type FlagKinds = Readonly<Record<string, 'value' | 'switch'>>;
 
 export type ParsedFlags = {
   readonly kind: 'parsed';
-  /** In the order given; a flag given twice stands twice. A switch's value is `true` or `false`. */
+  /** The flags in order, including repeats. The value of a switch is `true` or `false`. */
   readonly given: readonly (readonly [name: string, value: string])[];
-  /** The words after the flags. */
+  /** The arguments after the flags. */
   readonly rest: readonly string[];
 };
 export type BadFlag = {
   readonly kind: 'bad';
   readonly reason: string;
-  /** The flags before the one that is wrong. */
+  /** The flags that precede the invalid one. */
   readonly given: ParsedFlags['given'];
-  /** The flag that stands last and has no value; `null`: something else is wrong. */
+  /** The name of the last flag if its value is missing, or `null` for any other error. */
   readonly wants: string | null;
 };
 type Given = Pick<ParsedFlags, 'given'>;
@@ -38,7 +38,7 @@ type Given = Pick<ParsedFlags, 'given'>;
 const truths = ['1', 't', 'T', 'true', 'TRUE', 'True'];
 const untruths = ['0', 'f', 'F', 'false', 'FALSE', 'False'];
 
-/** What Go's strconv.ParseBool makes of `text`. */
+/** Parses a boolean like Go's strconv.ParseBool. */
 export const parseGoBoolean = (text: string): boolean | null =>
   truths.includes(text) ? true : untruths.includes(text) ? false : null;
 
@@ -53,7 +53,7 @@ export function parseGoFlags(words: readonly string[], kinds: FlagKinds): Parsed
     if (word === '--') break;
     const flag = splitFlag(word);
     if (flag === null) return bad(`bad flag syntax: ${word}`);
-    // As Go has it, where no flag has that name.
+    // Go also accepts `-help` without a declaration.
     const short = longNames.get(flag.name);
     const name = short !== undefined && Object.hasOwn(kinds, short) ? short : flag.name;
     const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
@@ -79,7 +79,9 @@ export function parseGoFlags(words: readonly string[], kinds: FlagKinds): Parsed
   return { kind: 'parsed', given, rest: words.slice(at) };
 }
 
-/** The same where flags may stand among the other words, none of which begins with a dash. */
+/**
+ * Like `parseGoFlags`, but allows flags between the arguments. No argument may start with a dash.
+ */
 export function parseSpreadFlags(
   words: readonly string[],
   kinds: FlagKinds,
@@ -96,7 +98,10 @@ export function parseSpreadFlags(
   return { kind: 'parsed', given, rest };
 }
 
-/** The same where flags may stand behind the first word, too, and `--`, which stays, before those of a program. */
+/**
+ * Like `parseGoFlags`, but also allows flags after the first argument. `--` and the program after
+ * it are kept in `rest`.
+ */
 export function parseFlagsOfProgram(
   words: readonly string[],
   kinds: FlagKinds,
@@ -120,13 +125,13 @@ function splitFlag(word: string): { name: string; value: string | null } | null 
     : { name: body.slice(0, equals), value: body.slice(equals + 1) };
 }
 
-/** The last value given for `name`, or `null`. */
+/** Returns the last value given for `name`, or `null`. */
 export const lastGiven = (flags: Given, name: string): string | null =>
   flags.given.findLast(([key]) => key === name)?.[1] ?? null;
 
-/** All values given for `name`, in order. */
+/** Returns all values given for `name`, in order. */
 export const allGiven = (flags: Given, name: string): string[] =>
   flags.given.flatMap(([key, value]) => (key === name ? [value] : []));
 
-/** Whether the switch `name` is on. */
+/** Returns true if the switch `name` is on. */
 export const isOn = (flags: Given, name: string): boolean => lastGiven(flags, name) === 'true';

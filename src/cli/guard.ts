@@ -2,21 +2,25 @@ import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { Child } from './child.ts';
 
-/** Ends a program under a lock if this process is killed. */
+/** A helper process that terminates the program under a lock if this process is killed. */
 export type Guard = {
-  /** From now on it would leave the program no time to end by itself. */
+  /** Tells the guard to skip the grace period from now on. */
   readonly hurry: () => void;
-  /** The program has ended. */
+  /** Stops the guard once the program has exited. */
   readonly end: () => void;
 };
 
-/** Of the grace; the rest is for a machine that is busy. */
+/**
+ * The fraction of the grace period that the program gets. The rest is a margin for a busy machine.
+ */
 const used = 0.7;
 
 /**
- * Reads until this process is gone; any line before means that no time is left. `$1` is the program's group, `$2` its time in
- * tenths of a second, and the rest is the command that ends all descendants. In case Node starts too slowly or not at all, the
- * shell suspends the group at the deadline. It kills it only afterwards, because Node finds some descendants by their parents.
+ * The guard script. It blocks on its input until this process dies; any line that it reads cancels
+ * the grace period. `$1` is the program's process group, `$2` the grace period in tenths of a
+ * second, and the rest is the command that terminates all descendants. In case Node starts too
+ * slowly or not at all, the shell suspends the group at the deadline. It kills the group only after
+ * Node has finished, because Node finds some descendants through their parents.
  */
 const script = `trap '' HUP INT QUIT TERM USR1 USR2
 group=$1 left=$2
@@ -38,13 +42,13 @@ export function startGuard({ group, id }: NonNullable<Child['identity']>, graceM
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
-  // Without a shell there is no guard, as on systems that have none.
+  // On a system without /bin/sh, the program runs unguarded.
   shell.on('error', () => undefined);
   shell.stdin.on('error', () => undefined);
   shell.unref();
   return {
     hurry: () => void shell.stdin.write('\n'),
-    // Before its input ends, which would tell it to act.
+    // Kill the guard before its input closes, which would trigger it.
     end: () => void shell.kill('SIGKILL'),
   };
 }

@@ -1,6 +1,9 @@
 const namesMax = 5;
 
-/** What a person has to do before these key spaces give anything; no line if there are none. */
+/**
+ * Returns the line that tells the operator how to resume the held key spaces, or no line if there
+ * are none.
+ */
 export function heldLines(spaces: readonly string[]): string[] {
   if (spaces.length === 0) return [];
   const more = spaces.length > namesMax ? ` and ${spaces.length - namesMax} more` : '';

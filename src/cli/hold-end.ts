@@ -6,19 +6,22 @@ import { status } from './complaint.ts';
 import { durationText } from './durations.ts';
 import type { Guard } from './guard.ts';
 
-/** Of the grace, when the lease may end: the rest is for a machine that is busy. */
+/**
+ * The fraction of the grace period that the program gets when the lease is at risk. The rest is a
+ * margin for a busy machine.
+ */
 const graceUsed = 0.7;
 /** Processes that survive SIGKILL for this long are reported. */
 const killedMs = 5000;
 const pollMsMax = 100;
 
-/** A lock or leadership, as far as running a program under it goes. */
+/** The properties of a lock or leadership that are needed to run a program under it. */
 export type Held = Pick<Lock, 'path' | 'token' | 'lease' | 'lost' | 'isLost'>;
 
 /** A program that runs under a hold. */
 type Running = {
   readonly child: Child;
-  /** For messages. */
+  /** The program's name, for messages. */
   readonly program: string;
   readonly graceMs: number;
   readonly note: (line: string) => void;
@@ -78,7 +81,7 @@ async function endBeforeLease(running: Running, held: Held): Promise<void> {
   // Listing processes takes time, which must not postpone SIGKILL.
   const isGone = await withTimeout(leftMs * graceUsed, held.lost, (signal) => {
     child.signal('SIGTERM');
-    // A stopped process handles no signal.
+    // A stopped process cannot handle SIGTERM until it is resumed.
     child.signal('SIGCONT');
     return untilGone(child, signal);
   });
@@ -98,7 +101,10 @@ async function kill({ child, note }: Running, cancelled: AbortSignal): Promise<b
 const reasonOf = ({ lost }: Held): string =>
   lost.reason instanceof Error ? lost.reason.message : 'it was let go';
 
-/** Resolves with `null` when it is lost, or when less than `graceMs` is certain; or never, once it is over. */
+/**
+ * Resolves with `null` when the hold is lost or less than `graceMs` of its lease remains. Never
+ * settles once `over` has aborted.
+ */
 async function inDanger(held: Held, graceMs: number, over: AbortSignal): Promise<null> {
   const signal = AbortSignal.any([held.lost, over]);
   while (!held.isLost && held.lease.leftMs() > graceMs) {

@@ -10,12 +10,12 @@ import { type Held, untilEnd } from './hold-end.ts';
 import type { EndingSignal } from './signals.ts';
 import type { VerbContext } from './verb.ts';
 
-/** How a program is run under it. */
+/** Describes how to acquire and release a lock or leadership. */
 type Plan<H extends Held> = {
   readonly verb: 'lock' | 'elect';
-  /** For messages: `lock "/lock/a"`. */
+  /** The description used in messages, such as `lock "/lock/a"`. */
   readonly name: string;
-  /** The program finds path and token in its environment, under names that begin so. */
+  /** The prefix of the environment variables that pass the path and token to the program. */
   readonly prefix: string;
   readonly take: (
     client: Client,
@@ -26,10 +26,13 @@ type Plan<H extends Held> = {
 type Times = { readonly lengthMs: number; readonly graceMs: number };
 
 const lengthMsByDefault = 15_000;
-/** How long the end of a program waits until the cluster has released the lock; else the lease ends it. */
+/**
+ * How long to wait for the release after the program exits. If it takes longer, the lease expires
+ * instead.
+ */
 const releaseMs = 2000;
 
-/** How what a program runs under ends, alike for `lock` and `elect`. */
+/** The help text that `lock` and `elect` share. */
 export const holdHelp = `SIGINT, SIGTERM, SIGHUP and SIGQUIT are forwarded to the program and all its descendants. doozer then releases only
 when all of them have exited, and kills them after -grace. After SIGHUP or SIGQUIT that time starts when the program
 itself exits. If the program exits without a signal, doozer releases at once and leaves its descendants running.
@@ -47,14 +50,14 @@ The exit status is the program's, 128 and the signal's number if it died of one,
 program, 126 if it cannot be run, 123 if it was ended because the hold was lost or about to be, 2 if doozer
 failed before. With -t, status 2 when that time has passed before the program could begin.`;
 
-/** A path as it is given, or a bare name in the folder where such things are. */
+/** Returns an absolute path unchanged, and resolves a bare name against the directory `home`. */
 export const folderOf = (name: string, home: string): string =>
   name.startsWith('/') ? name : `${home}/${name}`;
 
-/** What this process writes into its file, for people. */
+/** Returns the host name and process id, which identify this process in its lock file. */
 export const whoAmI = (): string => `${hostname()} ${process.pid}`;
 
-/** `-length` and `-grace`, or what stands for them. */
+/** Returns `-length` and `-grace`, or their defaults. */
 function timesOf({ graceMs, lengthMs }: VerbContext): Times {
   const length = checkedLength(lengthMs ?? lengthMsByDefault);
   const grace = Math.ceil(graceMs ?? length / 3);
@@ -63,7 +66,7 @@ function timesOf({ graceMs, lengthMs }: VerbContext): Times {
   throw new Complaint(`Error: -grace ${durationText(grace)}: ${bound}`);
 }
 
-/** What `-length` says of a lease, in whole ms. @throws Complaint. */
+/** Validates `-length` and rounds it up to whole milliseconds. @throws CliError */
 export function checkedLength(lengthMs: number): number {
   const length = Math.ceil(lengthMs);
   const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
@@ -72,7 +75,7 @@ export function checkedLength(lengthMs: number): number {
   throw new Complaint(`Error: -length ${durationText(length)}: ${bounds}`);
 }
 
-/** The program after `--`. */
+/** Returns the program and its arguments after `--`. */
 function commandAfter(verb: string, [separator, ...command]: readonly string[]): readonly string[] {
   if (separator === '--' && command.length > 0) return command;
   const use = `doozer ${verb} NAME -- PROGRAM`;
@@ -81,7 +84,10 @@ function commandAfter(verb: string, [separator, ...command]: readonly string[]):
   throw new Complaint(isOption ? `${line}; options stand before the name` : line, status.usage);
 }
 
-/** Waits, runs the program after `--`, releases. Resolves with the exit status; signals are the program's meanwhile. */
+/**
+ * Acquires the hold, runs the program while forwarding signals to it, and releases the hold.
+ * Resolves with the exit status.
+ */
 export async function runUnder<H extends Held>(
   context: VerbContext,
   words: readonly string[],
@@ -129,7 +135,7 @@ export async function runUnder<H extends Held>(
   }
 }
 
-/** Takes it, within `-t`. */
+/** Acquires the hold, giving up after `-t`. */
 async function taken<H extends Held>(
   { connect, timeoutMs }: VerbContext,
   { name, take }: Plan<H>,
@@ -148,7 +154,7 @@ async function taken<H extends Held>(
   }
 }
 
-/** Releases it; if the cluster does not answer, it ends with the lease. */
+/** Releases the hold. If the cluster does not respond, the hold ends when its lease expires. */
 async function release<H extends Held>(
   { note }: VerbContext,
   plan: Plan<H>,

@@ -6,7 +6,7 @@ import { allGiven, lastGiven } from './go-flags.ts';
 import { checkedLength } from './hold.ts';
 import type { VerbContext } from './verb.ts';
 
-/** What is wrong with the words on the line is told as every mistake is. */
+/** Runs `work`, and reports its TypeError or RangeError as a command-line error. */
 export async function complaining<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();
@@ -16,7 +16,7 @@ export async function complaining<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** What the flags say of the instance. @throws TypeError, Complaint. */
+/** Builds a service instance from the flags. @throws TypeError, CliError */
 export function instanceOf(
   { flags, lengthMs }: VerbContext,
   service: string,
@@ -30,7 +30,8 @@ export function instanceOf(
     ports: Object.fromEntries(pairs('port', ports).map(([name, text]) => [name, portIn(text)])),
     meta: Object.fromEntries(pairs('meta', allGiven(flags, 'meta'))),
   };
-  // Here, too, as the cluster may be away. A host name stands for an address that is not known yet.
+  // Validate locally, since the cluster may be unreachable. The address is a placeholder, because a
+  // host name is not resolved yet.
   checkedInstance(service, { ...instance, address: '127.0.0.1:1' });
   return instance;
 }

@@ -1,8 +1,8 @@
-// What the node at the other end remembers of the past.
+// Queries the change history that the connected node retains.
 import { ClusterError } from '../base/index.ts';
 import { type Client, oldestRevision } from '../client/index.ts';
 
-/** The first revision whose changes are known. */
+/** Returns the oldest revision whose change is retained. */
 export async function oldestOf(client: Client): Promise<number> {
   try {
     await client.wait('/**', 1);
@@ -14,10 +14,13 @@ export async function oldestOf(client: Client): Promise<number> {
   }
 }
 
-/** Changes of the cluster's own that are passed over in search of one that has a time. */
+/** How many changes to scan for a timestamp. The cluster's own changes have none. */
 const timelessMax = 1000;
 
-/** When the first change from revision `from` on was made that has a time; `null`: not known. */
+/**
+ * Returns the time of the first timestamped change at or after revision `from`, or `null` if none
+ * is found.
+ */
 export async function timeAt(client: Client, from: number, to: number): Promise<number | null> {
   for await (const { by } of client.watch('/**', { from, to: Math.min(to, from + timelessMax) })) {
     if (by) return by.time;
@@ -26,9 +29,9 @@ export async function timeAt(client: Client, from: number, to: number): Promise<
 }
 
 /**
- * The last revision that was not made after `ms`, of those from `from` to `to`.
+ * Returns the last revision between `from` and `to` that was written at or before the time `ms`.
  *
- * @throws ERR_COMPACTED when what is forgotten may have been made after `ms`, too.
+ * @throws ERR_COMPACTED if compacted changes may also be later than `ms`.
  */
 export async function revisionAt(
   client: Client,

@@ -1,8 +1,11 @@
 import { editDistance } from '../base/index.ts';
 
-/** The one of `names` that `text` was probably meant to be: at most a slip for every three letters. `null`: none is near. */
+/**
+ * Returns the name that `text` is probably a typo of, allowing one edit per three letters, or
+ * `null` if none is close.
+ */
 export function nearest(text: string, names: readonly string[]): string | null {
-  // Longer ones are no slips, and would take long to compare.
+  // Longer text is not a typo, and would be slow to compare.
   if (text.length > 32) return null;
   let best: string | null = null;
   let least = Math.floor(text.length / 3) + 1;

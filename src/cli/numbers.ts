@@ -1,22 +1,22 @@
-// Numbers as the user writes them, in arguments and behind flags.
+// Parses numeric arguments and flag values.
 import { parseDuration } from '../base/index.ts';
 import { Complaint } from './complaint.ts';
 import { lastGiven, type ParsedFlags } from './go-flags.ts';
 
-/** Decimal, with a sign where wanted. */
+/** Parses a decimal integer with an optional sign. */
 export function parseRevision(text: string): number | null {
   const n = /^[+-]?[0-9]+$/.test(text) ? Number(text) : Number.NaN;
   return Number.isSafeInteger(n) ? n : null;
 }
 
-/** 0 or more, decimal. */
+/** Parses a non-negative decimal integer. */
 const parseWhole = (text: string): number | null =>
   /^[0-9]/.test(text) ? parseRevision(text) : null;
 
-/** Above 0, decimal. */
+/** Parses a positive decimal integer. */
 export const parseLease = (text: string): number | null => parseWhole(text) || null;
 
-/** A revision as an argument. */
+/** Parses a revision argument. @throws CliError */
 export function revisionArgument(text: string): number {
   const revision = parseRevision(text);
   if (revision !== null) return revision;
@@ -31,7 +31,7 @@ export function revisionArgument(text: string): number {
 const duration = { parse: parseDuration, wanted: 'a duration is wanted, such as 300ms or 1m30s' };
 const whole = { parse: parseWhole, wanted: 'a whole number is wanted, such as 1000' };
 
-/** Flags that hold a number. */
+/** The parser and error hint of each numeric flag. */
 const numbers = {
   r: { parse: parseRevision, wanted: 'a whole number is wanted' },
   t: duration,
@@ -49,7 +49,10 @@ export function numberValidator(name: keyof typeof numbers) {
   return (flags: Pick<ParsedFlags, 'given'>): void => void numberOf(flags, name);
 }
 
-/** What stands behind the flag `name`, durations in ms; `null`: it was not given. @throws Complaint. */
+/**
+ * Returns the value of a numeric flag, with durations in ms, or `null` if it was not given. @throws
+ * CliError
+ */
 export function numberOf(
   flags: Pick<ParsedFlags, 'given'>,
   name: keyof typeof numbers,

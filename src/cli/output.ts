@@ -1,4 +1,4 @@
-/** What -json prints. */
+/** A value that -json can print. */
 export type Json =
   | null
   | boolean
@@ -7,12 +7,14 @@ export type Json =
   | readonly Json[]
   | { readonly [key: string]: Json };
 
-/** One value, one line. */
 export const jsonLine = (value: Json): string => `${JSON.stringify(value)}\n`;
 
 const utf8Text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Bytes as text that gives them back to the byte; `null`: they are no UTF-8. */
+/**
+ * Decodes bytes losslessly, keeping any byte order mark. Returns `null` if they are not valid
+ * UTF-8.
+ */
 export function exactText(bytes: Uint8Array): string | null {
   try {
     return utf8Text.decode(bytes);
@@ -21,7 +23,10 @@ export function exactText(bytes: Uint8Array): string | null {
   }
 }
 
-/** Bytes as a field: as text under `name` where they are UTF-8, else as base64 under `nameBase64`. */
+/**
+ * Encodes bytes as a JSON field: text under `name` if they are UTF-8, and otherwise base64 under
+ * `nameBase64`.
+ */
 export function bytesField(name: string, bytes: Uint8Array): { readonly [key: string]: string } {
   const text = exactText(bytes);
   if (text !== null) return { [name]: text };

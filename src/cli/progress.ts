@@ -1,10 +1,10 @@
 import type { Terminal } from './terminal.ts';
 
-/** Short work is done before anybody would read it. */
+/** No progress is shown for work that finishes sooner than this. */
 const quietMs = 1000;
 const everyMs = 200;
 
-/** How far long work is: one line on a terminal, which goes when `work` ends. Nothing elsewhere. */
+/** Runs `work` with a progress line, which is shown only on a terminal and is erased at the end. */
 export async function showing<T>(
   { showLine }: Pick<Terminal, 'showLine'>,
   work: (show: (line: () => string) => void) => Promise<T>,

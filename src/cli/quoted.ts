@@ -2,8 +2,8 @@ import { escapeControls, utf8 } from '../base/index.ts';
 import { exactText } from './output.ts';
 
 /*
- * Bytes between quotes: text as it is, and \" \\ \n \r \t, and \xNN for a byte that is no text. What
- * is printed can be read again.
+ * Quoting for byte strings. Text appears as is, with the escapes \" \\ \n \r \t, and \xNN for other
+ * bytes. `unquote` reverses `quote`.
  */
 
 const named: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '"': '"', '\\': '\\' };
@@ -15,15 +15,20 @@ const names: Readonly<Record<string, string>> = {
   '\\': '\\\\',
 };
 
-/** What text processors make of a quote, for a regular expression's brackets. */
+/**
+ * The quotes that word processors substitute, for use in a regular expression's character class.
+ */
 export const typographicQuotes = '\\u2018-\\u201f\\u2039\\u203a\\u00ab\\u00bb\\uff02';
 
 export type Unquoted =
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array; readonly end: number }
-  /** `at`: where it is wrong. */
+  /** `at` is the offset of the error. */
   | { readonly kind: 'wrong'; readonly at: number; readonly reason: string };
 
-/** Reads what stands between the quote at `start` and the next one. `end`: behind that. */
+/**
+ * Parses the quoted string that opens at `start`. The result's `end` is the offset after the
+ * closing quote.
+ */
 export function unquote(line: string, start: number): Unquoted {
   let close = start + 1;
   while (close < line.length && line[close] !== '"') close += line[close] === '\\' ? 2 : 1;
@@ -57,7 +62,7 @@ export function unquote(line: string, start: number): Unquoted {
   return { kind: 'wrong', at: line.length, reason: 'the closing quote is missing' };
 }
 
-/** The other way. Bytes that are no text are written one by one. */
+/** Quotes bytes. If they are not valid UTF-8, every non-ASCII byte is escaped. */
 export function quote(bytes: Uint8Array): string {
   const text = exactText(bytes);
   const escaped = (one: string): string => {

@@ -4,7 +4,7 @@ import type { Client } from '../client/index.ts';
 import { durationText } from './durations.ts';
 import type { VerbContext } from './verb.ts';
 
-/** How often it is asked whether a node is there, and how long the answer is waited for. */
+/** The interval and the timeout of the reachability check. */
 const everyMs = 5000;
 
 type Plan = {
@@ -13,13 +13,13 @@ type Plan = {
   readonly everyMs?: number;
 };
 
-/** What the help of `wait` and `watch` says of it. */
+/** Help text for `wait` and `watch`. */
 export const goesOnHelp = `While none can be reached it waits for one, says so on
 standard error after some seconds, and again when one answers.`;
 
 /**
- * Notes when no node could be reached for a while, and when one is again: a watch goes on by itself, and
- * from outside it looks the same as one without changes. Ends with `signal`.
+ * Reports when the cluster becomes unreachable and when it recovers, until `signal` aborts. A watch
+ * reconnects silently, so an outage would otherwise look like a period without changes.
  */
 export async function noteWhetherReachable(plan: Plan, signal: AbortSignal): Promise<void> {
   const { client, everyMs: pauseMs = everyMs, note } = plan;
@@ -43,7 +43,7 @@ export async function noteWhetherReachable(plan: Plan, signal: AbortSignal): Pro
   }
 }
 
-/** Does `work`, and notes meanwhile whether a node can be reached. */
+/** Runs `work` while reporting outages. */
 export async function whileNoting<T>(plan: Plan, work: () => Promise<T>): Promise<T> {
   const done = new AbortController();
   const noting = noteWhetherReachable(plan, done.signal);

@@ -8,8 +8,9 @@ const words = { set: 'set', delete: 'del', nop: '' } as const satisfies Record<
 >;
 
 /**
- * One change as `wait` and `watch` print it: `PATH REV WORD LEN`, a line feed, the body, a line feed. The
- * body may hold line feeds: readers go by LEN. A nop's word is empty, which leaves two blanks.
+ * Formats a change for `wait` and `watch`: `PATH REV WORD LEN`, a newline, the body and a newline.
+ * The body may contain newlines, so readers must use LEN. WORD is empty for a nop, which leaves two
+ * spaces.
  */
 export function recordOf(event: Event): Uint8Array {
   const { path, revision, body } = event;
@@ -17,16 +18,16 @@ export function recordOf(event: Event): Uint8Array {
   return Buffer.concat([Buffer.from(head), body, Buffer.from('\n')]);
 }
 
-/** The same with -json. Only a set has a body. */
+/** Converts a change for -json. Only a set has a body. */
 export function recordJson({ body, by, kind, path, revision }: Event): Json {
   const what = { path, revision, event: words[kind] || 'nop' };
   return { ...what, ...(kind === 'set' && bytesField('body', body)), ...writtenByField(by) };
 }
 
-/** Of all that print who wrote something. */
+/** Help text for the commands that print a file's writer. */
 export const byHelp = `"by": {"name": NAME, "address": ADDRESS, "time": TIME} follows where it is known who wrote it, and when.`;
 
-/** What `wait` and `watch` both explain. */
+/** Help text for `wait` and `watch`. */
 export const globAndRecordHelp = `In <glob>, ? stands for one character other than a slash, * for any number of such characters, also
 none, and ** for any number of characters, slashes too. Everything else stands for itself.
 

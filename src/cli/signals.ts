@@ -1,25 +1,31 @@
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 
-/** Signals that end a process unless it does something about them. */
+/** Signals that terminate a process by default. */
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 export type EndingSignal = (typeof endingSignals)[number];
 
-/** What comes from outside. */
+/** The signals that a command receives. */
 export type Signals = {
-  /** Aborted at the first Ctrl-C that nobody takes; a second one does not wait for anything. */
+  /**
+   * Aborted at the first Ctrl-C, unless a handler has taken the signals. A second Ctrl-C exits
+   * immediately.
+   */
   readonly interrupted: AbortSignal;
-  /** All of them come to `taker` from now on. Returns what ends that. One at a time. */
+  /**
+   * Sends all terminating signals to the handler, and returns a function that removes it. Only one
+   * handler is active at a time.
+   */
   readonly take: (taker: (signal: EndingSignal) => void) => () => void;
 };
 
-/** For a program that sees to them itself. */
+/** For a program that handles signals itself. */
 export const noSignals: Signals = {
   interrupted: new AbortController().signal,
   take: () => () => undefined,
 };
 
-/** Those of this process. */
+/** Installs the signal handlers of this process. */
 export function processSignals(): Signals {
   const controller = new AbortController();
   let taker: ((signal: EndingSignal) => void) | null = null;
@@ -31,7 +37,8 @@ export function processSignals(): Signals {
   });
   const others = endingSignals.filter((name) => name !== 'SIGINT');
   const pass = (signal: NodeJS.Signals): void => taker?.(signal as EndingSignal);
-  // A program under a lock cannot be stopped with this process: the lock would be lost meanwhile.
+  // Ignore Ctrl-Z: if this process were suspended, the lock would expire while the program kept
+  // running.
   const ignore = (): void => undefined;
   return {
     interrupted: controller.signal,
@@ -48,7 +55,10 @@ export function processSignals(): Signals {
   };
 }
 
-/** The kernel discards a signal to process 1 that has no handler, so a container would ignore its stop. */
+/**
+ * The kernel discards a signal to process 1 that has no handler, so a container would otherwise
+ * ignore a stop request.
+ */
 function exitLikeOtherProcesses(isTaken: () => boolean): void {
   const exit = (name: 'SIGINT' | 'SIGTERM'): never => process.exit(128 + constants.signals[name]);
   for (const name of ['SIGINT', 'SIGTERM'] as const) if (arrivedDuringBoot(name)) exit(name);

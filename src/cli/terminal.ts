@@ -7,38 +7,47 @@ import { Complaint, status } from './complaint.ts';
 import { withoutSecrets } from './process-name.ts';
 import type { EndingSignal, Signals } from './signals.ts';
 
-/** What a command sees of the process it runs in. Tests hand in their own. */
+/**
+ * A command's access to its process: streams, environment, signals and child programs. Tests pass a
+ * fake.
+ */
 export type Terminal = {
   readonly env: Readonly<Record<string, string | undefined>>;
   /**
-   * Standard input to its end, as it is.
+   * Reads all of standard input.
    *
-   * @throws ERR_TOO_LARGE  it has more than `bytesMax`: its end, if it has one, is not waited for. Complaint: it
-   *   cannot be read.
+   * @throws ERR_TOO_LARGE as soon as the input exceeds `bytesMax`, or CliError if it cannot be
+   * read.
    */
   readonly readInput: (bytesMax: number) => Promise<Uint8Array>;
   /**
-   * Writes to standard output; resolves when more may be written.
+   * Writes to standard output, and resolves when more may be written.
    *
-   * @throws ClosedOutput  nobody reads any more; Complaint: it cannot be written.
+   * @throws ClosedOutput if the reader has closed the pipe, or CliError if the write fails
+   * otherwise.
    */
   readonly write: (output: string | Uint8Array) => Promise<void>;
-  /** Standard output is a terminal, and no file or pipe. */
+  /** True if standard output is a terminal rather than a file or pipe. */
   readonly isForPeople?: boolean;
-  /** Shows a line on standard error in the place of the last such; `null`: takes it away. Absent: that is no terminal. */
+  /**
+   * Replaces the progress line on standard error, or erases it for `null`. Absent if standard error
+   * is not a terminal.
+   */
   readonly showLine?: ((line: string | null) => void) | undefined;
-  /** What the user types after `question`, to the end of the line. Absent: there is nobody to ask. */
+  /**
+   * Prints `question` and reads one line from the user. Absent if the session is not interactive.
+   */
   readonly ask?: ((question: string) => Promise<string>) | undefined;
   /** Writes a line to standard error. */
   readonly complain: (line: string) => void;
-  /** Aborted when the user pressed Ctrl-C, unless somebody takes the signals. */
+  /** Aborted when the user presses Ctrl-C, unless `takeSignals` is active. */
   readonly interrupted: AbortSignal;
-  /** From now on signals that would end this process come to `taker` instead. Returns what ends that. */
+  /** Sends terminating signals to the handler instead, and returns a function that removes it. */
   readonly takeSignals: (taker: (signal: EndingSignal) => void) => () => void;
   /**
-   * Starts a program with this process's standard streams and `env` beside its environment.
+   * Starts a program with this process's standard streams, and with `env` added to the environment.
    *
-   * @throws Complaint  it cannot be started, with the status that shells end with then.
+   * @throws CliError with the exit status that a shell would use, if the program cannot be started.
    */
   readonly start: (
     words: readonly string[],
@@ -46,12 +55,12 @@ export type Terminal = {
   ) => Promise<Child>;
 };
 
-/** The reader of standard output went away, as `head` does: a reason to end, not an error. */
+/** The reader closed standard output, as `head` does. The command then exits successfully. */
 export class ClosedOutput extends Error {
   override readonly name = 'ClosedOutput';
 }
 
-/** The real one. */
+/** Creates the terminal of this process. */
 export function processTerminal({ interrupted, take }: Signals): Terminal {
   const isSeen = isatty(2);
   let isShown = false;
@@ -80,7 +89,7 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
         writeSync(2, `${isShown ? emptyLine : ''}${withoutSecrets(line)}\n`);
         isShown = false;
       } catch {
-        // There is no standard error.
+        // Standard error is closed.
       }
     },
     showLine: isSeen
@@ -98,12 +107,12 @@ export function processTerminal({ interrupted, take }: Signals): Terminal {
 
 const inputPrompt = 'doozer: reading standard input; end it with Ctrl-D, or cancel with Ctrl-C\n';
 
-/** Takes away what stands in the line. */
+/** The escape sequence that erases the current line. */
 const emptyLine = '\r\u001b[K';
 
 async function answerTo(question: string): Promise<string> {
   writeSync(2, question);
-  // A terminal hands over whole lines.
+  // A terminal delivers input one line at a time.
   for await (const line of process.stdin) return String(line);
   return '';
 }
@@ -112,7 +121,7 @@ async function inputOf(stream: AsyncIterable<unknown>, bytesMax: number): Promis
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {
-    // Node takes a directory for an empty input, and an empty body would be written.
+    // Node reads a directory as empty input, which would write an empty body.
     if (fstatSync(0).isDirectory()) throw new Error('it is a directory');
     for await (const chunk of stream) {
       chunks.push(chunk as Buffer);
@@ -129,18 +138,20 @@ async function inputOf(stream: AsyncIterable<unknown>, bytesMax: number): Promis
   );
 }
 
-/** The reader went away, or a disk is full: the first is no error, the second must not pass for success. */
+/**
+ * Classifies a write error. A closed pipe is normal, but a full disk must not look like success.
+ */
 const unwritten = (error: NodeJS.ErrnoException): Error =>
   error.code === 'EPIPE'
     ? new ClosedOutput()
     : new Complaint(
         `Error: Cannot write to standard output: ${error.message}`,
         status.failed,
-        // What was to be printed may have been done.
+        // The operation whose result was being printed may have taken effect.
         { effect: 'unknown' },
       );
 
-/** Settles with `work`, or with `null` as soon as the user pressed Ctrl-C. */
+/** Settles with `work`, or resolves with `null` as soon as the user presses Ctrl-C. */
 export async function orInterrupted<T>(terminal: Terminal, work: Promise<T>): Promise<T | null> {
   if (terminal.interrupted.aborted) {
     // Its outcome is ignored, but an unhandled rejection would end the process.

@@ -5,15 +5,18 @@ import { Complaint } from './complaint.ts';
 import { parseRevision } from './numbers.ts';
 import { typographicQuotes, unquote } from './quoted.ts';
 
-/** A word of a line, and where it begins, from 1. */
+/** A token and its 1-based column. */
 type Word =
   | { readonly kind: 'plain'; readonly text: string; readonly column: number }
   | { readonly kind: 'quoted'; readonly bytes: Uint8Array; readonly column: number };
 
-/** How compares and operations are made; the client library's own, which is loaded late. */
+/**
+ * The client library's builders for comparisons and operations. They are passed in because the
+ * library is imported lazily.
+ */
 export type Makers = Pick<typeof library, 'count' | 'create' | 'del' | 'get' | 'put' | 'when'>;
 
-/** A transaction as it was written. */
+/** A parsed transaction. */
 export type TransactionText = {
   readonly compares: readonly Compare[];
   readonly ifTrue: readonly Operation[];
@@ -21,14 +24,14 @@ export type TransactionText = {
 };
 
 const plainWord = new RegExp(`[^${blanks}"#]+`, 'y');
-/** None can stand in a path, a number or a name. */
+/** Typographic quotes are never valid in a path, number or keyword. */
 const typographicQuote = new RegExp(`[${typographicQuotes}]`);
 
-/** Reads one line: its words from left to right. */
+/** Reads the tokens of one line from left to right. */
 class Line {
   readonly #number: number;
   readonly #words: readonly Word[];
-  /** Where the line ends, from 1. */
+  /** The 1-based column after the last character. */
   readonly #endColumn: number;
   #next = 0;
 
@@ -46,7 +49,7 @@ class Line {
     return this.#next < this.#words.length;
   }
 
-  /** The next word without quotes. */
+  /** Reads an unquoted token. */
   plain(wanted: string): string {
     const word = this.#take(wanted);
     return word.kind === 'plain'
@@ -76,13 +79,13 @@ class Line {
     return this.wrong(`a relation is one of = != < >, not ${text}`);
   }
 
-  /** A number that stands before a text in quotes, or as the last word; -1 where there is none. */
+  /** Reads an optional revision guard, which defaults to -1. */
   guard(): number {
     const word = this.#words[this.#next];
     return word?.kind === 'plain' && word.text !== 'lease' ? this.whole('a guard') : -1;
   }
 
-  /** `lease ID` at the end of the line. */
+  /** Reads an optional `lease ID` at the end of the line. */
   optionalLease(): { lease: number } | Record<never, never> {
     if (!this.hasMore) return {};
     if (this.plain('"lease" or nothing') !== 'lease')
@@ -96,7 +99,7 @@ class Line {
     if (word !== undefined) this.#wrongAt(word.column, 'nothing more is wanted here');
   }
 
-  /** The last word that was taken is wrong. */
+  /** Throws a syntax error at the last token that was read. */
   wrong(reason: string): never {
     return this.#wrongAt(this.#words[this.#next - 1]?.column ?? 1, reason);
   }
@@ -122,7 +125,7 @@ class Line {
       else if (text.charAt(at) === '"') {
         const quoted = unquote(text, at);
         if (quoted.kind === 'wrong') {
-          // It may be closed by another one.
+          // The user may have closed the string with a typographic quote.
           if (quoted.at === text.length) this.#refuseTypographic(text.slice(at), at);
           return this.#wrongAt(quoted.at + 1, quoted.reason);
         }
@@ -144,7 +147,10 @@ class Line {
   }
 }
 
-/** @throws Complaint with the line and column of a syntax error; ClusterError for an argument that `make` rejects. */
+/**
+ * @throws CliError with the line and column of a syntax error; ClusterError for an argument that
+ * `make` rejects.
+ */
 export function parseTransaction(text: string, make: Makers): TransactionText {
   const compares: Compare[] = [];
   const ifTrue: Operation[] = [];

@@ -2,13 +2,13 @@ import type { TlsFiles } from '../io/interfaces/index.ts';
 import type { Terminal } from './terminal.ts';
 
 /**
- * An environment variable, without what a file from Windows leaves around it: a byte order mark, a carriage return.
- * `undefined`: it is not set, or empty.
+ * Reads an environment variable, removing the byte order mark and carriage return that a Windows
+ * file may add. Returns `undefined` if it is unset or empty.
  */
 export const variable = (env: Terminal['env'], name: string): string | undefined =>
   env[name]?.replace(/^\ufeff/, '').replace(/\r\n?$/, '') || undefined;
 
-/** The files that DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY name. */
+/** Returns the files named by DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY. */
 export function tlsVariables(env: Terminal['env']): TlsFiles {
   const [caFile, certFile, keyFile] = ['CA', 'CERT', 'KEY'].map((one) =>
     variable(env, `DOOZER_TLS${one}`),

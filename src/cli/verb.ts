@@ -11,77 +11,84 @@ import {
 import type { Json } from './output.ts';
 import type { Terminal } from './terminal.ts';
 
-/** What the options and the process give a command. */
+/** The parsed options and the services that are available to a subcommand. */
 export type VerbContext = {
   readonly terminal: Terminal;
   /**
-   * The connection, made at the first call; `signal` stops looking for a node. `flags`: those that say where,
-   * instead of this command's own.
+   * Returns the shared client, connecting on the first call. `signal` cancels the attempt, and
+   * `flags` replace the command's own flags for locating the cluster.
    */
   readonly connect: (signal?: AbortSignal, flags?: ParsedFlags) => Promise<Client>;
-  /** What `connect` goes by, for programs that stay and connect anew. @throws Complaint. */
+  /**
+   * Returns the options that `connect` uses, for long-running commands that manage their own
+   * connections. @throws CliError
+   */
   readonly connectOptions: () => Promise<ConnectOptions>;
-  /** The node at `address`, and no other, within `timeoutMs`; to be closed by the caller. */
+  /**
+   * Connects only to the node at `address`, within `timeoutMs`. The caller must close the client.
+   */
   readonly connectTo: (address: string, timeoutMs: number) => Promise<Client>;
-  /** All options as they were given, for those that only one command has. */
+  /** All given flags, from which a command reads its own. */
   readonly flags: Pick<ParsedFlags, 'given'>;
-  /** `-r`; `null`: the current revision. */
+  /** `-r`, or `null` for the current revision. */
   readonly revision: number | null;
-  /** `-t`; 0: for ever. */
+  /** `-t`, or 0 for no timeout. */
   readonly timeoutMs: number;
-  /** The URIs in use. */
+  /** The cluster's URI. */
   readonly uri: string;
-  /** Empty: there is no boot cluster. */
+  /** The boot cluster's URI, or an empty string if there is none. */
   readonly bootUri: string;
-  /** `-length` and `-grace`; `null`: not given. */
+  /** `-length` and `-grace`, or `null` if not given. */
   readonly lengthMs: number | null;
   readonly graceMs: number | null;
   /** `-force`. */
   readonly isForced: boolean;
   /** `-json`. */
   readonly isJson: boolean;
-  /** Prints `plain` as it is, or, with -json, `value` on a line. @throws as `Terminal.write`. */
+  /** Prints `plain` unchanged or, with -json, `value` on one line. Throws like `Terminal.write`. */
   readonly print: (plain: string | Uint8Array, value: Json) => Promise<void>;
-  /** Writes a line or an error to standard error and goes on. */
+  /** Writes a message or a non-fatal error to standard error. */
   readonly note: (what: string | ClusterError) => void;
-  /** Every command there is. */
+  /** All subcommands. */
   readonly verbs: readonly Verb[];
-  /** The help of the command called `name`. */
+  /** Returns the help text of the subcommand `name`. */
   readonly helpOf: (name: string) => string;
 };
 
-/** One command of `doozer`. */
+/** A subcommand of `doozer`. */
 export type Verb = {
   readonly name: string;
-  /** Names of its arguments. In brackets: optional; with dots at the end: as many as there are. */
+  /** The argument names. Brackets mark an optional argument, and trailing dots a variadic one. */
   readonly args: readonly string[];
-  /** Its first argument is a command again: options may stand behind that, too. */
+  /** True if the first argument is an action, so options may appear among the arguments. */
   readonly hasActions?: boolean;
-  /** A program stands behind `--`: options may stand behind the first argument, too. */
+  /** True if a program follows `--`, so options may also follow the first argument. */
   readonly hasProgram?: boolean;
-  /** How its arguments are shown, where their names alone would not say it. */
+  /** The usage text, if the argument names alone are not enough. */
   readonly usage?: string;
-  /** What an argument may be, by its name: for completion. Paths, globs and programs need no list. */
+  /**
+   * The possible values of each argument, for completion. Paths, globs and programs need no list.
+   */
   readonly words?: Readonly<Record<string, readonly string[]>>;
   /** The flags that the command reads, besides the global ones. */
   readonly flags?: readonly Flag[];
   /** One line for the list of commands. */
   readonly summary: string;
-  /** What `doozer help` adds to usage and summary. */
+  /** The text that `doozer help` prints after the usage line. */
   readonly help: string;
-  /** Resolves with the exit status; without one it is 0. */
+  /** Resolves with the exit status, or `undefined` for 0. */
   readonly run: (context: VerbContext, args: readonly string[]) => Promise<number | undefined>;
 };
 
-/** How its words are read. */
+/** Returns the flag parser for a subcommand. */
 export const flagParserOf = (verb: Pick<Verb, 'hasActions' | 'hasProgram'> | undefined) => {
   if (verb?.hasProgram === true) return parseFlagsOfProgram;
   return verb?.hasActions === true ? parseSpreadFlags : parseGoFlags;
 };
 
-/** Its arguments as they are shown. */
+/** Formats a subcommand's arguments for its usage line. */
 export const argumentsOf = ({ args, usage }: Verb): string =>
   usage ?? args.map(argumentForm).join(' ');
 
-/** As commander takes it. */
+/** Formats an argument name in commander's syntax. */
 export const argumentForm = (name: string): string => (name.startsWith('[') ? name : `<${name}>`);

@@ -31,7 +31,7 @@ import { add, del, nop, set, touch } from './commands/write.ts';
 import { flagTableOf } from './doozer-help.ts';
 import type { Verb } from './verb.ts';
 
-/** Every command of `doozer`, as the list of commands shows them. */
+/** All subcommands of `doozer`, in the order of the help. */
 export const verbs: readonly Verb[] = [
   access,
   add,

@@ -2,10 +2,10 @@ import { doozerdPage, doozerPage } from './programs.ts';
 import { protocolPage } from './protocol.ts';
 import { uriPage } from './uri.ts';
 
-/** Where the pages are kept. */
+/** The directory of the generated pages. */
 export const folder = 'docs/reference/man';
 
-/** Every page by its file's name, as it should be in `version`. */
+/** Generates all pages for `version`, keyed by file name. */
 export const pages = (version: string): Readonly<Record<string, string>> => ({
   'doozer.1': doozerPage(version),
   'doozerd.8': doozerdPage(version),

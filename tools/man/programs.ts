@@ -1,4 +1,4 @@
-// doozer(1) and doozerd(8): what their help says, and what is too long for it.
+// doozer(1) and doozerd(8): the programs' help texts, plus sections that are too long for the help.
 import {
   argumentsOf,
   doozerdFlagTable,
@@ -90,7 +90,7 @@ const flagList = (flags: readonly Flag[], longDashes: '-' | '--'): string =>
 const command = (verb: Verb): string =>
   `.SS ${escaped(`${verb.name} ${argumentsOf(verb)}`.trimEnd())}\n${body(verb.help)}`;
 
-/** The paragraphs of notes: those about the environment, and the others. */
+/** Separates the paragraphs about the environment from the rest of the notes. */
 function notesOf(notes: string): { readonly environment: string; readonly manner: string } {
   const paragraphs = notes.trim().split(/\n{2,}/);
   const isEnvironment = (text: string): boolean => text.startsWith('Environment:\n');

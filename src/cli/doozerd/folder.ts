@@ -1,4 +1,4 @@
-// `doozerd check` and `doozerd new-epoch`: a data folder without a node on it.
+// `doozerd check` and `doozerd new-epoch`, which operate on the data directory of a stopped node.
 import { bytesText, ClusterError, epochText, lineForShell } from '../../base/index.ts';
 import type { Answering, EpochPlan, FolderReport } from '../../server/daemon/index.ts';
 import { Complaint } from '../complaint.ts';
@@ -7,7 +7,10 @@ import { showing } from '../progress.ts';
 import type { Terminal } from '../terminal.ts';
 import { tlsVariables, variable } from '../variables.ts';
 
-/** How `doozerd check` ends: the folder is sound; damaged, but a node can start on it; of no use. */
+/**
+ * The exit statuses of `doozerd check`. A node can start on a damaged directory, but not on an
+ * unusable one.
+ */
 export const checkStatus = { sound: 0, damaged: 1, unusable: 2 } as const;
 
 const usage =
@@ -17,7 +20,7 @@ const helpWords: ReadonlySet<string> = new Set(['-h', '-help', '--help']);
 
 export const folderCommands: ReadonlySet<string> = new Set(['check', 'new-epoch']);
 
-/** What may stand before or after the folder. */
+/** The switch that each command accepts, before or after the directory. */
 export const folderOptions: Readonly<Record<string, { name: string; text: string }>> = {
   check: { name: '--json', text: 'print JSON' },
   'new-epoch': { name: '--yes', text: 'do it' },
@@ -35,7 +38,7 @@ export async function runFolderCommand(
     return 0;
   }
   const option = folderOptions[command]?.name;
-  // One dash does as well, as everywhere.
+  // As with all flags, a single dash also works.
   const isOption = (word: string) => word === option || `-${word}` === option;
   const isGiven = words.some(isOption);
   const [folder, ...more] = words.filter((word) => !isOption(word));
@@ -70,7 +73,7 @@ async function check(folder: string, isJson: boolean, terminal: Terminal): Promi
 
 type Values = Readonly<Record<string, string>>;
 
-/** Takes out the options of `new-epoch` that have a value. */
+/** Separates the `new-epoch` options that take a value from the other arguments. */
 function withoutValues(all: readonly string[]): { words: string[]; values: Values } {
   const words: string[] = [];
   const values: Record<string, string> = {};
@@ -149,7 +152,7 @@ const verdicts = {
   unusable: 'of no use to a node under this id',
 } as const;
 
-/** For people: a line for each thing, its kind first. */
+/** Formats the report with one labelled line per item. */
 function textOf(report: FolderReport): string {
   const { nodeId, clusterName, lineage, vows, last, rejoin } = report;
   const lines: Line[] = [['folder', `${report.folder}: ${verdicts[report.verdict]}`]];

@@ -186,14 +186,14 @@ Environment:
   DOOZER_ROSECRET_OLD  what DOOZER_ROSECRET replaces
 `;
 
-/** What `doozerd -h` says. */
+/** Returns the output of `doozerd -h`. */
 export function doozerdUsage(): string {
   const program = new Command('doozerd')
     .usage('[options]')
     .description('Runs one node of a doozer cluster.')
     .helpOption(false)
     .configureHelp({
-      // Commander writes long names with two dashes; these have always had one.
+      // Commander prints long names with two dashes, but doozerd has always used one.
       optionTerm: (option) => option.flags.replace(/^--/, '-'),
     });
   for (const flag of doozerdFlagTable) program.addOption(optionOf(flag));

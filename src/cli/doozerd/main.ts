@@ -17,10 +17,10 @@ import { doozerdFlags, doozerdUsage } from './help.ts';
 import { badFlag, daemonOptions } from './options.ts';
 import { runRestore } from './restore.ts';
 
-/** Runs `doozerd` with the words after its name until it is told to stop. */
+/** Runs `doozerd` with the given arguments until it is stopped. */
 export async function runDoozerd(argv: readonly string[]): Promise<void> {
   ignoreDebugSignal();
-  // First: a title renames the process, too.
+  // This must come first, because setting the title also renames the process.
   hideSecrets();
   nameProcess('doozerd');
   const terminal = processTerminal(noSignals);
@@ -28,16 +28,17 @@ export async function runDoozerd(argv: readonly string[]): Promise<void> {
     terminal.complain(lastWords(error));
     process.exit(1);
   });
-  // The clock's timers keep no process alive, and a restore has moments with nothing else.
+  // The clock's timers are unreferenced, and during a restore nothing else may be keeping the
+  // process alive.
   const alive = setInterval(() => {}, 60_000);
   const status = await doozerd(argv, terminal, runDaemon);
   clearInterval(alive);
   process.exitCode = status;
-  // What failed may have left sockets and timers behind, and must not keep the process.
+  // A failure may have left sockets and timers open, which must not keep the process alive.
   if (status !== 0) process.exit();
 }
 
-/** Reads the command line and, if it is in order, calls `run`; resolves with the exit status. */
+/** Parses the command line and calls `run` if it is valid. Resolves with the exit status. */
 export async function doozerd(
   argv: readonly string[],
   raw: Terminal,
@@ -45,7 +46,7 @@ export async function doozerd(
 ): Promise<number> {
   const terminal = escaping(raw);
   try {
-    // Only ever started by a node.
+    // An internal command that only a node starts.
     if (argv[0] === 'copier') {
       const { runCopier } = await import('../../server/daemon/index.ts');
       runCopier();
@@ -81,9 +82,9 @@ export async function doozerd(
   }
 }
 
-/** Starts the node and waits for its end: a signal, or a failure. */
+/** Starts the node and waits until a signal or a failure stops it. */
 async function runDaemon(options: DaemonOptions): Promise<void> {
-  // Loaded here, so that help and mistakes are answered at once.
+  // Imported lazily, so that help and usage errors print immediately.
   const { startDaemon } = await import('../../server/daemon/index.ts');
   const signals = new Signals(options.tls !== null);
   const logForm = process.stderr.isTTY ? 'pretty' : 'json';
@@ -93,25 +94,27 @@ async function runDaemon(options: DaemonOptions): Promise<void> {
 }
 
 /**
- * SIGTERM or SIGINT stops in order; the second one, and one before there is anything to stop, at once. SIGHUP has
- * certificates read again; without any it stops a node whose terminal was closed, and no other.
+ * SIGTERM and SIGINT shut the node down gracefully. A second signal, or one that arrives before the
+ * node has started, exits immediately. SIGHUP reloads the certificates; without TLS it stops the
+ * node only if it was started on a terminal.
  */
 class Signals {
   #daemon: Daemon | null = null;
   #stopping = false;
-  /** Calls for more log, or for less again, that came before there was a node. */
+  /** Toggled by each SIGUSR2 that arrives before the node has started. */
   #isMoreWanted = false;
 
   constructor(hasCertificates: boolean) {
-    // Asked now: of a terminal that is gone nobody can say that it was one.
+    // Check now, because `isatty` returns false once the terminal has been closed.
     const terminals = [0, 1, 2].filter((fd) => isatty(fd));
-    // Node 20 aborts at its end when it cannot reset a terminal that is gone, and leaves out what was closed.
+    // Node 20 aborts at exit if it cannot reset a terminal that is gone, but it skips closed
+    // descriptors.
     process.on('exit', () => {
       for (const fd of terminals) if (!isatty(fd)) closeSync(fd);
     });
     process.on('SIGHUP', () => {
       if (hasCertificates) this.#daemon?.reload();
-      // A terminal that closes may send it twice.
+      // A closing terminal may send SIGHUP twice.
       else if (terminals.length > 0 && !this.#stopping) this.#received(129);
     });
     process.on('SIGUSR2', () => {
@@ -151,13 +154,14 @@ class Signals {
   }
 }
 
-/** The line for an error that ends the process; with its stack if nobody foresaw it. */
+/** Formats a fatal error, with its stack trace if the error is unexpected. */
 function lastWords(error: unknown): string {
   if (error instanceof AssertionError) return oneLine(`doozerd: must hold: ${error.message}`);
   if (!(error instanceof Error)) return oneLine(`doozerd: ${String(error)}`);
   if (error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE')
     return oneLine(`doozerd: ${error.message}; "ss -ltnp" shows by which process`);
-  // A system call fails for a port, a folder, a permission.
+  // System call errors are expected, for example for a busy port, a missing directory or a denied
+  // permission.
   if (error instanceof ClusterError || 'syscall' in error)
     return oneLine(`doozerd: ${error.message}`);
   return `doozerd: ${error.stack ?? error.message}`;

@@ -20,7 +20,10 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const wholeNumber = /^[+-]?[0-9]+$/;
 
-/** @throws Complaint with status 2 for a value that cannot be parsed, and with status 1 for any other invalid option. */
+/**
+ * @throws CliError with status 2 for a value that cannot be parsed, and with status 1 for any other
+ * invalid option.
+ */
 export function daemonOptions(
   flags: ParsedFlags,
   env: Environment,

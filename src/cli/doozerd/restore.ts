@@ -1,4 +1,4 @@
-// `doozerd restore`: a data folder made from a backup.
+// `doozerd restore`: creates a data directory from a backup.
 import { ClusterError, lineForShell } from '../../base/index.ts';
 import { parseAddress } from '../../client/discovery/index.ts';
 import type { RestoredFolder } from '../../server/daemon/index.ts';
@@ -37,7 +37,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
   const [url, cluster] = [lastGiven(flags, 'from'), lastGiven(flags, 'c')];
   if (!folder || !url || !cluster) throw wrong('a folder, -from and -c are needed');
   const [replaces, isForced] = [isOn(flags, 'replace'), isOn(flags, 'force')];
-  // Who is in a hurry would start one more cluster of that name.
+  // Otherwise a hurried operator could start a second cluster with the same name.
   if (isForced && !replaces) throw wrong('-force needs -replace');
   const tell = (line: string) => terminal.complain(`doozerd: ${line}`);
   const wanted = wantedAt(lastGiven(flags, 'at'), tell, wrong);
@@ -69,7 +69,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
   }
 }
 
-/** The folder may stand before or after the options. */
+/** Parses the arguments. The directory may come before or after the options. */
 function read(words: readonly string[]): { folder: string | undefined; flags: ParsedFlags } {
   const found = parseSpreadFlags(words, { ...kindsOf(restoreFlags), h: 'switch' });
   if (found.kind === 'bad') throw wrong(found.reason);

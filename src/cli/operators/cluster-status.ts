@@ -14,7 +14,7 @@ import { type ReplicaStatus, replicasIn } from './replicas.ts';
 import type { Answer, Survey } from './survey.ts';
 import { healthsOf } from './survey.ts';
 
-/** `unhealthy`: nothing is written. `degraded`: it works, and somebody should look. */
+/** `unhealthy` means that writes fail; `degraded` that the cluster works but needs attention. */
 export type Verdict = 'healthy' | 'degraded' | 'unhealthy';
 
 export type MemberStatus = {
@@ -24,41 +24,49 @@ export type MemberStatus = {
   readonly slot: string | null;
   /** `joining`, `ready`, `draining`, `removed`, `stopped`, or `no answer`. */
   readonly state: string;
-  /** Why it did not answer. */
+  /** The reason why the member did not respond, or `null` if it did. */
   readonly reason: string | null;
   readonly version: string | null;
-  /** Entries it is behind the highest commit; `null`: not known. */
+  /** The number of entries behind the highest commit index, or `null` if unknown. */
   readonly lag: number | null;
-  /** For how long the leader has known it to lack something that is committed; `null`: not known. */
+  /** How long the leader has seen the member missing committed entries, or `null` if unknown. */
   readonly behindMs: number | null;
-  /** Since the leader, or else the node that answered, heard of it; `null`: not known. */
+  /**
+   * The time since the leader, or else the responding node, heard from the member. `null` if
+   * unknown.
+   */
   readonly silentMs: number | null;
   readonly diskFreeBytes: number | null;
   readonly dataBytes: number | null;
-  /** What it took lately to make its log durable, in the mean. */
+  /** The recent mean time to sync the log. */
   readonly syncMs: number | null;
-  /** How far its clock is ahead of the leader's; 0: not further than can be measured. */
+  /**
+   * How far the member's clock is ahead of the leader's, or 0 if that is within the measurement
+   * error.
+   */
   readonly clockAheadMs: number | null;
   readonly uptimeMs: number | null;
   readonly logLevel: string | null;
   readonly alarms: readonly Alarm[];
 };
 
-/** Something that is wrong. `at`: the address of the node that reports it; `null`: it is the cluster. */
+/**
+ * `at` is the address of the node that reports the problem, or `null` for a cluster-wide problem.
+ */
 export type Problem = Judged & { readonly at: string | null };
 
 export type ClusterStatus = {
   readonly cluster: string;
   readonly verdict: Verdict;
-  /** Why it is not healthy, each in a few words. */
+  /** Short reasons why the cluster is not healthy. */
   readonly why: readonly string[];
-  /** What is written now takes effect. */
+  /** True if writes are being committed. */
   readonly writes: boolean;
-  /** Since something was committed, as the leader saw it; `null`: not known. */
+  /** The time since the leader's last commit, or `null` if unknown. */
   readonly sinceCommitMs: number | null;
-  /** How many more voters may be lost now, whichever they are. */
+  /** How many more voters can fail without losing the majority. */
   readonly failureTolerance: number;
-  /** The worst first, each with what to do next. */
+  /** Ordered by severity, each with its remedy. */
   readonly problems: readonly Problem[];
   readonly leader: string | null;
   readonly term: number;
@@ -66,16 +74,16 @@ export type ClusterStatus = {
   readonly revision: number;
   readonly changePending: boolean;
   readonly emptySlots: readonly string[];
-  /** All nodes run a new release, and `doozer finish-upgrade` is to be given. */
+  /** True if all nodes run a new release and the cluster is waiting for `doozer finish-upgrade`. */
   readonly upgradeWaits: boolean;
   readonly members: readonly MemberStatus[];
   readonly replicas: readonly ReplicaStatus[];
   readonly oldSecrets: readonly OldSecretStatus[];
-  /** `null`: the cluster runs a release without a memory quota. */
+  /** `null` if the cluster runs a release without a memory quota. */
   readonly memory: NonNullable<Health['memory']> | null;
 };
 
-/** The cluster as all that answered show it. */
+/** Combines the responses of all nodes into the status of the cluster. */
 export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
   const others = healthsOf(answers).filter((health) => isOfOther(best, health));
   const healths = healthsOf(answers).filter((health) => !others.includes(health));
@@ -87,7 +95,8 @@ export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
   const view: ClusterView = {
     ...best,
     leaderAddress: leads ? best.address : null,
-    // Without a leader no node hears of all others, but those that answer are there.
+    // Without a leader, no node tracks all the others, so treat those that responded to the survey
+    // as live.
     members: best.members.map((member) => {
       const answer = answerOf(answers, member);
       const trouble = answer.kind === 'none' ? answer.reason : null;
@@ -148,7 +157,10 @@ export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
   };
 }
 
-/** It knows others, and none of them is a member here: both clusters were created, and clients are led to either. */
+/**
+ * Returns true if the node shares no member with `best`. Two clusters were then bootstrapped, and
+ * clients may reach either.
+ */
 const isOfOther = (best: Health, { members }: Health): boolean =>
   members.length > 0 && !members.some(({ id }) => best.members.some((one) => one.id === id));
 
@@ -194,7 +206,7 @@ function memberStatus(
   };
 }
 
-/** At an old address another node may answer. */
+/** Returns the member's response, unless a different node now responds at its address. */
 function answerOf(
   answers: ReadonlyMap<string, Answer>,
   member: { readonly id: string; readonly address: string },
@@ -204,7 +216,7 @@ function answerOf(
   return { kind: 'none', reason: `${answer.health.nodeId} answers there` };
 }
 
-/** What may be the time on the way does not count. */
+/** Returns the clock offset between two nodes, less the uncertainty caused by network delay. */
 function clockAheadMs(one: Answer, other: Answer | undefined): number | null {
   if (one.kind === 'none' || other === undefined || other.kind === 'none') return null;
   if (one.clock === null || other.clock === null) return null;
@@ -216,7 +228,10 @@ function clockAheadMs(one: Answer, other: Answer | undefined): number | null {
 
 const isJudged = ({ name }: Alarm): boolean => judgedNames.some((judged) => judged === name);
 
-/** Another member answers where it was, begun with an empty folder: no restart there brings this one back. */
+/**
+ * Returns true if a new node with an empty data directory responds at the member's address, so a
+ * restart cannot bring the member back.
+ */
 const isReplaced = (one: MemberStatus, members: readonly MemberStatus[]): boolean =>
   one.reason !== null &&
   members.some(
@@ -235,12 +250,15 @@ function nextAfter(
   const named = votersNamedBy(name, view);
   const silent = members.filter(({ node, reason }) => reason !== null && named.includes(node));
   const replaced = silent.filter((one) => isReplaced(one, members));
-  // One that only its leader does not hear answers here.
+  // `replaced` is also empty if the voter responds to us and only the leader cannot reach it.
   const others = replaced.length === 0 || replaced.length < silent.length ? [next] : [];
   return [...replaced.map(kickOf), ...others].join('; ');
 }
 
-/** Members that do not answer here, though their leader hears them or has not missed them yet. */
+/**
+ * Reports members that did not respond to the survey, although the leader has not flagged them as
+ * unresponsive.
+ */
 function unanswered(
   members: readonly MemberStatus[],
   reported: readonly string[],
@@ -264,7 +282,10 @@ function nextFor(one: MemberStatus): string {
   return isVoter ? bringBack(address) : `${kickOf(one)}; else, ${bringBack(address)}`;
 }
 
-/** Voters that answer here, and without which the others must do for now: another one is not to be stopped yet. */
+/**
+ * Reports voters that respond but have not caught up yet. Until they have, the operator must not
+ * stop another voter.
+ */
 const returning = (
   leads: boolean,
   members: readonly MemberStatus[],
@@ -313,7 +334,7 @@ const clocksApart = (members: readonly MemberStatus[]): readonly Problem[] =>
     at: address,
   }));
 
-/** `why` has words of its own for these. */
+/** Alarms that the summary describes in its own words. */
 const countedElsewhere: readonly string[] = ['no-leader', 'voter-silent', 'slot-empty'];
 
 function reasons(

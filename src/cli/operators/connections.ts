@@ -5,7 +5,7 @@ import type { ConnectionReport } from '../../protocol/native/index.ts';
 import type { VerbContext } from '../verb.ts';
 import { atNode, survey } from './survey.ts';
 
-/** A client's connection, how busy it is, and the address of the node that has it. */
+/** A client connection, with its request rate and the address of the node that serves it. */
 export type Connected = ConnectionReport & {
   readonly node: string;
   readonly requestsPerSecond: number;
@@ -17,21 +17,21 @@ export type ClientGroup = Pick<Connected, 'address' | 'protocol' | 'program' | '
   readonly requestsPerSecond: number;
   readonly waits: number;
   readonly unsentBytes: number;
-  /** Of the oldest. */
+  /** The age of the oldest connection. */
   readonly openMs: number;
   readonly nodes: readonly string[];
 };
 
-/** Requests are counted for so long. */
+/** The period over which requests are counted. */
 const lookMs = 1000;
 
-/** Does `work` at every member and replica, and notes those where it was not done. */
+/** Runs `work` on every member and replica, and reports the nodes on which it failed. */
 export async function atAll<T>(
   context: VerbContext,
   work: (client: Client, address: string) => Promise<readonly T[]>,
 ): Promise<{ readonly found: readonly T[]; readonly isWhole: boolean }> {
   const { answers } = await survey(context);
-  // Or it would be one of those that are seen.
+  // Close our own connection, which would otherwise appear in the list.
   await (await context.connect()).close();
   const asked = new Set<string>();
   let isWhole = true;
@@ -56,7 +56,7 @@ export async function atAll<T>(
   return { found: (await Promise.all(all)).flat(), isWhole };
 }
 
-/** Who is connected to a node, with what they ask in a second. */
+/** Lists a node's connections, sampling twice to measure their request rates. */
 export async function connectionsOf({ admin }: Client, node: string): Promise<Connected[]> {
   const before = new Map((await admin.connections()).map((it) => [placeOf(it), it]));
   await pause(lookMs);
@@ -69,13 +69,16 @@ export async function connectionsOf({ admin }: Client, node: string): Promise<Co
 const placeOf = ({ address, port }: ConnectionReport): string => `${address} ${port}`;
 
 function rateOf(now: ConnectionReport, earlier: ConnectionReport | null): number {
-  // A port that was used again has another connection.
+  // A younger connection on the same port is a different one.
   const since = earlier !== null && earlier.openMs <= now.openMs ? earlier : null;
   const ms = Math.max(lookMs, now.openMs - (since?.openMs ?? 0));
   return ((now.requests - (since?.requests ?? 0)) * 1000) / ms;
 }
 
-/** The address with the most connections first, and of its programs that with the most. */
+/**
+ * Groups connections by address and program. Sorts by the address's connection count, then by the
+ * group's, descending.
+ */
 export function groupsOf(all: readonly Connected[]): ClientGroup[] {
   const groups = new Map<string, Connected[]>();
   const ofAddress = new Map<string, number>();

@@ -9,26 +9,27 @@ import { spanText } from './table.ts';
 
 export type Member = Health['members'][number];
 
-/** For the help of commands that are given a member. */
+/** Help text for the commands that take a member. */
 export const targetHelp = `A node is its id, the beginning of its id, or its address ("doozer members"). -t bounds the wait (default 15s);
 what has not taken effect by then may yet.
 `;
 
-/** Where the slots are whose holders vote. */
+/** The directory of voter slots. */
 export const slotsFolder = '/ctl/cal';
 
-/** How long a change is waited for, unless -t says otherwise. */
+/** The default of -t for membership changes. */
 const takesEffectMs = 15_000;
 const lookEveryMs = 100;
-/** Who waits longer is told for what. */
+/** A progress message is printed after this long. */
 const noteAfterMs = 2000;
-/** An election takes less. */
+/** Longer than an election takes. */
 const leaderWithinMs = 5000;
 
 /**
- * The cluster as its leader sees it, since only it knows who is silent. A leader is looked for `leaderWithinMs`.
+ * Returns the leader's view of the cluster, since only the leader knows which members are
+ * unresponsive.
  *
- * @throws Complaint when nobody leads, or the leader does not answer, in all that time.
+ * @throws CliError if no leader responds within `leaderWithinMs`.
  */
 export async function leadersView(context: VerbContext): Promise<Health> {
   const endMs = performance.now() + leaderWithinMs;
@@ -41,7 +42,7 @@ export async function leadersView(context: VerbContext): Promise<Health> {
   }
 }
 
-/** What the leader answers, if the node at the other end of `client` knows it; or why it could not be asked. */
+/** Queries the leader that the connected node knows of. Returns the error if that fails. */
 async function askLeader(context: VerbContext, client: Client): Promise<Health | Error> {
   const health = await client.health();
   if (health.role === 'leader') return health;
@@ -61,14 +62,14 @@ async function askLeader(context: VerbContext, client: Client): Promise<Health |
   return new Complaint('Error: the leader changes at this moment; try again');
 }
 
-/** What is not so yet, and may be soon: see `whenThere`. */
+/** An error that may resolve itself soon, so `retryWithLeaderView` retries it. */
 export class NotYet extends Complaint {}
 
 /**
- * The member that `text` means: an id, the beginning of one, or an address. Where a node was started anew with an empty
- * folder, its address is that of two members for a while: `isLikely` says which of them may be meant.
+ * Finds a member by id, id prefix or address. After a node is restarted with an empty data
+ * directory, two members share its address for a while, and `isLikely` chooses between them.
  *
- * @throws Complaint that names those it might mean; NotYet when that may change soon.
+ * @throws CliError that lists the candidates, or RetryableCliError if the result may change soon.
  */
 export function memberNamed(
   text: string,
@@ -99,8 +100,9 @@ const placeOf = (member: Member): string => {
 };
 
 /**
- * What `find` finds in the leader's view. A node that was just started is no member yet, or not heard: while `find`
- * throws `NotYet` it is asked again, as long as changes are waited for, and standard error says for what.
+ * Calls `find` with the leader's view, and retries until the timeout while it throws
+ * `RetryableCliError`, for example because a new node has not joined yet. Reports on standard error
+ * what it is waiting for.
  */
 export async function whenThere<T>(
   context: VerbContext,
@@ -125,7 +127,7 @@ export async function whenThere<T>(
 const waitMsOf = ({ timeoutMs }: VerbContext): number =>
   timeoutMs === 0 ? takesEffectMs : timeoutMs;
 
-/** Heard lately enough to be given something to do. */
+/** Returns true if the member responded recently enough to be given a role. */
 export const isThere = ({ silentMs }: Member): boolean =>
   silentMs !== null && silentMs < limits.memberThereMs;
 
@@ -133,9 +135,10 @@ export const isSilent = ({ silentMs }: Member): boolean =>
   silentMs === null || silentMs >= limits.memberQuietMs;
 
 /**
- * Refuses a cluster that could not go on: of those who would vote a majority has to answer.
+ * Checks that a majority of the future voters responds, since the cluster would otherwise become
+ * unavailable.
  *
- * @throws Complaint that says who is silent, and that -force tries it all the same.
+ * @throws CliError that names the unresponsive voters.
  */
 export function checkQuorum(what: string, voters: readonly Member[], isForced: boolean): void {
   if (voters.length === 0) throw new Complaint(`Error: cannot ${what}: nobody would vote any more`);
@@ -148,7 +151,7 @@ export function checkQuorum(what: string, voters: readonly Member[], isForced: b
   );
 }
 
-/** Prints what was changed, and how many vote now; notes when either of two voters would stop the cluster. */
+/** Prints a membership change, and warns if it leaves exactly two voters. */
 export async function printChange(
   { note, print }: VerbContext,
   after: Health,
@@ -163,9 +166,9 @@ export async function printChange(
 }
 
 /**
- * Waits until the cluster is as `holds` says, as any node tells it.
+ * Polls the connected node until `holds` is true for its view of the cluster.
  *
- * @throws Complaint, with effect unknown, when it was not so in time: it may come yet.
+ * @throws CliError with effect `unknown` on timeout, since the change may still happen.
  */
 export async function waitUntil(
   context: VerbContext,
@@ -196,7 +199,10 @@ export async function waitUntil(
   }
 }
 
-/** While leadership changes a node may not answer; it is asked again. */
+/**
+ * Returns `null` on failure, since a node may not respond during a leader change. The caller
+ * retries.
+ */
 const healthWithin = (client: Client, timeoutMs: number): Promise<Health | null> =>
   client.health({ timeoutMs: Math.max(1, timeoutMs) }).catch(() => null);
 
@@ -207,9 +213,9 @@ export const votersOf = (health: Health): Member[] =>
   health.members.filter(({ part }) => part === 'voter');
 
 /**
- * Hands leadership over and waits until somebody else, or `to`, leads.
+ * Transfers leadership and waits until `to`, or any other node if it is `null`, is the leader.
  *
- * @throws as `Client.transferLeadership`; Complaint when nobody does in time.
+ * @throws the errors of `Client.transferLeadership`, or CliError on timeout.
  */
 export async function handOver(
   context: VerbContext,

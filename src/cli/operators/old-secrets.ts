@@ -1,11 +1,11 @@
-// Secrets that still count though others have replaced them, and who shows them.
+// Reports replaced secrets that are still accepted, and the clients that use them.
 import type { Health } from '../../client/index.ts';
 import { msOf } from '../../protocol/index.ts';
 import type { NamedClient } from '../access/clients.ts';
 import { spanText } from './table.ts';
 
 type User = {
-  /** Empty: it does not say. */
+  /** Empty if the client does not report a name. */
   readonly program: string;
   readonly address: string;
   readonly connections: number;
@@ -13,16 +13,19 @@ type User = {
 };
 
 export type OldSecretStatus = {
-  /** The variable that holds it, or the name of the client whose it is. */
+  /** The environment variable that holds the secret, or the name of its client. */
   readonly secret: string;
-  /** Who was there last stands first. */
+  /** Most recently seen first. */
   readonly users: readonly User[];
   readonly next: string;
 };
 
 const variables = { rw: 'DOOZER_RWSECRET_OLD', ro: 'DOOZER_ROSECRET_OLD' } as const;
 
-/** Those of the nodes, as all that answered have seen them. `nodes`: where members and replicas are. */
+/**
+ * Merges the nodes' reports on their old secrets. `nodes` lists the addresses of all members and
+ * replicas.
+ */
 export function oldSecretsOfNodes(
   healths: readonly Health[],
   nodes: readonly string[],
@@ -38,7 +41,10 @@ export function oldSecretsOfNodes(
   });
 }
 
-/** @param behind  where nodes know nothing newer. */
+/**
+ * Returns the next step of the rotation. `behind` lists the nodes that do not have the new secret
+ * yet.
+ */
 function nextFor(secret: string, behind: readonly string[], isUsed: boolean): string {
   if (behind.length > 0) {
     return `first start ${behind.join(' and ')} again, with both secrets: until then clients need the old one`;
@@ -47,7 +53,7 @@ function nextFor(secret: string, behind: readonly string[], isUsed: boolean): st
   return `${once}start the nodes again without ${secret}, one after the other`;
 }
 
-/** One program may have asked several nodes. */
+/** Merges duplicates, since one program may connect to several nodes. */
 function merged(all: readonly User[]): User[] {
   const users = new Map<string, User>();
   for (const user of all) {
@@ -77,7 +83,6 @@ function statusOf({ name, seen }: NamedClient): OldSecretStatus {
 
 const shownMax = 5;
 
-/** For people. */
 export function oldSecretText({ secret, users, next }: OldSecretStatus): string {
   const shown = users.slice(0, shownMax).map(userText);
   const more = users.length > shownMax ? [`${users.length - shownMax} more (-json)`] : [];

@@ -2,24 +2,24 @@ import type { Health } from '../../client/index.ts';
 import type { Alarm } from '../../core/health/index.ts';
 import type { Answer } from './survey.ts';
 
-/** A node that is no member, as far as somebody who answered knows of it. */
+/** The status of a replica, as reported by itself or by its source. */
 export type ReplicaStatus = {
   readonly address: string;
-  /** Where it reads; `null`: nowhere now. */
+  /** The address of the node that it reads from, or `null` if it has none at the moment. */
   readonly source: string | null;
-  /** Replicas between it and a member. */
+  /** The number of replicas between this one and a member. */
   readonly depth: number;
-  /** How old its state may be; `null`: not known. */
+  /** The maximum age of its state, or `null` if unknown. */
   readonly ageMs: number | null;
-  /** Entries it is behind the highest commit; `null`: not known. */
+  /** The number of entries behind the highest commit index, or `null` if unknown. */
   readonly lag: number | null;
-  /** Why it did not answer. */
+  /** The reason why the replica did not respond, or `null` if it did. */
   readonly reason: string | null;
   readonly version: string | null;
   readonly alarms: readonly Alarm[];
 };
 
-/** Each behind the node that feeds it. */
+/** Lists the replicas depth-first, so that each follows its source. */
 export function replicasIn(
   answers: ReadonlyMap<string, Answer>,
   commitIndex: number,
@@ -47,7 +47,7 @@ export function replicasIn(
   };
   const healths = [...answers.values()].flatMap((one) => (one.kind === 'health' ? one.health : []));
   for (const health of healths) if (!health.replica) addReaders(health, 0);
-  // Those that no member feeds now, or that feed themselves.
+  // Add the replicas that have no path to a member, including cycles.
   for (const { address, replica } of healths) if (replica) add(address, null, null, 0);
   return found;
 }

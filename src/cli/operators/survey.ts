@@ -3,25 +3,30 @@ import { parseUri } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
 import type { VerbContext } from '../verb.ts';
 
-/** How long one member is waited for. All are asked at once. */
+/** The timeout for each node. Nodes are queried in parallel. */
 const askMs = 2000;
 
-/** What a member answered, or why it did not. */
+/** A node's response, or the reason why there was none. */
 export type Answer =
   | { readonly kind: 'health'; readonly health: Health; readonly clock: ClockSeen | null }
   | { readonly kind: 'none'; readonly reason: string };
 
-/** How far the clock there was ahead of the one here, and how much of that may be the way. */
+/**
+ * How far the node's clock is ahead of the local one, and the uncertainty caused by network delay.
+ */
 export type ClockSeen = { readonly aheadMs: number; readonly withinMs: number };
 
-/** All members that any of them knows of, and what each answered, by address. */
+/** The responses of all known nodes, by address. */
 export type Survey = {
-  /** The most recent answer: the leader's, or that of the member with the highest commit. */
+  /**
+   * The most up-to-date response: the leader's, or that of the member with the highest commit
+   * index.
+   */
   readonly best: Health;
   readonly answers: ReadonlyMap<string, Answer>;
 };
 
-/** Does `work` at the node at `address` and at no other. */
+/** Runs `work` with a client that connects only to the node at `address`. */
 export async function atNode<T>(
   context: VerbContext,
   address: string,
@@ -35,14 +40,15 @@ export async function atNode<T>(
   }
 }
 
-/** Members name others, and nodes the replicas that read from them. */
+/** Limits discovery. Each round queries the members and replicas that the previous round named. */
 const roundsMax = 8;
 
 /**
- * Asks every member and replica how it is, within `askMs` each; those that the answers name beside, too. And the addresses of
- * the URI: the node that answers first may have joined just now, and know none.
+ * Queries the health of every member and replica, following the addresses in the responses. Also
+ * queries the addresses in the URI, because the first node to respond may have just joined and know
+ * no others.
  *
- * @throws when not one node answers.
+ * @throws if no node responds.
  */
 export async function survey(context: VerbContext): Promise<Survey> {
   const answer = await healthOf(await context.connect(), {});
@@ -91,7 +97,7 @@ async function healthOf(client: Client, options: { readonly timeoutMs?: number }
   return { kind: 'health', health, clock } as const;
 }
 
-/** The address stands beside it already. */
+/** Strips prefixes that repeat the address, which is printed next to the reason. */
 const shortReason = ({ message }: ClusterError, address: string): string =>
   message
     .replace(`Cannot reach ${address}: `, '')

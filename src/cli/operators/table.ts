@@ -1,6 +1,6 @@
 import { escapeControls } from '../../base/index.ts';
 
-/** Rows as columns that stand below each other, two blanks apart; the last one is not filled up. */
+/** Formats rows as aligned columns, two spaces apart. The last column is not padded. */
 export function columns(cells: readonly (readonly string[])[]): string {
   // A line feed in stored text would look like another row.
   const rows = cells.map((row) => row.map((cell) => escapeControls(cell)));
@@ -18,7 +18,10 @@ export function columns(cells: readonly (readonly string[])[]): string {
   return rows.map((row) => `${line(row)}\n`).join('');
 }
 
-/** A time that passed, for people: its largest unit, or the two largest. Between clocks that differ it may seem to come. */
+/**
+ * Formats an elapsed time with at most two units. A negative time, which clock skew can cause,
+ * prints as 0s.
+ */
 export function spanText(ms: number | null): string {
   if (ms === null) return '-';
   const seconds = Math.max(0, Math.floor(ms / 1000));

@@ -1,9 +1,9 @@
-/** Columns of an ordinary terminal. */
+/** The width of a standard terminal. */
 const widthMax = 80;
 
 /**
- * `text` below each other, `indent` blanks in, no line longer than a terminal is wide. What stands in backquotes is a
- * command: it gets a line of its own, whole, to be copied.
+ * Wraps `text` to the terminal width, indenting continuation lines by `indent`. Text in backquotes
+ * is a command, which goes unbroken on its own line so that it can be copied.
  */
 export function wrapped(text: string, indent: number): string {
   const lines: string[] = [];
@@ -16,7 +16,7 @@ export function wrapped(text: string, indent: number): string {
 
 const titleWidth = 13;
 
-/** What there is to say, each behind its title. */
+/** Formats rows of a title and wrapped text. */
 export const titled = (answers: readonly (readonly [title: string, text: string])[]): string =>
   answers
     .map(([title, text]) => `${title.padEnd(titleWidth)}${wrapped(text, titleWidth)}\n`)

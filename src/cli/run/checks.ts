@@ -5,18 +5,19 @@ import { misused } from './misused.ts';
 
 const startMsByDefault = 300_000;
 
-/** `-port`: where the program answers, and none of those with a name, which are for others to know. */
+/** Returns the program's main `-port`, ignoring the NAME=PORT values that are only registered. */
 export const mainPort = (flags: Pick<ParsedFlags, 'given'>): string | null =>
   allGiven(flags, 'port').findLast((port) => isOn(flags, 'local') || !port.includes('=')) ?? null;
 
-/** `-start`; `null`: not given. @throws Complaint. */
+/** Returns `-start`, or `null` if it was not given. @throws CliError */
 export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =>
   durationOf(flags, 'start');
 
 /**
- * `-port`, `-check`, `-alive`, `-watchdog` and `-start`. `place`: HOST:PORT where others reach it, if they are to.
+ * Builds the health checks from `-port`, `-check`, `-alive`, `-watchdog` and `-start`. `place` is
+ * the HOST:PORT of a registered program.
  *
- * @throws Complaint.
+ * @throws CliError
  */
 export async function checksOf(
   flags: Pick<ParsedFlags, 'given'>,
@@ -35,7 +36,7 @@ export async function checksOf(
   if (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535) {
     throw misused(`-port ${shown(port)}: a number from 1 to 65535 is wanted, such as 8080`);
   }
-  // Loaded here, as it is heavy.
+  // Imported lazily, because it is slow to load.
   const { keepChecking, parseCheck, runCheck } = await import('../../agent/registration/index.ts');
   // Some programs listen on 127.0.0.1, others on ::1.
   const here = `localhost:${port}`;

@@ -4,7 +4,7 @@ import { Complaint, status } from '../complaint.ts';
 import type { VerbContext } from '../verb.ts';
 import { misused } from './misused.ts';
 
-/** `-choose`: answers the supervisor's open question about a kept folder. */
+/** `-choose`: answers the supervisor's open question about a kept directory. */
 export async function choose(
   context: VerbContext,
   folder: RunFolder,

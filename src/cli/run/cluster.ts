@@ -15,10 +15,13 @@ import { obeyRestarts } from './restarts.ts';
 
 const oneLengthMs = 15_000;
 const openTimeoutMs = 4000;
-/** Between two attempts to find its own address. */
+/** The delay between attempts to register, for example while the host name does not resolve. */
 const againMs = 5000;
 
-/** What a run is for other machines, and where they reach it. @throws Complaint. */
+/**
+ * Builds the part of the run plan that involves the cluster: its registration, lock and address.
+ * @throws CliError
+ */
 export async function clusterOf(
   context: VerbContext,
   folder: RunFolder,
@@ -62,7 +65,7 @@ export async function clusterOf(
   return { place, join, env };
 }
 
-/** @throws Complaint when nobody said which cluster is meant, and there is none. */
+/** @throws CliError if no cluster was specified and none responds at the default address. */
 export async function checkCluster({
   connectOptions,
   flags,
@@ -92,7 +95,7 @@ async function serviceOf(context: VerbContext, name: string, port: string) {
   });
 }
 
-/** One instance of many. */
+/** Keeps the program registered as one of several instances. */
 function registered(plan: Omit<RegisterPlan, 'check' | 'watch'>): Cluster {
   const stop = new AbortController();
   const { signal } = stop;
@@ -112,7 +115,7 @@ function registered(plan: Omit<RegisterPlan, 'check' | 'watch'>): Cluster {
         const { message } = error as Error;
         if (message !== told) plan.note(`${plan.service} is not registered: ${message}`);
         told = message;
-        // Its name may be found later.
+        // The host name may resolve later.
         await sleep(againMs, null, { signal }).catch(() => null);
       }
     }

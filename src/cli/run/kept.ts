@@ -8,7 +8,10 @@ import type { VerbContext } from '../verb.ts';
 import { lastStartOf } from './last-start.ts';
 import { misused } from './misused.ts';
 
-/** `-keep`, `-from`, `-exclude`, `-before-save`, `-backup-key`, `-save` and `-load`. @throws Complaint, ERR_BAD_ARGUMENT */
+/**
+ * Builds the data sync from `-keep`, `-from`, `-exclude`, `-before-save`, `-backup-key`, `-save`
+ * and `-load`. @throws CliError, ERR_BAD_ARGUMENT
+ */
 export async function keptOf(
   context: VerbContext,
   folder: RunFolder,
@@ -54,7 +57,7 @@ export async function keptOf(
           `-${copied.length > 0 ? 'from' : 'keep'} ${shown(text)}: a folder and a store are wanted, as in: ${example}`,
         );
       }
-      // A store that is a folder is named from where the line was typed, too.
+      // A relative store path is also resolved against the original working directory.
       const isFolder = !/^[a-z][a-z0-9+.-]*:\/\//i.test(url);
       const store = await openStore(isFolder ? resolve(cwd, url) : url, terminal.env).catch(
         (error: Error) => {
@@ -87,7 +90,7 @@ function parseExcluded(text: string): string {
   return Buffer.from(path).toString('latin1');
 }
 
-/** `-save` and `-load`; `null`: neither is given. @throws Complaint. */
+/** Returns `-save` and `-load`, or `null` if neither was given. @throws CliError */
 function commandsOf(flags: VerbContext['flags'], isStored: boolean) {
   const [save, load] = ['save', 'load'].map((name) => lastGiven(flags, name) || null);
   if (!save && !load) return null;
@@ -101,7 +104,10 @@ function commandsOf(flags: VerbContext['flags'], isStored: boolean) {
   return { save, load: load ?? null };
 }
 
-/** No folder may hold another one, or what is written because of it. */
+/**
+ * Checks that no kept directory contains another one, its own store or the run's state, and that
+ * stores are not shared.
+ */
 function checkPlaces(places: readonly KeptPlace[], folder: RunFolder): void {
   const notes = realOf(folder.path);
   for (const [i, { root, store }] of places.entries()) {
@@ -133,7 +139,7 @@ const example = '-keep /srv/shop=s3://bucket/shop';
 const isWithin = (inner: string, outer: string): boolean =>
   inner === outer || inner.startsWith(outer.endsWith(sep) ? outer : outer + sep);
 
-/** Without links, as far as it exists. */
+/** Resolves the symlinks in the part of the path that exists. */
 function realOf(path: string): string {
   try {
     return realpathSync(path);

@@ -5,7 +5,10 @@ import { whoAmI } from '../hold.ts';
 import type { VerbContext } from '../verb.ts';
 import { quickly } from './others.ts';
 
-/** Which machine started NAME last, and so has the newest of its data, as the cluster notes it. */
+/**
+ * Reads and writes the cluster's record of which machine started the run last, and therefore has
+ * its latest data.
+ */
 export const lastStartOf =
   (context: VerbContext, name: string) =>
   (turn: Turn): LastStart => {
@@ -29,6 +32,9 @@ export const lastStartOf =
     };
   };
 
-/** No other note has this revision, except one that came back with an old backup: that begins an epoch. */
+/**
+ * Identifies a record uniquely. A restored backup can repeat a revision, but it also starts a new
+ * epoch.
+ */
 const noteOf = (lineage: Lineage | null, revision: number): string =>
   [lineage?.clusterId ?? '', lineage?.epochId ?? '', revision].join(' ');

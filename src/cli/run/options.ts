@@ -1,7 +1,7 @@
 import { isOn, type ParsedFlags } from '../go-flags.ts';
 import { misused } from './misused.ts';
 
-/** Options that say how a program is started. */
+/** The options that apply only when starting a program. */
 const ofStart = [
   ...[
     'advertise',
@@ -17,10 +17,10 @@ const ofStart = [
   ],
   ...['load', 'meta', 'one', 'port', 'save', 'start', 'stop-signal', 'tag', 'unit', 'watchdog'],
 ];
-/** Of these, what is for other machines. */
+/** The start options that apply only with a cluster. */
 const ofOthers = ['advertise', 'id', 'length', 'meta', 'tag'];
 
-/** What somebody wants of a run. @throws Complaint when the options contradict each other. */
+/** Determines the requested action from the flags. @throws CliError if the options conflict. */
 export function wishOf(
   flags: Pick<ParsedFlags, 'given'>,
 ): 'start' | 'stop' | 'restart' | 'choose' | 'look' {

@@ -3,12 +3,12 @@ import type { Client } from '../../client/index.ts';
 import { parseInstance, serviceFolder } from '../../core/services/index.ts';
 import type { VerbContext } from '../verb.ts';
 
-/** The lock under which one of several machines runs NAME. */
+/** Returns the path of the lock that a `-one` run holds. */
 export const lockOf = (name: string): string => `/run/${name}/lock`;
 
-/** What the cluster knows of a run. */
+/** The state of a run across all machines, as stored in the cluster. */
 export type Others = {
-  /** Who has the lock of a program that runs once, as "HOST PROCESS", and then who stands by. */
+  /** The holder of the `-one` lock followed by the standbys, each as "HOST PID". */
   readonly queue: readonly string[];
   readonly instances: readonly {
     readonly id: string;
@@ -18,10 +18,10 @@ export type Others = {
   }[];
 };
 
-/** Somebody waits for the screen. */
+/** Short, because a user is waiting for the status. */
 const openTimeoutMs = 1500;
 
-/** A client for a question or two. @throws ClusterError. */
+/** Runs `work` with a short-lived client. @throws ClusterError */
 export async function quickly<T>(
   { connectOptions }: VerbContext,
   work: (client: Client) => Promise<T>,
@@ -51,7 +51,7 @@ export async function othersOf(client: Client, name: string): Promise<Others> {
 export const isEmpty = ({ instances, queue }: Others): boolean =>
   queue.length + instances.length === 0;
 
-/** What there is to say of it, each behind its title. */
+/** Returns the titled status rows that describe the run across machines. */
 export function othersRows({ instances, queue }: Others): readonly (readonly [string, string])[] {
   const [first, ...waiting] = queue.map((who) => who.replace(' ', ', process '));
   const shown = instances.map(

@@ -13,7 +13,7 @@ const interpreters: Readonly<Record<string, string>> = {
   php: 'php',
 };
 
-/** @throws Complaint when `program` cannot be started, with what to type instead. */
+/** @throws CliError with a suggested fix if `program` cannot be started. */
 export function checkProgram(program: string, path: string | undefined, cwd: string): void {
   const isPath = program.includes('/');
   const folders = isPath ? [cwd] : (path ?? '/usr/bin:/bin').split(delimiter);
@@ -43,13 +43,13 @@ export function checkProgram(program: string, path: string | undefined, cwd: str
   throw new Complaint(`${start}: it has no execute bit; ${way}`, status.cannotRun);
 }
 
-/** What was typed as a shell reads it, and no program does. */
+/** Suggests a fix if the program name contains shell syntax. */
 function wayFor(program: string): string {
   if (/^[\w.-]+=/.test(program)) return `; use "env ${shown(program)}"`;
   return /\s/.test(program) ? '; leave out the quotes, or use "sh -c" before them' : '';
 }
 
-/** What is wrong with the line that names the interpreter of a script; `null`: nothing, or it is none. */
+/** Returns the problem with a script's shebang line, or `null` if it is valid or absent. */
 function whyNoInterpreter(file: string): string | null {
   const [, interpreter = ''] = /^#![ \t]*([^ \t\n]+)/.exec(beginningOf(file)) ?? [];
   if (/^#![^\n]*\r\n/.test(beginningOf(file))) {
@@ -59,7 +59,7 @@ function whyNoInterpreter(file: string): string | null {
   return `its first line asks for ${shown(interpreter)}, which is not there`;
 }
 
-/** As much as the system reads of it. */
+/** Reads the start of a file, as much as the kernel reads to find the interpreter. */
 function beginningOf(file: string): string {
   const bytes = Buffer.alloc(256);
   try {
@@ -70,7 +70,7 @@ function beginningOf(file: string): string {
       closeSync(fd);
     }
   } catch {
-    // Who may run it need not be allowed to read it.
+    // A file may be executable without being readable.
     return '';
   }
 }

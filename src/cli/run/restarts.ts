@@ -7,8 +7,9 @@ import { whoAmI } from '../hold.ts';
 import { type Others, othersOf } from './others.ts';
 
 /**
- * A file that is there while an instance is to be started anew: who keeps it alive deletes it when it is well again, or writes
- * `failed` and why. One that holds `question` is deleted at once.
+ * Returns the path of an instance's restart request. The supervisor deletes the file once the
+ * program is healthy again, or writes `failed` and the reason. A file that contains `probeText` is
+ * deleted immediately.
  */
 const wishOf = (name: string, id: string): string => `/run/${name}/restart/${id}`;
 const question = 'does anybody keep it alive?';
@@ -16,7 +17,10 @@ const failed = 'failed: ';
 const answerMs = 3000;
 const lookMs = 200;
 
-/** Starts the program anew whenever somebody wishes it, until `signal`. `restart` tells why it is not well then, or `null`. */
+/**
+ * Restarts the program on each request, until `signal` aborts. `restart` returns the reason for a
+ * failure, or `null`.
+ */
 export async function obeyRestarts(
   client: Client,
   { id, name }: { readonly id: string; readonly name: string },
@@ -35,22 +39,26 @@ export async function obeyRestarts(
       else await tellWhy(client, file, why);
     }
   } catch (error) {
-    // It ends with its signal, or may not read there: then it is restarted on its machine alone.
+    // The signal has aborted, or this client may not read the path, in which case only local
+    // restarts work.
     if (!(error instanceof ClusterError)) throw error;
   }
 }
 
-/** On the lease of who wished it, with which the file goes. */
+/**
+ * Writes the failure under the requester's lease, so that the file is removed when the requester
+ * exits.
+ */
 async function tellWhy(client: Client, file: string, why: string): Promise<void> {
   const wish = await client.get(file);
   if (wish === null || wish.lease === 0) return;
   await client.set(file, failed + why, wish.revision, { lease: wish.lease });
 }
 
-/** Of a program that runs once, also when it is no service. */
+/** The instance id of a `-one` run, whether or not it is registered as a service. */
 const onlyId = 'one';
 
-/** @throws Complaint when somebody else has a wish for it. */
+/** Creates a restart request. @throws CliError if another client has one pending. */
 async function wish(
   client: Client,
   { id, name }: { readonly id: string; readonly name: string },
@@ -61,14 +69,14 @@ async function wish(
     await client.set(wishOf(name, id), text, 0, { lease });
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;
-    // Others before it may be started anew already.
+    // Earlier instances may already have been restarted.
     throw new Complaint(`Error: ${name} is being restarted by somebody else`, status.not, {
       effect: 'unknown',
     });
   }
 }
 
-/** Those that nobody would start anew, as `doozer register` has registered them. */
+/** Returns the instances that have no responding supervisor, such as those of `doozer register`. */
 async function withoutKeeper(
   client: Client,
   name: string,
@@ -89,7 +97,10 @@ async function withoutKeeper(
   }
 }
 
-/** Restarts all instances, each once the one before is well. Resolves with their ids. @throws Complaint. */
+/**
+ * Restarts the instances one at a time, waiting until each is healthy. Resolves with their ids.
+ * @throws CliError
+ */
 export async function restartAll(
   client: Client,
   name: string,
@@ -123,14 +134,14 @@ export async function restartAll(
   return ids;
 }
 
-/** Waits until a wish is fulfilled: `null`, or why it is not. */
+/** Waits for a restart request to complete. Returns the reason for a failure, or `null`. */
 async function whyNotDone(
   client: Client,
   { id, name }: { readonly id: string; readonly name: string },
   stopMs: number,
 ): Promise<string | null> {
   const file = wishOf(name, id);
-  // Who keeps it alive may wait as long, and then tells more.
+  // Wait longer than the supervisor does, since it reports a more specific reason.
   const endMs = performance.now() + stopMs + answerMs;
   while (performance.now() < endMs) {
     const text = (await client.get(file))?.text();

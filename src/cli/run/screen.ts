@@ -10,13 +10,13 @@ type Death = NonNullable<NonNullable<RunView['record']>['lastDeath']>;
 export type Shown = RunView & {
   readonly folder: string;
   readonly host: string;
-  /** The end of its output. */
+  /** The last lines of the program's output. */
   readonly lines: readonly string[];
-  /** What the cluster knows of it, or why that is not known; `null`: others know nothing of it. */
+  /** The run's cluster-wide state, the reason why it is unavailable, or `null` for a local run. */
   readonly others: Others | string | null;
 };
 
-/** What answers at night: does it run, where, since when, why did it die, what to type next. */
+/** Formats the status of a run: its state, machine, uptime, last exit and suggested next step. */
 export function screenOf(it: Shown, listChoices: typeof choicesOf): string {
   const { folder, host, keepers, lines, name, others, record } = it;
   const last = record?.lastDeath ?? null;
@@ -48,7 +48,7 @@ export function screenOf(it: Shown, listChoices: typeof choicesOf): string {
 const block = (title: string, lines: readonly string[]): string =>
   `${title}:\n${lines.map((line) => `  ${line}\n`).join('')}`;
 
-/** In a few words. */
+/** Summarises the run's state in a few words. */
 export function stateText({ keepers, kept, program, record, stopped }: RunView): string {
   if (program !== null) {
     const how = stopped.includes(program.pid) ? 'STANDS STILL' : 'runs';
@@ -95,7 +95,7 @@ function nextText({ keepers, kept, name, others, program, record, stopped }: Sho
   const first = record?.state === 'misconfigured' ? 'mend its configuration, then ' : '';
   if (record?.unit) return `${first}start its unit: \`sudo systemctl start ${record.unit}\``;
   const line = lineForShell(record?.line ?? ['run', '-local', name, '--', 'PROGRAM']);
-  // A backquote would end the command on the screen.
+  // A backquote would break the formatting of the command.
   const typed = line.includes('`') ? `the line of ${name}` : `\`doozer ${line}\``;
   return `${first}type again, in its folder: ${typed}`;
 }

@@ -6,7 +6,9 @@ import { misused } from './misused.ts';
 /** These suspend or resume a process, and cannot ask it to exit. */
 const jobControl = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU', 'SIGCONT'];
 
-/** Parses `-stop-signal`: a name with or without "SIG", in any case, or a number. @throws Complaint. */
+/**
+ * Parses `-stop-signal`: a name with or without "SIG", in any case, or a number. @throws CliError
+ */
 export function parseStopSignal(flags: Pick<ParsedFlags, 'given'>): NodeJS.Signals {
   const text = lastGiven(flags, 'stop-signal') ?? 'TERM';
   const word = text.trim().toUpperCase();

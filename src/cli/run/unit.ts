@@ -2,41 +2,45 @@ import { userInfo } from 'node:os';
 
 export type UnitPlan = {
   readonly name: string;
-  /** The line as it was typed, with the programs behind its first words in full. */
+  /** The command line, starting with the absolute paths of Node and doozer. */
   readonly line: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly stopMs: number;
-  /** Other than the present user, for tests. */
+  /** Overrides the current user, for tests. */
   readonly user?: string;
 };
 
-/** What the program, or doozer, finds in a shell and would miss under systemd. */
+/** Variables that are copied into the unit, because systemd would not set them. */
 const carried = [
   ...['PATH', 'XDG_STATE_HOME', 'DOOZER_URI', 'DOOZER_BOOT_URI'],
   ...['DOOZER_TLSCA', 'DOOZER_TLSCERT', 'DOOZER_TLSKEY'],
 ];
-/** What doozer itself needs beyond the time for a stop. */
+/** The time that doozer itself needs in addition to -stop-time. */
 const spareSeconds = 10;
 
-/** The line without the option that asks for a unit, which stands before the program's own. */
+/** Removes `-unit` from the command line, leaving the program's own arguments unchanged. */
 export function lineOfUnit(words: readonly string[]): string[] {
   const end = words.indexOf('--');
   const isOfProgram = (i: number): boolean => end >= 0 && i > end;
   return words.filter((each, i) => isOfProgram(i) || !/^--?unit(?:=.*)?$/.test(each));
 }
 
-/** Whether somebody who may read the unit would read a secret in it. */
+/** Returns true if the unit would contain a secret. */
 export const holdsSecret = ({ env, line }: Pick<UnitPlan, 'env' | 'line'>): boolean =>
   [...line, ...carried.map((name) => env[name] ?? '')].some((text) => /[?&;]sk=[^&;]/.test(text));
 
-/** Variables for a store that the unit does not have: most of them are secrets. */
+/**
+ * Returns the store-related variables that are omitted from the unit, because most of them are
+ * secrets.
+ */
 export const leftOut = ({ env }: Pick<UnitPlan, 'env'>): readonly string[] =>
   Object.keys(env).filter((name) => /^(?:AWS_|DOOZER_S3_|(?:HTTPS?|NO)_PROXY$)/i.test(name));
 
 /**
- * A unit of systemd that does the same after each start of the machine. systemd's own defaults would signal all processes at
- * once, give up after five starts, and end all when the kernel kills one for lack of memory.
+ * Generates a systemd unit that runs the command at boot. It overrides systemd's defaults, which
+ * would signal all processes at once, give up after five starts, and stop all processes when one is
+ * killed for lack of memory.
  */
 export function unitOf({
   cwd,
@@ -76,7 +80,9 @@ WantedBy=multi-user.target
 `;
 }
 
-/** As systemd reads it back: "%" begins one of its own names, and quotes take escapes as C has them. */
+/**
+ * Quotes an argument for systemd, where "%" starts a specifier and quoted strings use C escapes.
+ */
 function word(text: string): string {
   const plain = text.replaceAll('%', '%%');
   if (/^[\w@%+=:,./$-]+$/.test(plain)) return plain;

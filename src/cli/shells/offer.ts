@@ -9,17 +9,17 @@ import { type Flag, kindsOf } from '../flag-table.ts';
 import { type BadFlag, type ParsedFlags, parseGoFlags, parseSpreadFlags } from '../go-flags.ts';
 import { flagParserOf, type Verb } from '../verb.ts';
 
-/** A word and what it means. */
+/** A completion and its description. */
 type Candidate = readonly [word: string, text: string];
 
-/** What may stand where the cursor is. */
+/** The completions that are valid at the cursor. */
 export type Offer =
   | { readonly kind: 'words'; readonly words: readonly Candidate[] }
-  /** Left to the shell. */
+  /** Completed by the shell itself. */
   | { readonly kind: 'files' | 'folders' | 'programs' }
-  /** What the cluster holds below a path that begins so; `flags` say where the cluster is. */
+  /** Cluster paths that start with `prefix`. `flags` identify the cluster. */
   | { readonly kind: 'paths'; readonly prefix: string; readonly flags: ParsedFlags }
-  /** Names of files in `folder` that begin so. */
+  /** The names of the files in `folder` that start with `prefix`. */
   | {
       readonly kind: 'names';
       readonly folder: Path;
@@ -29,7 +29,10 @@ export type Offer =
 
 const nothing: Offer = { kind: 'words', words: [] };
 
-/** @param words  those after the program's name; the last, perhaps empty, is the one that is typed. */
+/**
+ * Completes a `doozer` command line. `words` are its arguments; the last one, which may be empty,
+ * is being completed.
+ */
 export function offerDoozer(words: readonly string[], verbs: readonly Verb[]): Offer {
   const typed = words.at(-1) ?? '';
   const table = flagTableOf(verbs);
@@ -53,7 +56,7 @@ export function offerDoozer(words: readonly string[], verbs: readonly Verb[]): O
   return offerArgument(verb, after.rest.length, { flags: { ...after, given }, typed, verbs });
 }
 
-/** @param words  as for `offerDoozer`. */
+/** Completes a `doozerd` command line, like `completeDoozer`. */
 export function offerDoozerd(words: readonly string[]): Offer {
   const typed = words.at(-1) ?? '';
   if (words.length > 1 && folderCommands.has(words[0] ?? '')) {
@@ -74,7 +77,7 @@ export function offerDoozerd(words: readonly string[]): Offer {
   return before.given.length === 0 ? beginning(typed, commands) : nothing;
 }
 
-/** The value of the flag that stands before the cursor. */
+/** Completes the value of the flag before the cursor. */
 function offerValue({ given, wants }: BadFlag, table: readonly Flag[], typed: string): Offer {
   const flag = table.find(({ name }) => name === wants);
   const choice = { level: logLevels, form: keyForms }[flag?.value ?? ''];
@@ -97,7 +100,7 @@ type Place = {
   readonly verbs: readonly Verb[];
 };
 
-/** Argument number `at` of a command. What it is, its name says. */
+/** Completes argument number `at` of a command, based on the argument's name. */
 function offerArgument(verb: Verb, at: number, { flags, typed, verbs }: Place): Offer {
   const last = verb.args.at(-1) ?? '';
   const given = verb.args[at] ?? (/\.\.\.\]?$/.test(last) ? last : '');
@@ -140,6 +143,6 @@ const beginning = (typed: string, words: readonly Candidate[]): Offer => ({
 const verbWords = (verbs: readonly Verb[]): Candidate[] =>
   verbs.map(({ name, summary }) => [name, summary]);
 
-/** Flags as their help shows them. */
+/** Returns the flags as they are spelled in the help. */
 const flagWords = (table: readonly Flag[], dashesOfLong: '-' | '--' = '--'): Candidate[] =>
   table.map(({ name, text }) => [(name.length === 1 ? '-' : dashesOfLong) + name, text]);

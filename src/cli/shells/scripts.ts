@@ -1,12 +1,14 @@
 /*
- * What shells load. All of them ask `doozer completion candidates PROGRAM WORD...`, which prints a line for each
- * candidate, WORD tab MEANING, and a line that begins with a colon for what the shell finds by itself. So the
- * scripts know nothing of options and commands, and stay true when those change.
+ * The shell completion scripts. Each calls `doozer completion candidates PROGRAM WORD...`, which
+ * prints one line per candidate (the word, a tab and its description), or a line starting with a
+ * colon if the shell should complete by itself. The scripts know no options or commands, so they
+ * stay valid when those change.
  */
 
 /**
- * COMP_WORDS is cut at colons and equals signs, which URIs are full of: the line is split anew, and of what is
- * found only that goes back which stands behind the last such cut.
+ * Bash splits COMP_WORDS at colons and equals signs, which are common in URIs. The script therefore
+ * splits the line itself, and returns only the part of each candidate after the last such
+ * character.
  *
  * @see https://www.gnu.org/software/bash/manual/html_node/Programmable-Completion.html
  */
