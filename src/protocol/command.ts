@@ -46,18 +46,18 @@ import type { OneOf } from './table.ts';
 import { encode, type Writer } from './writer.ts';
 
 /*
- * A command as it stands in an entry, little-endian:
+ * The encoding of a command in a log entry, little-endian:
  *
- *    0  u8    1, the form's version
- *    1  u8    kind; 0x80 added: session fields follow; 0x40 added: an author follows
+ *    0  u8    format version, 1
+ *    1  u8    kind, with flags 0x80 (has session fields) and 0x40 (has an author)
  *    2  16    origin: node id
  *   18  u64   origin: boot
  *   26  u64   origin: n
  *   34        with 0x80: u64 session, u64 seq, u64 ackedBelow; with 0x40: u32 seconds since 1970, the author
  *             (`author.ts`); then the kind's own fields
  *
- * The origin stands at the same place in every version, so that a node that cannot read a newer command
- * still knows whose it is.
+ * The origin has the same offset in every version, so a node can identify the proposer of a newer
+ * command that it cannot decode.
  */
 const formVersion = 1;
 const originAt = 2;

@@ -7,16 +7,16 @@ import { Reader } from './reader.ts';
 import { encode, putWhole, putWord, type Writer } from './writer.ts';
 
 /*
- * An entry in bytes, little-endian. The header is 32 bytes, so a record that is aligned to 8 stays so.
+ * The encoding of a log entry, little-endian. The 32-byte header preserves 8-byte alignment.
  *
- *   0  u8   1, the form's version
+ *   0  u8   format version, 1
  *   1  u8   kind: 0 noop, 1 command, 2 membership
  *   2  u16  0
  *   4  u32  length of the payload
  *   8  u64  index
  *  16  u64  term
  *  24  u64  time
- *  32       payload: nothing, the command's bytes, the membership's bytes
+ *  32       payload: empty, an encoded command or an encoded membership
  */
 const formVersion = 1;
 const kinds = { noop: 0, command: 1, membership: 2 } as const satisfies Record<

@@ -5,16 +5,16 @@ import { Reader } from './reader.ts';
 import { encode } from './writer.ts';
 
 /*
- * A membership in bytes, little-endian:
+ * The encoding of a membership, little-endian:
  *
- *   u8   1, the form's version
+ *   u8   format version, 1
  *   u8   flags: 1 joint
  *   u16  count of members, then each, in the order voters, outgoing, learners, learnersNext:
  *          16 bytes of id, u16 length and text of the address
  *   u8   counts of voters, outgoing, learners, learnersNext, parked,
- *        each followed by that many u8 places in the list of members
+ *        each followed by that many u8 indexes into the list of members
  *
- * The same membership always gives the same bytes, whatever order its map has.
+ * Equal memberships have identical encodings, regardless of the order of the address map.
  */
 const formVersion = 1;
 const jointFlag = 1;

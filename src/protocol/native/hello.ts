@@ -16,16 +16,21 @@ import {
 import { memberAddress } from './values.ts';
 
 /**
- * The native protocol: what our own clients and nodes say to each other. docs/reference/protocol.md has the
- * table. The first message of either side is its hello; after that every message is a list of one
- * or more requests, or of replies. Replies come in any order and are paired by `tag`, which the
- * client chooses: a whole number, unused among its requests that are not finished yet.
+ * Versions of the native protocol (docs/reference/protocol.md). Each side first sends a hello, and
+ * every later message is a list of one or more requests or replies. Replies may arrive in any order
+ * and are matched by `tag`, an integer that the client chooses and that is unique among its pending
+ * requests.
  *
- * A connection speaks the older of what both sides call newest. 4: the first that was released.
- * 5: in `health`, whether writes are committed, who is behind, how fast the log is saved, the clock. 6: the backup, too.
- * 7: who wrote a file or made an event; `finishUpgrade`, and in `health` whether that is to be done. 8: the lease of a file
- * in its events. 9: replicas, which hand on what they are asked to write. 10: in `health`, who shows an old
- * secret; the connections of clients. 11: `after` in `list` and `walk`, whose pages may be empty although more follows.
+ * A connection uses the lower of the two sides' newest versions:
+ *
+ * - 4: the first released version.
+ * - 5: `health` reports commit progress, lagging members, sync latency and the clock.
+ * - 6: `health` reports the backup.
+ * - 7: authors of files and events; `finishUpgrade`, and whether it is pending in `health`.
+ * - 8: events carry the file's lease.
+ * - 9: replicas, which forward writes.
+ * - 10: `health` reports users of old secrets; listing client connections.
+ * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow.
  */
 export const nativeProtocol = { newest: 11, oldest: 4 } as const;
 
