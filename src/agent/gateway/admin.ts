@@ -6,7 +6,7 @@ import { addressOf, listenOn, plain } from '../../io/system/index.ts';
 import { hopName } from './proxy/head.ts';
 import type { Table } from './table.ts';
 
-/** The gateway's own port: how it is, and what it knows. */
+/** The admin port, which serves health checks, metrics and the service table. */
 export class AdminPort {
   readonly #server: Server;
   readonly #table: Table;
@@ -25,7 +25,7 @@ export class AdminPort {
     this.#server.maxConnections = limits.adminConnectionsMax;
   }
 
-  /** Resolves with the address. @throws as `listenOn`. */
+  /** Resolves with the bound address. @throws the errors of `listenOn`. */
   async listen(address: string): Promise<string> {
     await listenOn(this.#server, address);
     return addressOf(this.#server);
@@ -43,7 +43,7 @@ export class AdminPort {
     if (headers['cdn-loop']?.includes(hopName)) {
       return plain(response, 403, 'The admin port does not accept requests through a gateway.\n');
     }
-    // Else any web page could read it, by a name of its own that leads here.
+    // Prevents DNS rebinding, which would let any web page read this port.
     if (!isOwnHost(headers.host ?? '')) {
       return plain(response, 403, 'Ask for it by address, or as localhost.\n');
     }

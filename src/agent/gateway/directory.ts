@@ -1,14 +1,20 @@
 import type { Endpoint, Route } from '../../core/services/index.ts';
 
-/** What a gateway knows of services and routes, whoever keeps it up to date. */
+/** A read-only view of the services and routes that a gateway knows. */
 export type Directory = {
-  /** `false`: neither the cluster nor the disk has given a table yet. */
+  /** False until a table has been loaded from the cluster or from disk. */
   readonly isKnown: boolean;
-  /** Where requests for a service may go now. Empty: nowhere. `null`: there is no such service. */
+  /**
+   * Returns the endpoints that may receive requests now, possibly none, or `null` if the service
+   * does not exist.
+   */
   readonly endpoints: (service: string) => readonly Endpoint[] | null;
-  /** The same with those that fail, for who finds out that the others do not answer. `tag`: only those that have it. */
+  /**
+   * Like `endpoints`, but includes failing instances as a fallback. With a `tag`, returns only
+   * instances that have it.
+   */
   readonly usable: (service: string, tag: string | null) => readonly Endpoint[] | null;
-  /** IP:PORT of one instance, whatever its state. `null`: there is none. */
+  /** Returns the IP:PORT of an instance in any state, or `null` if the instance does not exist. */
   readonly address: (service: string, instance: string) => string | null;
   /**
    * Returns the route for a host (from `routeHost`) and path (from `routePath`), or `null`. `allowsImplicit` is called
@@ -16,6 +22,9 @@ export type Directory = {
    * another gateway that would serve the name.
    */
   readonly route: (host: string, path: string, allowsImplicit: () => boolean) => Route | null;
-  /** Calls back after each change, until the function that it returns is called. What only lapses is not told. */
+  /**
+   * Calls the listener after each change, but not when an instance merely expires. Returns a
+   * function that unsubscribes.
+   */
   readonly onChange: (call: () => void) => () => void;
 };

@@ -11,21 +11,21 @@ type DnsParts = {
   readonly directory: Directory;
   readonly domain: string;
   readonly logger: Logger;
-  /** Shared for the metric; absent: exceptions are only logged. */
+  /** Shared so that exceptions are counted in the metric. If absent, they are only logged. */
   readonly errors?: InternalErrors;
 };
 
-/** Answers questions about services over UDP and TCP. */
+/** Serves DNS queries for services over UDP and TCP. */
 export class DnsServer {
   readonly #parts: DnsParts;
   readonly #zone: Zone;
   readonly #errors: InternalErrors;
   readonly #datagrams: Datagrams[] = [];
   readonly #servers: Server[] = [];
-  /** Open connections, the one that has been silent longest first. */
+  /** Open connections, least recently active first. */
   readonly #sockets = new Set<Socket>();
   readonly #ips: string[] = [];
-  /** By code, over UDP and TCP. */
+  /** Response counts by transport and response code. */
   readonly #answers = { udp: new Map<number, number>(), tcp: new Map<number, number>() };
 
   constructor(parts: DnsParts) {
@@ -36,13 +36,13 @@ export class DnsServer {
   }
 
   /**
-   * Answers at HOST:PORT. @returns the address.
+   * Listens on HOST:PORT and returns the bound address.
    *
-   * @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT, which say what to do.
+   * @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT, with advice in the message.
    */
   async listen(text: string): Promise<string> {
     const server = createServer((socket) => this.#serve(socket));
-    // Port 0 is one that is free for both.
+    // With port 0, retry until the port is free for both TCP and UDP.
     for (let tries = 0; ; tries++) {
       await listenOn(server, text).catch((error: unknown) => {
         throw withAdvice(text, error);
@@ -69,7 +69,7 @@ export class DnsServer {
     return address;
   }
 
-  /** How many questions ended how. */
+  /** Yields the number of responses by transport and response code. */
   *counts(): Generator<readonly [over: 'udp' | 'tcp', code: string, count: number], void> {
     for (const over of ['udp', 'tcp'] as const) {
       for (const [code, count] of this.#answers[over]) yield [over, nameOf(code), count];
@@ -87,7 +87,7 @@ export class DnsServer {
     const family = isIP(host);
     const socket = createSocket({
       type: family === 6 ? 'udp6' : 'udp4',
-      // Whoever asked is an address already.
+      // Skip the resolver: the destination is always an IP address.
       lookup: (ip, _options, found) => found(null, ip, family),
     });
     await new Promise<void>((resolve, reject) => {
@@ -112,7 +112,7 @@ export class DnsServer {
   }
 
   #reply(socket: Datagrams, message: Buffer, { address, port }: RemoteInfo): void {
-    // What is dropped is asked again.
+    // Dropping is safe because the client retries.
     if (port === 0 || socket.getSendQueueSize() > limits.dnsUnsentBytesMax) return;
     const answer = this.#answer(message, 'udp');
     if (answer !== null) socket.send(answer, port, address);
@@ -143,7 +143,7 @@ export class DnsServer {
     }
   }
 
-  /** Questions and answers with their length before them, as many as wanted (RFC 7766). */
+  /** Serves any number of length-prefixed queries on a TCP connection (RFC 7766). */
   #serve(socket: Socket): void {
     const [longest] = this.#sockets;
     if (longest !== undefined && this.#sockets.size >= limits.dnsConnectionsMax) {
@@ -186,7 +186,7 @@ export class DnsServer {
 const nameOf = (code: number): string =>
   Object.entries(dnsCodes).find(([, its]) => its === code)?.[0] ?? String(code);
 
-/** Port 53 is often taken, or not for everybody. */
+/** Adds advice to a listen error, because port 53 is often in use or privileged. */
 function withAdvice(text: string, error: unknown): unknown {
   const cause = error instanceof ClusterError ? error.cause : error;
   const another = 'take another port, such as 127.0.0.1:8053, and have the resolver ask there';

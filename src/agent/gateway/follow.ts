@@ -6,16 +6,19 @@ import type { Clock } from '../../io/interfaces/index.ts';
 import { stayConnected } from '../registration/index.ts';
 import type { Table } from './table.ts';
 
-/** How often the cluster is asked whether the table is still right, and how long it may take. */
+/** The interval and the timeout of the read that confirms that the table is current. */
 const confirmMs = 2000;
 const answerMs = 5000;
-/** Nobody is called so; whoever may read below /service may ask for it. */
+/**
+ * A path that no service can have, but that any client with read permission for /service may read.
+ */
 const nothing = '/service/-';
 
 /**
- * Keeps the table as the cluster has it, until `signal`. Two watches feed it, since no glob is both of /service and /route.
+ * Keeps the table in sync with the cluster until `signal` aborts. Uses two watches, because no glob
+ * matches both /service and /route.
  *
- * @param trouble is told why the cluster cannot be followed; `null` when it can.
+ * @param onError receives the error when the cluster cannot be followed, and `null` when it can.
  */
 export function follow(
   table: Table,
@@ -57,7 +60,10 @@ async function read(table: Table, clock: Clock, client: Client, over: AbortSigna
   }
 }
 
-/** A node that is cut off from the others says nothing new; this read fails there, and leads the client elsewhere. */
+/**
+ * Confirms the table periodically. A watch on a partitioned node just receives nothing, but this
+ * read fails there and makes the client switch nodes.
+ */
 async function confirm(
   table: Table,
   clock: Clock,
@@ -70,7 +76,7 @@ async function confirm(
       await client.stat(nothing, { signal, timeoutMs: answerMs });
       table.confirm(askedAtMs);
     } catch (error) {
-      // The table's age tells of it.
+      // The table's growing age reports the failure.
       if (!(error instanceof ClusterError)) throw error;
     }
     await pause(clock, confirmMs, signal);

@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { parseHostPort } from '../../io/system/index.ts';
 
-/** What the network says when nobody at all is there. */
+/** Error codes that indicate that the host itself is down. */
 const silence: ReadonlySet<string | undefined> = new Set([
   'EHOSTDOWN',
   'EHOSTUNREACH',
@@ -9,8 +9,9 @@ const silence: ReadonlySet<string | undefined> = new Set([
 ]);
 
 /**
- * Whether somebody takes connections at `address` (`open`), nobody does, though a machine is there or it is not to be known
- * (`closed`), or nothing answers within `ms` (`silent`).
+ * Tries a TCP connection to `address`. Returns `open` if it is accepted, `silent` if the host is
+ * unreachable or does not respond within `ms`, and `closed` after any other error, such as a
+ * refusal.
  */
 export function knock(address: string, ms: number): Promise<'open' | 'closed' | 'silent'> {
   return new Promise((resolve) => {
@@ -20,7 +21,7 @@ export function knock(address: string, ms: number): Promise<'open' | 'closed' | 
       resolve(what);
     };
     socket.once('connect', end('open'));
-    // After a standstill of this process the answer may be there, and not be read yet.
+    // If this process stalled, the response may have arrived without being read yet.
     socket.once('timeout', () => setImmediate(end('silent')));
     socket.on('error', ({ code }: NodeJS.ErrnoException) => {
       resolve(silence.has(code) ? 'silent' : 'closed');

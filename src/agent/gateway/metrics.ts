@@ -11,7 +11,10 @@ export type Metric = {
   readonly read: () => Values;
 };
 
-/** What Prometheus reads of a gateway: counters are plain numbers until they are asked for. */
+/**
+ * Creates the Prometheus registry. Values are kept as plain numbers and copied into it at each
+ * scrape.
+ */
 export function registryOf(metrics: readonly Metric[]): Registry {
   const registry = new Registry();
   for (const { help, kind, labels = [], name, read } of metrics) {
@@ -24,9 +27,9 @@ export function registryOf(metrics: readonly Metric[]): Registry {
       collect() {
         metric.reset();
         const values = read();
-        // A counter is raised from the 0 that it was just reset to.
+        // The counter was just reset, so incrementing it sets its value.
         for (const [its, value] of values) metric.inc(its, value);
-        // What has no labels is 0 after a reset, which would be told.
+        // A metric without labels would otherwise be reported as 0.
         if (values.length === 0) metric.remove({});
       },
     });
@@ -34,7 +37,7 @@ export function registryOf(metrics: readonly Metric[]): Registry {
   return registry;
 }
 
-/** As a row of docs/operations/metrics.md. */
+/** Formats a metric as a row of docs/operations/metrics.md. */
 export function rowOf({ help, kind, labels = [], name }: Metric): string {
   const shown = labels.map((label) => `\`${label}\``).join(', ');
   return `| \`${name}\` | ${kind} | ${shown} | ${help} |`.replaceAll(' |  | ', ' | | ');

@@ -10,13 +10,14 @@ type OutageParts = {
   readonly table: Table;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Why the cluster cannot be followed, as far as it is known. */
+  /** Returns the reason why the cluster cannot be followed, if known. */
   readonly reason: () => string | null;
 };
 
 /**
- * Sees to the table while no cluster does, until `signal`: takes the one of the disk if no cluster tells anything at first, says
- * when it becomes old and when it is current again, and tries addresses that nobody has confirmed for long.
+ * Maintains the table during cluster outages, until `signal` aborts. Falls back to the saved table
+ * if the cluster does not respond at startup, logs when the table becomes stale or current, and
+ * probes addresses that have long been unconfirmed.
  */
 export async function bridgeOutages(parts: OutageParts, signal: AbortSignal): Promise<void> {
   const { clock, table } = parts;
@@ -45,7 +46,7 @@ function tell({ logger, reason, table }: OutageParts, isCurrent: boolean): void 
   logger.error({ ageSeconds, reason: reason() ?? 'no answer yet' }, what);
 }
 
-/** Those of the addresses where somebody takes connections. */
+/** Returns the addresses that accept connections. */
 async function answering(
   addresses: ReadonlySet<string>,
   signal: AbortSignal,

@@ -17,43 +17,43 @@ import { TableFile } from './table-file.ts';
 
 export type GatewayOptions = {
   readonly cluster: ConnectOptions;
-  /** HOST:PORT where it takes requests over HTTP. */
+  /** The HOST:PORT addresses for HTTP. */
   readonly http: readonly string[];
-  /** The same with TLS. */
+  /** The addresses and certificates for HTTPS. */
   readonly tls: {
     readonly places: readonly string[];
     /** The first is the default. */
     readonly certificates: readonly [CertificateFiles, ...CertificateFiles[]];
   } | null;
-  /** Proxies, by address or network, that are believed who their client is. */
+  /** The addresses or networks of proxies whose forwarding headers are trusted. */
   readonly trusted: readonly string[];
   /** Clients that may use implicit service names: the values of `-implicit`. Default: private addresses. */
   readonly implicit?: readonly string[];
-  /** HOST:PORT where it answers DNS. */
+  /** The HOST:PORT addresses for DNS. */
   readonly dns: readonly string[];
-  /** Where the table is kept. */
+  /** The file in which the table is cached. */
   readonly tableFile: string;
-  /** HOST:PORT of its own port. */
+  /** The HOST:PORT of the admin port. */
   readonly admin: string;
   /** Use a free port on the same host if `admin` is in use. */
   readonly adminFallback?: boolean;
-  /** Services are called NAME.service.DOMAIN; lower case. */
+  /** The DOMAIN in NAME.service.DOMAIN, in lower case. */
   readonly domain: string;
   readonly logForm: 'json' | 'pretty';
-  /** Other than that of the process, for tests. */
+  /** Replaces the process's logger in tests. */
   readonly logger?: Logger;
 };
 
 export type Gateway = {
-  /** Where it listens, HOST:PORT: HTTP, TLS, DNS, its own port last. */
+  /** The bound HOST:PORT addresses, in the order HTTP, TLS, DNS, admin. */
   readonly places: readonly string[];
-  /** Looks at the files of the certificate at once. */
+  /** Reloads the certificate files immediately. */
   readonly reload: () => void;
-  /** Resolves when nothing is left open. */
+  /** Resolves when everything is closed. */
   readonly stop: () => Promise<void>;
 };
 
-/** @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT about an address. */
+/** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT if an address cannot be used. */
 export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const { cluster, domain } = options;
   const clock = systemClock();
@@ -140,7 +140,7 @@ async function listenAdmin(
   }
 }
 
-// biome-ignore format: a table is read in lines.
+// biome-ignore format: one table row per line.
 export const gatewayMetrics = (table: Table, dns: DnsServer, errors: InternalErrors): readonly Metric[] => [
   { name: 'doozer_gateway_ready', kind: 'gauge', help: '1: it has a table, as /readyz says', read: () => [[{}, table.isKnown ? 1 : 0]] },
   { name: 'doozer_gateway_table_age_seconds', kind: 'gauge', help: 'Since a cluster last confirmed its table', read: () => (table.ageMs === null ? [] : [[{}, table.ageMs / 1000]]) },

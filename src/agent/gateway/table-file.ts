@@ -7,12 +7,18 @@ import { codeOf } from '../../io/system/index.ts';
 import type { Table } from './table.ts';
 import { readTable, type SavedTable, tableText } from './table-text.ts';
 
-/** What a write left behind that was killed is removed once nobody can be writing it any more. */
+/**
+ * The age at which a temporary file is assumed to be left over from a killed process, and is
+ * removed.
+ */
 const leftMs = 60_000;
-/** Writing takes at most this part of the time. */
+/** The maximum fraction of time spent writing. */
 const writingShare = 0.05;
 
-/** Keeps a table on a disk, where a killed gateway leaves either the old one or the new one. */
+/**
+ * Caches the table on disk. Writes are atomic, so a killed gateway leaves either the old table or
+ * the new one.
+ */
 export class TableFile {
   readonly #path: string;
   readonly #clock: Clock;
@@ -25,7 +31,7 @@ export class TableFile {
     this.#logger = logger;
   }
 
-  /** `null`: there is none that can be used; the log says why. */
+  /** Returns the saved table, or `null` if it is missing or unusable. Logs why it is unusable. */
   async read(): Promise<SavedTable | null> {
     await this.#tidy();
     let why: string;
@@ -41,7 +47,7 @@ export class TableFile {
     return null;
   }
 
-  /** Writes it after each change, until `signal`, and then once more. */
+  /** Writes the table after each change until `signal` aborts, and then once more. */
   async keep(table: Table, signal: AbortSignal): Promise<void> {
     let changed = new AbortController();
     const wake = (): void => changed.abort();
@@ -50,7 +56,7 @@ export class TableFile {
     while (!signal.aborted) {
       await pause(this.#clock, limits.tableSignMs, changed.signal);
       changed = new AbortController();
-      // The first one is written as soon as there is one.
+      // Skip the rate limit, so that the first table is written as soon as it exists.
       if (!table.isKnown) continue;
       const startMs = this.#clock.now();
       await this.#write(table);
@@ -90,14 +96,17 @@ export class TableFile {
 
 const ending = '.new';
 
-/** Several gateways may have the same file: each writes beside it under a name of its own. */
+/**
+ * Replaces a file atomically. The temporary name includes the pid, because several gateways may
+ * share the file.
+ */
 async function replaceFile(path: string, text: string): Promise<void> {
   const temporary = `${path}.${process.pid}${ending}`;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const file = await open(temporary, 'w', 0o600);
   try {
     await file.writeFile(text);
-    // Else a power cut could leave the new name with nothing in it.
+    // Without the sync, a power failure could leave the renamed file empty.
     await file.sync();
   } finally {
     await file.close();

@@ -2,20 +2,20 @@ import { crc32 } from 'node:zlib';
 import { decodeText, utf8 } from '../../base/index.ts';
 import type { ServiceFile } from '../../core/services/index.ts';
 
-/** Which cluster a table is of. */
+/** Identifies the cluster that a table came from. */
 export type TableCluster = {
   readonly name: string;
   readonly id: string;
   readonly epoch: string;
 };
 
-/** A table as it is kept on a disk. */
+/** A table as stored on disk. */
 export type SavedTable = {
   readonly cluster: TableCluster;
-  /** When a cluster last confirmed it, in ms since 1970. */
+  /** When the cluster last confirmed the table, in ms since the Unix epoch. */
   readonly confirmedAtMs: number;
   readonly services: readonly ServiceFile[];
-  /** Those that are gone, and still answer where nobody else does. */
+  /** Instances that were recently deleted, and are still used while their service has no others. */
   readonly lapsing: readonly ServiceFile[];
   readonly routes: readonly ServiceFile[];
 };
@@ -25,7 +25,7 @@ const version = 1;
 
 type FileLine = readonly [path: string, body: string, lease: number | null, atMs: number | null];
 
-/** A line that says what it is, with the checksum of all that follows. */
+/** Serialises a table as a header line (format, version and checksum) and a line of JSON. */
 export function tableText(table: SavedTable): string {
   const { cluster, confirmedAtMs, lapsing, routes, services } = table;
   const rest = JSON.stringify({
@@ -38,7 +38,7 @@ export function tableText(table: SavedTable): string {
   return `${JSON.stringify({ format, version, crc32: crc32(rest) })}\n${rest}\n`;
 }
 
-/** The other way, or why it cannot be used, for people. */
+/** Parses the output of `formatTable`. Returns a human-readable reason if the table is unusable. */
 export function readTable(text: string): SavedTable | string {
   if (text === '') return 'it is empty';
   const [head = '', rest = ''] = text.split('\n');
@@ -90,7 +90,7 @@ function parsed(text: string): unknown {
   }
 }
 
-/** What is no text is nothing that counts. */
+/** Skips files that are not valid UTF-8, since they cannot be valid registrations or routes. */
 const linesOf = (files: readonly ServiceFile[]): FileLine[] =>
   files.flatMap(({ atMs, body, lease, path }) => {
     const text = decodeText(body);

@@ -20,31 +20,37 @@ import type { SavedTable, TableCluster } from './table-text.ts';
 type TableParts = {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Shared for the metric; absent: exceptions are only logged. */
+  /** Shared so that exceptions are counted in the metric. If absent, they are only logged. */
   readonly errors?: InternalErrors;
-  /** Names below it are services: NAME.service.DOMAIN. */
+  /** The DOMAIN in NAME.service.DOMAIN. */
   readonly domain: string;
 };
 
 type HostFile = { readonly file: ServiceFile; readonly routes: HostRoutes };
 type Half = 'services' | 'routes';
 
-/** What this gateway knows of services and routes. What the cluster said last stays until it says something else. */
+/**
+ * The gateway's copy of the services and routes. It keeps the last state received until the cluster
+ * sends a newer one.
+ */
 export class Table implements Directory {
   readonly #parts: TableParts;
   readonly #errors: InternalErrors;
   #services: ServiceTable;
   readonly #hosts = new Map<string, HostFile>();
   readonly #listeners = new Set<() => void>();
-  /** What this cluster has not told yet. */
+  /** The sections that the current cluster has not sent yet. */
   #untold: ReadonlySet<Half> = new Set(['services', 'routes']);
   #isKnown = false;
   #cluster: TableCluster | null = null;
-  /** On our own clock; `null`: never. */
+  /** On the local clock, or `null` if the table was never confirmed. */
   #confirmedAtMs: number | null = null;
-  /** Where somebody answered when it was tried; `null`: it was not, and nobody is left out. */
+  /**
+   * The addresses that responded to the last probe. `null` if no probe applies, so all addresses
+   * are used.
+   */
   #answering: ReadonlySet<string> | null = null;
-  /** What is left of lists of endpoints without the others. */
+  /** Caches endpoint lists filtered by `#reachable`. */
   #used = new WeakMap<readonly Endpoint[], readonly Endpoint[]>();
 
   constructor(parts: TableParts) {
@@ -61,13 +67,13 @@ export class Table implements Directory {
     return this.#cluster;
   }
 
-  /** For how long no cluster has confirmed it; `null`: none ever did. */
+  /** The time since a cluster last confirmed the table, or `null` if none ever did. */
   get ageMs(): number | null {
     return this.#confirmedAtMs === null ? null : this.#parts.clock.now() - this.#confirmedAtMs;
   }
 
   endpoints(service: string): readonly Endpoint[] | null {
-    // How an instance was so long ago says less than that it answers.
+    // A recent probe is better evidence than a stale health state.
     if (this.#answering !== null) return this.usable(service, null);
     return this.#services.endpoints(service, this.#parts.clock.now());
   }
@@ -85,7 +91,7 @@ export class Table implements Directory {
     return address !== null && this.#isUsed(address) ? address : null;
   }
 
-  /** Its own routes, else the service it is named after, else the routes of every other host. */
+  /** Uses the host's own routes, else the service that the host names, else the default routes. */
   route(host: string, path: string, allowsImplicit: () => boolean): Route | null {
     const own = this.#hosts.get(host);
     if (own !== undefined) return routeIn(own.routes, path);
@@ -100,13 +106,15 @@ export class Table implements Directory {
     return () => this.#listeners.delete(call);
   }
 
-  /** Every service with all that is known of its instances, in byte order. */
+  /** Returns every service with its instances, sorted by name in byte order. */
   list(): readonly (readonly [name: string, instances: readonly ListedInstance[]])[] {
     this.#settle();
     return [...this.#services.names()].sort().map((name) => [name, this.#services.instances(name)]);
   }
 
-  /** What a disk kept; it is not known before a cluster has told the rest, or `useSaved`. */
+  /**
+   * Loads a saved table. It is not served until the cluster has updated it or `useSaved` is called.
+   */
   load({ cluster, confirmedAtMs, lapsing, routes, services }: SavedTable, atMs: number): void {
     const now = this.#parts.clock.now();
     this.#cluster = cluster;
@@ -119,14 +127,19 @@ export class Table implements Directory {
     for (const file of routes) this.#setHost(file);
   }
 
-  /** No cluster tells anything: what the disk kept has to do, if there was something. */
+  /**
+   * Starts serving the saved table, if one was loaded. Called when the cluster does not respond.
+   */
   useSaved(): void {
     if (this.#confirmedAtMs === null) return;
     this.#isKnown = true;
     this.#tell();
   }
 
-  /** As a disk is to keep it, at `atMs`; `null`: no cluster has told anything. */
+  /**
+   * Returns the table for saving at wall-clock time `atMs`, or `null` if there is nothing to save
+   * yet.
+   */
   saved(atMs: number): SavedTable | null {
     const { ageMs } = this;
     if (this.#cluster === null || ageMs === null || !this.#isKnown) return null;
@@ -140,18 +153,19 @@ export class Table implements Directory {
     };
   }
 
-  /** Nobody has confirmed it for so long that its addresses may belong to others. */
+  /**
+   * True if the table has been unconfirmed for so long that its addresses may have been reassigned.
+   */
   get isUnproven(): boolean {
     return (this.ageMs ?? 0) > limits.tableTrustMs;
   }
 
-  /** Every address in it. */
   addresses(): ReadonlySet<string> {
     const all = this.list().flatMap(([, instances]) => instances);
     return new Set(all.flatMap(({ instance }) => (instance === null ? [] : [instance.address])));
   }
 
-  /** Only these are still where they were, as long as no cluster tells more. */
+  /** Restricts a stale table to these addresses until the cluster confirms it again. */
   useOnly(answering: ReadonlySet<string>): void {
     if (!this.isUnproven) return;
     this.#answering = answering;
@@ -159,7 +173,7 @@ export class Table implements Directory {
     this.#tell();
   }
 
-  /** From now on this cluster tells; it has told nothing yet. */
+  /** Starts following this cluster, from which nothing has been received yet. */
   begin(cluster: TableCluster): void {
     const before = this.#cluster;
     if (before !== null && (before.id !== cluster.id || before.epoch !== cluster.epoch)) {
@@ -174,7 +188,8 @@ export class Table implements Directory {
   }
 
   takeServices(change: Changes): void {
-    // What was there long ago does not stay for a while, as what has just gone does.
+    // Start empty, so that the instances of a stale table do not get the grace period of recently
+    // deleted ones.
     if (change.kind === 'all' && this.isUnproven) this.#services = new ServiceTable(this.#errors);
     applyTo(this.#services, change, this.#parts.clock.now());
     this.#took('services', change);
@@ -189,14 +204,19 @@ export class Table implements Directory {
     this.#took('routes', change);
   }
 
-  /** The cluster answered what was asked at `atMs`: nothing is missing that was there then. */
+  /**
+   * Records that the cluster responded to a request sent at `atMs`, so the table was complete at
+   * that time.
+   */
   confirm(atMs: number): void {
     if (this.#untold.size > 0) return;
     this.#confirmedAtMs = Math.max(atMs, this.#confirmedAtMs ?? atMs);
     this.#answering = null;
   }
 
-  /** Who went without a word lapses after a while, also where nobody asks for the service. */
+  /**
+   * Expires instances whose grace period has ended, even in services that no request has looked up.
+   */
   #settle(): void {
     const now = this.#parts.clock.now();
     for (const name of this.#services.names()) this.#services.endpoints(name, now);
@@ -241,7 +261,8 @@ export class Table implements Directory {
       return;
     }
     if (!isRead) this.#parts.logger.error({ path, reason: read }, 'routes are not used');
-    // Without any its requests go nowhere, rather than where those of other hosts do.
+    // Store empty routes for an invalid file, so that the host's requests fail instead of using the
+    // default routes.
     if (!isTooMany) this.#hosts.set(host, { file, routes: isRead ? read : new Map() });
   }
 }
@@ -253,7 +274,7 @@ const routesOf = ({ body, by, path }: Pick<WalkedFile, 'path' | 'body' | 'by'>):
   atMs: by?.time ?? null,
 });
 
-/** The host whose routes a file below /route holds. */
+/** Returns the host that a file under /route configures. */
 function hostOf(file: string): string {
   const path = parsePath(file);
   return path === null ? '' : nameOf(path);

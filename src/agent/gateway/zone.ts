@@ -20,24 +20,24 @@ import {
 
 export type ZoneParts = {
   readonly directory: Pick<Directory, 'isKnown' | 'endpoints' | 'address'>;
-  /** Lower case, without a dot at its ends. */
+  /** Lower case, without a leading or trailing dot. */
   readonly domain: string;
-  /** Where this zone is asked, as far as it is known: the addresses of ns.DOMAIN. */
+  /** Returns the known addresses of this server, which are served as ns.DOMAIN. */
   readonly servers: () => readonly string[];
-  /** From 0 up to 1. */
+  /** Returns a number in [0, 1). */
   readonly random: () => number;
 };
 
 type Found = {
   readonly answer: DnsAnswer;
-  /** Of each record, as far as they differ. */
+  /** The weight of each record, or empty if all are equal. */
   readonly weights: readonly number[];
 };
-/** What was answered for a name, by type. */
+/** The cached answers for a name, by query type. */
 type Kept = {
   readonly answers: Map<number, Found>;
   readonly service: string;
-  /** It holds for as long as these are the endpoints of the service. */
+  /** The entry is valid while the service has this same endpoint list. */
   readonly endpoints: readonly Endpoint[];
 };
 type Place = { readonly ip: readonly number[]; readonly port: number };
@@ -45,7 +45,7 @@ type Place = { readonly ip: readonly number[]; readonly port: number };
 const keptTypes = new Set<number>([dnsTypes.A, dnsTypes.AAAA, dnsTypes.SRV]);
 const noWeights: readonly number[] = [];
 
-/** Answers questions about the names of services. */
+/** Resolves queries for service names. */
 export class Zone {
   readonly #parts: ZoneParts;
   readonly #ending: string;
@@ -56,7 +56,7 @@ export class Zone {
     this.#ending = `.${parts.domain}`;
   }
 
-  /** `null`: what came is no question, or broken beyond an answer. */
+  /** Returns the encoded response, or `null` if the message must be ignored. */
   answer(message: Uint8Array, isDatagram: boolean): Uint8Array | null {
     const query = readQuery(message);
     if (query === null) return null;
@@ -94,12 +94,12 @@ export class Zone {
       ? inner.split('.').reverse().slice(1)
       : [];
     if (service === null) return plain(this.#ofZone(query, inner));
-    // "No such name" would be kept by those who ask.
+    // Resolvers would cache an NXDOMAIN.
     if (!directory.isKnown) return plain(bareAnswer(dnsCodes.SERVFAIL));
     const endpoints = directory.endpoints(service);
     if (endpoints === null) return plain(this.#nothing(query, dnsCodes.NXDOMAIN));
     const found = this.#ofService(query, service, before, endpoints);
-    // Names that do not exist, and other types, are made up without end.
+    // Cache only existing names and common types, because clients can invent any number of others.
     if (found.answer.code === dnsCodes.NOERROR && keptTypes.has(type)) {
       if (this.#kept.size >= limits.dnsNamesKeptMax) this.#kept.clear();
       const answers = holds ? kept.answers : new Map<number, Found>();
@@ -108,7 +108,7 @@ export class Zone {
     return found;
   }
 
-  /** What does not come from the table. */
+  /** Resolves the zone's fixed names, which do not depend on the table. */
   #ofZone(query: DnsQuery, inner: string): DnsAnswer {
     const { domain, servers } = this.#parts;
     const server = `ns.${domain}`;
@@ -119,12 +119,12 @@ export class Zone {
       });
     }
     if (inner === 'ns') return this.#only(query, addressesOf(query, servers().flatMap(bytesOf)));
-    // Names stand below it.
+    // An empty non-terminal: the name has no records, but names below it exist.
     if (inner === 'service') return this.#only(query, {});
     return this.#nothing(query, dnsCodes.NXDOMAIN);
   }
 
-  /** `before`: the parts of the name before that of the service, from the right to the left. */
+  /** `subLabels` are the labels to the left of the service name, from right to left. */
   #ofService(
     query: DnsQuery,
     service: string,
@@ -149,7 +149,7 @@ export class Zone {
     return plain(this.#only(query, addressesOf(query, [place.ip])));
   }
 
-  /** `port`: the name of the one that is meant; `null`: that of the address. */
+  /** `port` is the label of a named port, or `null` for the port of the instance's address. */
   #ofEndpoints(
     query: DnsQuery,
     service: string,
@@ -199,7 +199,7 @@ export class Zone {
     };
   }
 
-  /** Those of `sets`, by type, that are asked for, of a name that exists. */
+  /** Answers for an existing name with the records in `sets` that have the queried type. */
   #only(query: DnsQuery, sets: Readonly<Record<number, readonly Uint8Array[]>>): DnsAnswer {
     const { name, type } = query;
     if (type === dnsTypes.ANY)
@@ -224,7 +224,7 @@ const positive: DnsAnswer = { ...bareAnswer(dnsCodes.NOERROR), isOurs: true };
 
 const plain = (answer: DnsAnswer): Found => ({ answer, weights: noWeights });
 
-/** Equal ones need no sum. */
+/** Returns no weights if all are equal, which allows a cheaper uniform draw. */
 const weightsOf = (weights: readonly number[]): readonly number[] =>
   weights.every((weight) => weight === weights[0]) ? noWeights : weights;
 
@@ -237,13 +237,12 @@ function addressesOf(
   return { [dnsTypes.A]: of(4), [dnsTypes.AAAA]: of(16) };
 }
 
-/** Names of ports are compared as DNS compares them. */
+/** Finds a named port by its DNS label, ignoring case. */
 function portOf(ports: Endpoint['ports'], asked: string): number | null {
   const found = Object.entries(ports).find(([name]) => `_${name.toLowerCase()}` === asked);
   return found?.[1] ?? null;
 }
 
-/** IP:PORT in its parts. */
 function placeOf(address: string | null): Place | null {
   const [, host = '', port] = /^\[?(.*?)\]?:([0-9]+)$/.exec(address ?? '') ?? [];
   const ip = ipBytes(host);

@@ -6,7 +6,7 @@ import { bareHost, hostOf, portOf } from '../../io/system/index.ts';
 import { networkReasons } from '../../io/tls/index.ts';
 import { isOwn } from './place.ts';
 
-/** How it is found out whether a service is well. */
+/** A health check. */
 export type Check =
   | { readonly kind: 'tcp' }
   | { readonly kind: 'http' | 'https'; readonly path: string };
@@ -16,7 +16,10 @@ type CheckFailure = { readonly reason: string; readonly code: string | undefined
 
 const kinds = 'a check is tcp, http:/path, https:/path or none';
 
-/** @throws TypeError saying what is wrong with `text`; `null`: `none`. */
+/**
+ * Parses a check. Returns `null` for `none`. @throws TypeError that explains what is wrong with
+ * `text`.
+ */
 export function parseCheck(text: string): Check | null {
   const given = trimmed(text);
   if (given === 'none') return null;
@@ -46,9 +49,9 @@ export function parseCheck(text: string): Check | null {
 type CheckOptions = { readonly name?: string; readonly signal?: AbortSignal };
 
 /**
- * Checks the service at `address` once, over a connection of its own: `null` if it is well, else why not, for people.
- * HTTP is well with a status of 200 to 399; certificates are not judged. Nobody else is asked: redirections are not
- * followed. `name`: HOST:PORT for the header `Host`, if it is another.
+ * Checks the service at `address` once, on a new connection. Returns `null` if it is healthy, or a
+ * human-readable reason. An HTTP check passes with a status from 200 to 399, does not verify
+ * certificates and does not follow redirects. `name` overrides the HOST:PORT in the `Host` header.
  */
 export async function runCheck(
   check: Check,
@@ -59,7 +62,8 @@ export async function runCheck(
   if (failure === null) return null;
   const { code, reason: why } = failure;
   if (code !== 'ECONNREFUSED' || !isOwn(address)) return why;
-  // Whoever tries it by hand on this machine finds it well.
+  // Add a hint for a service that listens only on loopback, because a manual test on this machine
+  // would succeed.
   const here = await whyNotWell({ kind: 'tcp' }, `localhost:${portOf(address)}`, options);
   return here === null ? `${why}; only 127.0.0.1 answers: let it listen on 0.0.0.0` : why;
 }
@@ -122,12 +126,15 @@ function asking(
     headers: { host: name, 'user-agent': 'doozer-check' },
   };
   if (kind === 'http') return getHttp(options);
-  // What is beside the service mostly has a certificate for the name that others use.
+  // Skip verification: the certificate is usually for the service's public name, not for this
+  // address.
   const tls = { rejectUnauthorized: false, ...(isIP(servername) === 0 && { servername }) };
   return getHttps({ ...options, ...tls });
 }
 
-/** To its end, so that the service sees an ordinary client, unless it is long. */
+/**
+ * Reads the body to its end, up to a limit, so that the service does not see an aborted request.
+ */
 function readSome(response: IncomingMessage, stop: () => void): void {
   let left: number = limits.checkAnswerBytesMax;
   response.on('error', stop);

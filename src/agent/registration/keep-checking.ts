@@ -3,14 +3,15 @@ import type { Registration } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
 import { systemClock } from '../../io/system/index.ts';
 
-/** The first pause while it never passed, and how much longer each is than the one before. */
+/** The initial delay and its growth factor, used until the check first passes. */
 const startMsMin = 50;
 const startGrowth = 1.25;
 
 /**
- * Checks again and again until `signal`, and reports each change: the third failure in a row makes it `failing`, the
- * first success heals it. What never passed is `failing` at once. Another reason counts when it came three times in a
- * row. `check` resolves with why it failed, or `null`.
+ * Runs `check` repeatedly until `signal` aborts, and reports each change of state. Three
+ * consecutive failures make a service `failing`, and one success makes it `passing`. A service that
+ * has never passed is `failing` immediately. A new failure reason is reported after it occurs three
+ * times in a row. `check` resolves with the failure reason, or `null`.
  */
 export async function keepChecking(
   check: () => Promise<string | null>,
@@ -22,9 +23,10 @@ export async function keepChecking(
   let failures = checksFailedMax - 1;
   let last: string | null = null;
   let alike = 0;
-  // What is being started is soon well, and people wait for it.
+  // Poll quickly at first: a starting service is usually healthy soon, and a user may be waiting
+  // for it.
   let startMs = startMsMin;
-  /** Why it was failing when that was last reported; `null`: it was well. */
+  /** The last reported failure reason, or `null` if the last report was `passing`. */
   let told: string | null | undefined;
   while (!signal.aborted) {
     const why = await check();

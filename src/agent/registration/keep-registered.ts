@@ -7,32 +7,34 @@ import { keepChecking } from './keep-checking.ts';
 import { located, whyOnlyHere } from './place.ts';
 import { stayConnected } from './stay-connected.ts';
 
-/** A service that is kept registered by somebody beside it. */
+/** Options for registering a service on its behalf, from a separate process. */
 export type RegisterPlan = {
   readonly cluster: ConnectOptions;
   readonly service: string;
-  /** What is said of it beside address and state. */
+  /** The instance's other attributes. */
   readonly instance: Omit<InstanceOptions, 'address' | 'state' | 'reason'>;
-  /** HOST:PORT where it is checked. */
+  /** The HOST:PORT to check. */
   readonly place: string;
-  /** HOST:PORT where others reach it. */
+  /** The HOST:PORT at which clients reach the service. */
   readonly advertised: string;
-  /** `null`: none. */
   readonly check: Check | null;
-  /** Takes what is to be told how it is, if somebody else checks it. */
+  /**
+   * Set if the caller checks the service itself. Receives the function through which to report its
+   * state.
+   */
   readonly watch?: (report: Registration['report']) => void;
-  /** Is given the client and the instance's id for as long as it is registered. */
+  /** Called after each registration. The signal aborts when that registration ends. */
   readonly beside?: (client: Client, id: string, over: AbortSignal) => void;
-  /** Is told each change in one line. */
+  /** Receives one line for each change. */
   readonly note: (line: string) => void;
 };
 
 /**
- * Checks a service, and keeps it registered with its state, whatever becomes of the cluster. When `signal` is aborted it
- * says that it drains, and goes.
+ * Checks a service and keeps it registered with its current state, across cluster outages. When
+ * `signal` aborts, marks the instance as draining and deregisters it.
  *
- * @throws why it cannot be registered, if it never was: Error for an address that is not found, and, without `watch`,
- *   ClusterError for a refusal that would come again.
+ * @throws only before the first registration: Error if an address does not resolve, and, without
+ * `watch`, ClusterError for a permanent rejection.
  */
 export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): Promise<void> {
   const { advertised, check, cluster, instance, note, service } = plan;
@@ -65,7 +67,7 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
   const work = async (client: Client, over: AbortSignal): Promise<void> => {
     const own = await client.register(service, { ...instance, ...now }, { signal: over });
     registration = own;
-    // Both may have changed while the cluster was asked.
+    // The address and state may have changed during the request.
     own.move(now.address);
     own.report(now.state ?? 'passing', now.reason);
     wasRegistered = true;
@@ -81,7 +83,7 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
 
   let isAway = false;
   const trouble = (why: ClusterError | null): void => {
-    // Where somebody else keeps the service alive, it runs on, and the cluster may change its mind.
+    // A supervised service keeps running, so keep retrying: the cluster may accept it later.
     const isFinal = !wasRegistered && plan.watch === undefined && why?.retry === 'never';
     if (isFinal) return refused.abort(why);
     if (why !== null) note(`no cluster for ${service}: ${why.message}; waiting for it`);
@@ -89,7 +91,7 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
     isAway = why !== null;
   };
 
-  // What does not answer yet is not shown as if it did.
+  // Wait for the first result, so that a service that is not up yet is never registered as passing.
   const first = new Promise<void>((known) => {
     const report: Registration['report'] = (state, reason = '') => {
       const isFirst = now.state === undefined;
@@ -99,7 +101,7 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
       if (isNews) note(state === 'failing' ? `${service} fails: ${reason}` : `${service} is well`);
       known();
     };
-    // The address may change in any case.
+    // Run the loop even with `watch`, because it also detects address changes.
     void keepChecking(checkOnce, plan.watch ? () => undefined : report, ended).finally(known);
     plan.watch?.(report);
   });

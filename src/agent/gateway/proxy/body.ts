@@ -2,11 +2,14 @@ import type { ClientRequest, IncomingMessage } from 'node:http';
 import { limits } from '../../../base/index.ts';
 import { trailersOf } from './headers.ts';
 
-/** A request's body on its way to an instance. While it is short, all of it is kept, so that another can get it too. */
+/**
+ * Forwards a request body to an instance. Buffers a short body, so that the request can be retried
+ * on another instance.
+ */
 export class RequestBody {
   readonly #request: IncomingMessage;
   readonly #threw: (error: unknown) => void;
-  /** `null`: it got too long, or nobody will need it again. */
+  /** `null` once the body is too long or can no longer be needed. */
   #kept: Buffer[] | null = [];
   #keptBytes = 0;
   #isWhole = false;
@@ -23,34 +26,34 @@ export class RequestBody {
     return this.#kept !== null;
   }
 
-  /** Sends all of it to `to`, as fast as that takes it. */
+  /** Sends the whole body to `to`, with backpressure. */
   sendTo(to: ClientRequest): void {
     this.#to = to;
     const goOn = (): void => {
       if (this.#to === to) this.#request.resume();
     };
-    // Node's request tells no more of its connection once it is answered.
+    // Listen on the socket, because a ClientRequest stops emitting `drain` once it has a response.
     const { socket } = to;
     socket?.on('drain', goOn);
     to.once('close', () => {
       socket?.off('drain', goOn);
-      // Whoever has answered and gone does not want the rest.
+      // The instance responded and closed, so discard the rest of the body.
       goOn();
     });
     for (const chunk of this.#kept ?? []) to.write(chunk);
     if (this.#isWhole) return this.#end(to);
     if (!this.#hasBegun) this.#begin();
-    // Who reads does not undo a pause, and an instance that took no connection has left one.
+    // Adding a listener does not undo a pause, which a failed connection attempt may have left.
     this.#request.resume();
   }
 
-  /** Whoever had it failed: the rest waits for another. */
+  /** Pauses the body after an instance failed, until the next `sendTo`. */
   stop(): void {
     this.#to = null;
     if (!this.#isWhole) this.#request.pause();
   }
 
-  /** An answer has begun: no other instance will be asked. */
+  /** Drops the buffer. Called when a response has started and a retry is no longer possible. */
   forget(): void {
     this.#kept = null;
   }

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { limits } from '../../../base/index.ts';
 
-/** What Node's agent has beyond its types. */
+/** Members of Node's `Agent` that its type declarations omit. */
 type AgentBelow = {
   readonly addRequest: (request: ClientRequest, options: ClientRequestArgs) => void;
   freeSockets: NodeJS.ReadOnlyDict<Socket[]>;
@@ -30,7 +30,7 @@ export class Connections extends Agent {
     });
   }
 
-  /** Those that went over to another protocol among them. */
+  /** The number of open connections, including upgraded ones. */
   get count(): number {
     return this.#all.size;
   }
@@ -71,7 +71,8 @@ export class Connections extends Agent {
     return socket;
   }
 
-  // Node asks whether to keep it, which its types do not know.
+  // Node uses the return value to decide whether to keep the socket, although its types declare
+  // none.
   override keepSocketAlive(socket: Socket): boolean {
     const isKept: unknown = super.keepSocketAlive(socket);
     let idle = 0;
@@ -94,7 +95,7 @@ export class Connections extends Agent {
     for (const socket of Object.values(this.freeSockets).flat()) socket?.destroy();
   }
 
-  /** Requests on them fail. */
+  /** Destroys all connections, which fails their requests. */
   cut(): void {
     for (const socket of this.#all) socket.destroy(new Error('its machine does not answer'));
   }

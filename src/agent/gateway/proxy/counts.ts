@@ -1,13 +1,18 @@
 import { limits } from '../../../base/index.ts';
 
-/** Stands for requests that led to no service, and for the services beyond those that are named. */
+/** The label for requests that matched no service, and for services beyond the label limit. */
 export const noName = '-';
 
-/** How many requests ended how, by service: `2xx` to `5xx`, `gone` where the client left before an answer. */
+/**
+ * Counts finished requests by service and outcome: `2xx` to `5xx`, or `gone` if the client
+ * disconnected first.
+ */
 export class RequestCounts {
   readonly #services = new Map<string, Map<string, number>>();
 
-  /** `isKnown`: somebody registered it, so that clients cannot make up names. */
+  /**
+   * Only a registered service (`isKnown`) gets its own label, so that clients cannot invent labels.
+   */
   add(service: string, isKnown: boolean, status: number | null): void {
     const isNamed =
       this.#services.has(service) || (isKnown && this.#services.size < limits.proxyNamesMax);

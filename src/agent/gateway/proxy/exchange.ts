@@ -24,26 +24,28 @@ export type ExchangeParts = {
   readonly clock: Clock;
   readonly errors: InternalErrors;
   readonly times: ProxyTimes;
-  /** `null`: the client wants an answer in HTTP. */
+  /** `null` unless the client requested a protocol upgrade. */
   readonly upgrade: Upgrade | null;
 };
 
-/** The protocol that the client wants to go on in, and who connects both ends then. */
+/** The requested protocol, and the callback that connects client and instance after the upgrade. */
 export type Upgrade = { readonly protocol: string; readonly join: Join };
 
-/** An instance has taken the offer: `answer` says so, and `head` are the first bytes behind it. */
+/**
+ * Called when an instance accepts an upgrade. `head` contains the first bytes after its response.
+ */
 export type Join = (answer: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
-/** Methods that may be done twice (RFC 9110, 9.2.2). */
+/** Idempotent methods (RFC 9110, 9.2.2). */
 const repeatable = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE']);
 
 const noHttp = `gave an answer that is no HTTP/1.1, or has a head of more than ${limits.proxyHeadBytesMax} bytes`;
 
-/** One request, from its head to the end of its answer: asks instances in turn until one takes it. */
+/** Proxies one request and its response, trying instances in turn until one accepts the request. */
 export class Exchange {
   readonly #parts: ExchangeParts;
   readonly #body: RequestBody | null;
-  /** An instance that had the request may not get it again, nor another. */
+  /** Whether the request may be sent again after an instance has received it. */
   readonly #mayRepeat: boolean;
   readonly #asked = new Set<ProxiedInstance>();
   #instance: ProxiedInstance | null = null;
@@ -52,9 +54,12 @@ export class Exchange {
   #waitsSinceMs: number | null = null;
   #endWait: (() => void) | null = null;
   #timer: NodeJS.Timeout | undefined;
-  /** An instance had it already, on a connection that was made for it. */
+  /** An instance has already received the request, so the current attempt is the last retry. */
   #isRepeat = false;
-  /** It was on a connection that was kept, and closed just then. */
+  /**
+   * The previous attempt failed, perhaps because a pooled connection was closing, so do not use the
+   * pool.
+   */
   #wantsNew = false;
   #isAnswered = false;
 
@@ -105,14 +110,14 @@ export class Exchange {
     else this.#ask(instance);
   }
 
-  /** Nobody takes it now: after a short while, or a change, all are asked anew. */
+  /** No instance is available. Tries all of them again after a delay or a table change. */
   #wait(): void {
     const { clock, service, times } = this.#parts;
     const nowMs = clock.now();
     this.#waitsSinceMs ??= nowMs;
     const passedMs = nowMs - this.#waitsSinceMs;
     this.#asked.clear();
-    // Longer each time, so that those who wait do not keep the gateway busy.
+    // Back off, so that waiting requests do not keep the gateway busy.
     const ms = Math.min(Math.max(20, passedMs / 2), times.waitMs - passedMs);
     const end =
       ms <= 0
@@ -136,10 +141,10 @@ export class Exchange {
     let isSent = false;
     const send = this.#guarded((): void => {
       clearTimeout(this.#timer);
-      // It may have left while the connection was made, and somebody else be there.
+      // The instance may have left while connecting, and another program may own its address now.
       if (instance.isGone) return void upstream.destroy();
       isSent = true;
-      // An upload may take longer.
+      // Start the response timeout only after the upload, which may take longer.
       upstream.once('finish', () => {
         if (this.#upstream !== upstream || this.#isAnswered) return;
         this.#timer = setTimeout(
@@ -162,7 +167,8 @@ export class Exchange {
       this.#guarded((error) => {
         if (this.#upstream !== upstream) return;
         if (!this.#isAnswered) this.#failed(isSent, error);
-        // Node takes an answer that ends with its connection for whole, however that ended.
+        // Node treats a close-delimited response as complete even if the connection ended with an
+        // error.
         else if (this.#answer?.complete === false) this.#breakOff();
       }),
     );
@@ -192,7 +198,7 @@ export class Exchange {
   #requestTo(instance: ProxiedInstance): ClientRequest | null {
     const { head, origin, request, upgrade } = this.#parts;
     const isNew = !this.#mayRepeat || this.#isRepeat || this.#wantsNew || head.body === 'chunked';
-    // HTTP/1.0 needs no host, and every instance wants one.
+    // HTTP/1.0 clients may omit Host, but instances require it.
     const authority = head.authority || instance.endpoint.address;
     const make = (): ClientRequest =>
       requestOf({
@@ -213,23 +219,24 @@ export class Exchange {
     }
   }
 
-  /** Before an answer. */
+  /** Handles a failure that occurred before the response started. */
   #failed(wasSent: boolean, error: Error): void {
     const { service } = this.#parts;
     const [instance, upstream] = [this.#instance, this.#upstream];
     this.#abort();
     if (instance === null) return;
-    // A connection that was kept may have been closed just then, which says nothing of the instance.
+    // The instance may just have closed an idle pooled connection, which is not a fault.
     const wasKept = upstream?.reusedSocket === true;
     if (!instance.isGone && !wasKept) service.failed(instance, !wasSent, error.message);
     if (!wasSent) return this.#next();
     if (!this.#canRepeat() || !service.mayRepeat()) {
-      // So begin the codes of Node's parser.
+      // The prefix of the error codes of Node's HTTP parser.
       const isNoHttp = errorCodeOf(error).startsWith('HPE_');
       const what = isNoHttp ? noHttp : 'gave no answer';
       return this.#refuse(502, `The service ${what}. It may have done what was asked for.`);
     }
-    // What is killed closes its connections before its port, and may get the request once more.
+    // A killed process closes its connections before its listening port, so the retry may reach it
+    // again.
     this.#isRepeat = !wasKept;
     this.#wantsNew = true;
     if (wasKept) this.#asked.delete(instance);
@@ -250,7 +257,7 @@ export class Exchange {
     this.#refuse(504, 'The service gave no answer in time. It may have done what was asked for.');
   }
 
-  /** What an instance says before its answer. */
+  /** Forwards an informational (1xx) response. */
   #hint(status: number, link: string | undefined): void {
     const { request, response } = this.#parts;
     if (response.headersSent || request.httpVersion === '1.0') return;
@@ -260,7 +267,7 @@ export class Exchange {
     try {
       response.writeEarlyHints({ link: link.split(/,(?=\s*<)/) });
     } catch {
-      // A link that Node does not take: hints may be lost.
+      // Node rejected the link. Early hints are optional, so drop it.
     }
   }
 
@@ -295,10 +302,11 @@ export class Exchange {
       this.#abort();
       return this.#refuse(502, 'The answer of the service cannot be passed on.');
     }
-    // The first bytes of the body mostly come with the head, and go out with it then.
+    // Delay flushing the headers: the first body bytes usually arrive with them and can share one
+    // write.
     setImmediate(
       this.#guarded(() => {
-        // Node would flush them in another encoding.
+        // `flushHeaders` would use a different encoding.
         if (!answer.readableDidRead && !response.writableEnded) response.write('', 'latin1');
       }),
     );
@@ -319,7 +327,7 @@ export class Exchange {
     answer.pipe(response);
   }
 
-  /** The answer is whole; of the request some may still be under way, and an instance may want it. */
+  /** The response is complete, but the instance may still be reading the request body. */
   #finish(): void {
     const { request, service, times } = this.#parts;
     const upstream = this.#upstream;
@@ -328,13 +336,16 @@ export class Exchange {
     if (request.complete && upstream?.writableFinished !== false) return;
     const timer = setTimeout(() => {
       upstream?.destroy();
-      // The client's next request may stand behind it.
+      // The client's next request may be queued behind this body.
       limitRest(request, times.restMs);
     }, times.restMs);
     timer.unref();
   }
 
-  /** The client must not take for whole what is not, also where only the end of the connection ends an answer. */
+  /**
+   * Aborts a truncated response so that the client cannot mistake it for a complete one, even if it
+   * is close-delimited.
+   */
   #breakOff(): void {
     const { service } = this.#parts;
     if (this.#instance !== null) {
@@ -357,7 +368,7 @@ export class Exchange {
     refuse(request, response, { status, text }, times.restMs);
   }
 
-  /** The answer is out, or the client has gone. */
+  /** Called when the response has been sent or the client has disconnected. */
   #close(): void {
     this.#endWait?.();
     if (!this.#parts.response.writableFinished) this.#abort();

@@ -2,31 +2,37 @@ import type { IncomingMessage } from 'node:http';
 import { limits } from '../../../base/index.ts';
 import { routeHost, routePath } from '../../../core/services/index.ts';
 
-/** What a request's head says, once nothing in it can be read in two ways. */
+/** A validated, unambiguous request line and headers. */
 export type Head = {
-  /** By which routes decide: the host without its port, `''` where there is none, and the path. */
+  /**
+   * The host and path used for routing. The host has no port, and is `''` if the request names
+   * none.
+   */
   readonly host: string;
   readonly path: string;
-  /** As it goes to the instance. */
+  /** The request target that is sent to the instance. */
   readonly target: string;
   readonly authority: string;
   readonly body: 'none' | 'chunked' | number;
 };
 
-/** Why a request is not taken. `text` is for people, and holds nothing that the client sent. */
+/** An error response. `text` is human-readable and never echoes client input. */
 export type Refusal = { readonly status: number; readonly text: string };
 
 export const isRefusal = (it: Head | Refusal): it is Refusal => 'status' in it;
 
 const bad = (text: string): Refusal => ({ status: 400, text });
 
-/** As RFC 3986 has it, without a user. */
+/** An RFC 3986 authority without userinfo. */
 const authorityForm = /^(?:\[[0-9a-f:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]{0,5})?$/i;
 
 /** The groups cannot overlap, so a failed match takes linear time. */
 const wholeForm = /^https?:\/\/([^/?#]+)([/?#].*|)$/i;
 
-/** Node's parser refuses whatever is framed in two ways; what it leaves open is decided here. */
+/**
+ * Validates a request. Node's parser already rejects ambiguous framing; this covers the remaining
+ * ambiguities.
+ */
 export function readHead(request: IncomingMessage): Head | Refusal {
   const { headers, httpVersion, method, rawHeaders, url = '' } = request;
   if (httpVersion !== '1.1' && httpVersion !== '1.0') {
@@ -65,7 +71,7 @@ function readTarget(
   isOptions: boolean,
   body: Head['body'],
 ): Head | Refusal {
-  // A request to a proxy has the whole URI, whose host wins over the header (RFC 9112, 3.2.2).
+  // The host of an absolute-form target overrides the Host header (RFC 9112, 3.2.2).
   const [, named, rest] = (!url.startsWith('/') && wholeForm.exec(url)) || [];
   const authority = named ?? hostHeader;
   if (!authorityForm.test(authority)) return bad('The host is no name or address.');

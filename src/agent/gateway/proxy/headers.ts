@@ -1,10 +1,10 @@
 import type { IncomingMessage } from 'node:http';
 import { type Head, hopName } from './head.ts';
 
-/** Headers as Node takes them: names and values in turn, as they go over the wire. */
+/** Alternating names and values, in wire order. */
 type Headers = string[];
 
-/** Of one connection (RFC 9110, 7.6.1), or written anew: never passed on as they came. */
+/** Headers that are hop-by-hop (RFC 9110, 7.6.1) or regenerated, and therefore never copied. */
 const ofConnection = new Set([
   'connection',
   'keep-alive',
@@ -16,27 +16,30 @@ const ofConnection = new Set([
   'transfer-encoding',
   'upgrade',
   'content-length',
-  // Some programs take it for a setting of their own (CVE-2016-5385).
+  // Some programs use it as their HTTP_PROXY setting (CVE-2016-5385).
   'proxy',
 ]);
 
-/** As it is compared: many programs know no difference between "_" and "-" in it. */
+/** Normalises a header name for comparison. Many programs treat "_" and "-" in a name as equal. */
 function comparable(name: string): string {
   const lower = name.toLowerCase();
   return lower.includes('_') ? lower.replaceAll('_', '-') : lower;
 }
 
-/** Who asks, and for what: instances trust these, so that only the gateway may write them. */
+/**
+ * Headers that identify the original client and request. Instances trust them, so only the gateway
+ * may set them.
+ */
 const ofClient = /^(?:x-forwarded-.*|forwarded|x-real-ip)$/;
 
 export type Origin = {
   readonly address: string;
   readonly isSecure: boolean;
-  /** It is a proxy that was named: what it says of its own client is passed on. */
+  /** The peer is a trusted proxy, so its forwarding headers are passed on. */
   readonly isTrusted: boolean;
 };
 
-/** What goes to an instance. */
+/** Returns the request headers to send to an instance. */
 export function headersForward(
   { headers, method = '', rawHeaders }: IncomingMessage,
   { authority, body }: Head,
@@ -63,7 +66,8 @@ export function headersForward(
   out.push('CDN-Loop', hops ? `${hops}, ${hopName}` : hopName);
   if (/\btrailers\b/i.test(headers['te']?.toString() ?? '')) out.push('TE', 'trailers');
   if (upgrade !== null) out.push('Connection', 'Upgrade', 'Upgrade', upgrade);
-  // Last, since Node writes a Content-Disposition behind a length in another encoding.
+  // These come last, because Node changes the encoding of a Content-Disposition that follows
+  // Content-Length.
   if (body === 'chunked') {
     const { trailer } = headers;
     if (trailer !== undefined) out.push('Trailer', trailer);
@@ -73,12 +77,15 @@ export function headersForward(
   return out;
 }
 
-/** With all others Node sends a body in chunks, even if there is none. */
+/** For any other method, Node uses chunked encoding even if the request has no body. */
 const bodiless = new Set(['GET', 'HEAD', 'OPTIONS', 'DELETE']);
 
 const ofGateway = new Set(['x-forwarded-for', 'x-forwarded-proto', 'x-forwarded-host']);
 
-/** What goes back to the client. `mayTrail`: it takes a body in chunks, with headers behind it. */
+/**
+ * Returns the response headers to send to the client. `mayTrail` is true if the response can carry
+ * trailers.
+ */
 export function headersBack(answer: IncomingMessage, mayTrail: boolean): Headers {
   const { headers, rawHeaders } = answer;
   const named = namesIn(headers.connection);
@@ -96,7 +103,7 @@ export function headersBack(answer: IncomingMessage, mayTrail: boolean): Headers
   return out;
 }
 
-/** Headers behind a body, but for those that change how a message is read. */
+/** Returns a message's trailers, except those that would change how the message is interpreted. */
 export function trailersOf({ rawTrailers }: IncomingMessage): [string, string][] {
   const out: [string, string][] = [];
   for (let i = 0; i < rawTrailers.length; i += 2) {
@@ -108,13 +115,16 @@ export function trailersOf({ rawTrailers }: IncomingMessage): [string, string][]
   return out;
 }
 
-/** They decide who may do what, or where a request goes: too late behind the body (RFC 9110, 6.5.1). */
+/**
+ * Fields that affect authorisation, routing or content handling, and are not allowed as trailers
+ * (RFC 9110, 6.5.1).
+ */
 const ofHead = new Set([
   ...['host', 'authorization', 'cookie', 'set-cookie', 'expect', 'range', 'max-forwards'],
   ...['content-encoding', 'content-type', 'content-range', 'cache-control', 'cdn-loop'],
 ]);
 
-/** Headers that count for one connection alone, by what `Connection` says of them. */
+/** Returns the additional hop-by-hop headers that `Connection` lists, or `null`. */
 function namesIn(connection: string | undefined): ReadonlySet<string> | null {
   if (connection === undefined || /^(?:keep-alive|close|upgrade)$/i.test(connection)) return null;
   return new Set(connection.toLowerCase().split(/[\s,]+/));

@@ -5,34 +5,39 @@ import { knock } from '../knock.ts';
 import { Connections } from './connections.ts';
 import type { ProxyTimes } from './times.ts';
 
-/** Knocks in a row without any answer. */
+/** The number of consecutive unanswered probes after which a host is considered dead. */
 const silencesMax = 3;
 /** The share of the latest response in `errorRate`. */
 const errorRateGain = 1 / 8;
 
-/** One address of one service, for as long as it belongs to that: what is known of how it answers. */
+/**
+ * The connections and passive health state of one address of a service, for as long as it is
+ * registered.
+ */
 export class ProxiedInstance {
   endpoint: Endpoint;
-  /** It fails its checks while others pass. */
+  /** The instance fails its checks while others pass, so it is only a fallback. */
   readonly isSpare: boolean;
   readonly host: string;
   readonly port: number;
   readonly connections: Connections;
-  /** Requests that it has now. */
+  /** The number of requests in flight. */
   open = 0;
-  /** It is no longer one of its service: it finishes what it has. */
+  /** The instance has left its service and only finishes its open requests. */
   isGone = false;
-  /** So often it failed, ever. */
+  /** The total number of failures. */
   failures = 0;
   /** Moving average, from 0 to 1, of the share of its responses with status 429 or 5xx. */
   errorRate = 0;
   readonly #times: ProxyTimes;
-  /** Since the last good answer. */
   #failuresInARow = 0;
-  /** So often it was left out since the last good answer, and until when. */
+  /**
+   * How often the instance was ejected since its last good response, and when the current ejection
+   * ends.
+   */
   #timesOut = 0;
   #outUntilMs = 0;
-  /** One request tries it, after it was left out. */
+  /** A trial request is in flight after an ejection. */
   #isTried = false;
 
   constructor(endpoint: Endpoint, isSpare: boolean, times: ProxyTimes) {
@@ -46,12 +51,15 @@ export class ProxiedInstance {
     this.port = Number(address.slice(colon + 1));
   }
 
-  /** It was not left out, or its while is over and nobody tries it yet. */
+  /**
+   * Returns true if the instance is not ejected, or its ejection has ended and no trial request is
+   * in flight.
+   */
   isReady(nowMs: number): boolean {
     return this.#timesOut === 0 || (nowMs >= this.#outUntilMs && !this.#isTried);
   }
 
-  /** It was left out, tried again, and did not work. */
+  /** True if the instance failed again after an ejection. */
   get isLost(): boolean {
     return this.#timesOut > 1;
   }
@@ -77,11 +85,14 @@ export class ProxiedInstance {
     this.#outUntilMs = 0;
   }
 
-  /** `isUnreachable`: it takes no connection. @returns for how long it is left out from now on; 0: it is not. */
+  /**
+   * Records a failure. `isUnreachable` means that connecting failed. Returns the length in ms of a
+   * new ejection, or 0.
+   */
   failed(isUnreachable: boolean, nowMs: number): number {
     this.#failuresInARow++;
     const isEnough = isUnreachable || this.#failuresInARow >= limits.proxyFailuresMax;
-    // Requests that were under way say nothing new.
+    // Failures of requests that were already in flight do not extend an ejection.
     if (!isEnough || nowMs < this.#outUntilMs) return 0;
     const { leftOutMsMax, leftOutMsMin } = this.#times;
     const ms = backoffMs(this.#timesOut, leftOutMsMin, leftOutMsMax);
@@ -97,8 +108,9 @@ export class ProxiedInstance {
   }
 
   /**
-   * Who left without a word may have died with its machine: no connection would tell, and requests wait for minutes. One
-   * that is busy, or behind a lossy network, may miss a knock.
+   * Destroys the remaining connections if the host is dead. They would not report that, and their
+   * requests would hang for minutes. Several probes must fail, because a busy host or a lossy
+   * network may miss one.
    */
   async #cutIfDead(): Promise<void> {
     const { connectMs } = this.#times;

@@ -1,7 +1,7 @@
 import type { Metric } from '../metrics.ts';
 import type { HttpProxy } from './proxy.ts';
 
-// biome-ignore format: a table is read in lines.
+// biome-ignore format: one table row per line.
 export const proxyMetrics = (proxy: Pick<HttpProxy, 'figures'>): readonly Metric[] => [
   { name: 'doozer_proxy_requests_total', kind: 'counter', help: 'Requests over HTTP that ended, by service (`-`: none) and status, `2xx` to `5xx`; `gone`: the client left first', labels: ['service', 'status'], read: () => proxy.figures().requests.map(([service, status, count]) => [{ service, status }, count]) },
   { name: 'doozer_proxy_failures_total', kind: 'counter', help: 'Times that an instance took no connection, gave no answer, or answered 502, 503 or 504', labels: ['service', 'instance'], read: () => proxy.figures().failures.map(([service, instance, count]) => [{ service, instance }, count]) },

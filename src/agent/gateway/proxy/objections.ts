@@ -3,10 +3,10 @@ import { limits } from '../../../base/index.ts';
 import type { Refusal } from './head.ts';
 import { endWith, hangUp } from './refuse.ts';
 
-/** What Node's parser objects to, with what it read last, or a connection that broke. */
+/** An error of Node's HTTP parser, with the last packet read, or a socket error. */
 export type ParserError = NodeJS.ErrnoException & { readonly rawPacket?: Buffer };
 
-/** Tells the client, and closes. */
+/** Sends an error response if possible, and closes the connection. */
 export function object(error: ParserError, socket: Duplex): void {
   if (!socket.writable || error.code === 'ECONNRESET') socket.destroy();
   else if (error.rawPacket?.toString('latin1', 0, 14) !== 'PRI * HTTP/2.0') {
@@ -29,7 +29,10 @@ function objectionTo({ code = '', rawPacket }: ParserError): Refusal {
   return { status: 400, text: 'The request is no valid HTTP/1.1.' };
 }
 
-/** What speaks HTTP/2, as gRPC does, is told in its own frames: SETTINGS, then GOAWAY with HTTP_1_1_REQUIRED and a text. */
+/**
+ * HTTP/2 and gRPC clients get the error as HTTP/2 frames: SETTINGS, then GOAWAY with
+ * HTTP_1_1_REQUIRED and this text.
+ */
 const why = Buffer.from('doozer gateway: HTTP/2 and gRPC are not carried, only HTTP/1.1');
 const onlyHttp1 = Buffer.concat([
   Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]),

@@ -30,13 +30,13 @@ export type ProxyParts = {
   readonly directory: Directory;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Shared for the metric; absent: exceptions are only logged. */
+  /** Shared so that exceptions are counted in the metric. If absent, they are only logged. */
   readonly errors?: InternalErrors;
-  /** Whether the address is that of a proxy, which is believed who its client is. */
+  /** Returns true for the address of a proxy whose forwarding headers are trusted. */
   readonly isTrusted?: (address: string) => boolean;
   /** Which requests may use implicit service names. Default: those from private addresses. */
   readonly allowsImplicit?: ImplicitPolicy;
-  /** Others than the usual, for tests. */
+  /** Overrides for tests. */
   readonly times?: Partial<ProxyTimes>;
   readonly random?: () => number;
 };
@@ -44,12 +44,12 @@ export type ProxyParts = {
 export type ProxyFigures = {
   readonly requests: readonly (readonly [service: string, status: string, count: number])[];
   readonly failures: readonly (readonly [service: string, instance: string, count: number])[];
-  /** For an instance, or for the first table. */
+  /** Requests waiting for an instance or for the first table. */
   readonly waiting: number;
   readonly open: number;
 };
 
-/** Passes HTTP requests on to the services that a directory knows. */
+/** Forwards HTTP requests to the services in a service directory. */
 export class HttpProxy {
   readonly #parts: ProxyParts;
   readonly #times: ProxyTimes;
@@ -57,9 +57,9 @@ export class HttpProxy {
   readonly #allowsImplicit: ImplicitPolicy;
   readonly #services: ProxiedServices;
   readonly #servers = new Set<Server>();
-  /** Of clients that left HTTP. */
+  /** Client sockets that were upgraded to another protocol. */
   readonly #joined = new Set<Duplex>();
-  /** Requests that came before there was a table. */
+  /** Requests waiting for the first table. */
   readonly #early = new Waits();
   readonly #turns = new Turns();
   readonly #counts = new RequestCounts();
@@ -81,7 +81,10 @@ export class HttpProxy {
     });
   }
 
-  /** Takes requests at HOST:PORT, with TLS if there are `certificates`. @returns the address. @throws as `listenOn`. */
+  /**
+   * Listens on HOST:PORT, with TLS if `certificates` is given, and returns the bound address.
+   * @throws the errors of `listenOn`.
+   */
   async listen(address: string, certificates: CertificateSet | null = null): Promise<string> {
     const server = this.#server(certificates);
     await listenOn(server, address);
@@ -92,7 +95,7 @@ export class HttpProxy {
     return addressOf(server);
   }
 
-  /** What was done, and is being done, for metrics. */
+  /** Returns the values for the metrics. */
   figures(): ProxyFigures {
     const services = [...this.#services.all];
     const waiting = services.reduce((sum, { waits }) => sum + waits.size, this.#early.size);
@@ -113,7 +116,7 @@ export class HttpProxy {
     };
   }
 
-  /** Takes no new connections, and lets requests finish for a while. */
+  /** Stops accepting connections, and gives open requests `stopMs` to finish. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     const closed = [...this.#servers].map(
@@ -139,15 +142,16 @@ export class HttpProxy {
     const options: ServerOptions & { shouldUpgradeCallback: unknown } = {
       maxHeaderSize: limits.proxyHeadBytesMax,
       headersTimeout: this.#times.headMs,
-      // An upload may take as long as it takes.
+      // Uploads have no time limit.
       requestTimeout: 0,
       connectionsCheckingInterval: Math.min(this.#times.headMs, 5000),
       keepAliveTimeout: limits.proxyKeptMs,
-      // Finds out that a client is gone that said nothing.
+      // TCP keep-alive detects clients that vanished without closing.
       keepAlive: true,
       keepAliveInitialDelay: limits.proxyKeptMs,
       requireHostHeader: false,
-      // Later Nodes ask whether an offer is taken; others have each one left to `upgrade`.
+      // Newer Node versions call this to decide on an upgrade. Older ones emit `upgrade` for every
+      // such request.
       shouldUpgradeCallback: (request: IncomingMessage) => offerOf(request) !== null,
     };
     const server =
@@ -159,12 +163,12 @@ export class HttpProxy {
         certificates.serverOptions(),
       );
     });
-    // Node would leave out what is beyond; the head's size is the bound.
+    // Node would silently drop headers beyond a count limit. `maxHeaderSize` bounds them instead.
     server.maxHeadersCount = 0;
     server.maxConnections = limits.proxyConnectionsMax;
     server.setTimeout(this.#times.stalledMs, (socket) => {
       const response = this.#turns.at(socket);
-      // The client has done its part, and the service takes its time.
+      // Do not disconnect a client that is only waiting for a slow service.
       const isPatient = response?.req.complete === true && socket.writableLength === 0;
       if (isPatient) socket.setTimeout(this.#times.stalledMs);
       else socket.destroy();
@@ -211,7 +215,7 @@ export class HttpProxy {
       this.#counts.add(service?.name ?? noName, service?.isKnown ?? true, status);
       if (service !== null) this.#services.release(service);
     });
-    // After an offer that was not taken, Node 26 loses what follows the request.
+    // After a declined upgrade, Node 26 loses the bytes that follow the request.
     const isOffer = upgrade === null && request.headers.upgrade !== undefined;
     if (this.#isStopping || isOffer) response.shouldKeepAlive = false;
     const no = (refusal: Refusal): void => {
@@ -219,7 +223,7 @@ export class HttpProxy {
     };
     const head = readHead(request);
     if (isRefusal(head)) {
-      // Nobody knows where the next request begins.
+      // The start of the next request cannot be determined.
       response.shouldKeepAlive = false;
       return no(head);
     }
@@ -263,12 +267,15 @@ export class HttpProxy {
     return { address, isSecure: 'encrypted' in socket, isTrusted };
   }
 
-  /** The connection is HTTP no more; it is answered as if it were, until an instance takes the offer. */
+  /**
+   * Handles an upgrade request. Node has detached the socket, so a hand-made response serves it
+   * until an instance accepts.
+   */
   #upgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const protocol = offerOf(request);
     if (protocol === null) return withoutOffer(server, request, socket, head);
     socket.on('error', () => socket.destroy());
-    // Its answer would come before an earlier one.
+    // The response would overtake that of an earlier request.
     if (this.#turns.at(socket) !== undefined) return void socket.destroy();
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
@@ -287,7 +294,7 @@ export class HttpProxy {
 
   #clientError(error: ParserError, socket: Duplex): void {
     const response = this.#turns.at(socket);
-    // The client would take it for the answer to an earlier request.
+    // The client would mistake an error for the response to an earlier request.
     const isLater = response !== undefined && (response.headersSent || response.req.complete);
     if (isLater) socket.destroy();
     else object(error, socket);

@@ -10,7 +10,7 @@ const headersOf = ({ status, text }: Refusal): string[] => [
   ...(status === 503 ? ['Retry-After', '1'] : []),
 ];
 
-/** Answers instead of a service. */
+/** Sends an error response from the gateway itself. */
 export function refuse(
   request: IncomingMessage,
   response: ServerResponse,
@@ -23,7 +23,9 @@ export function refuse(
   limitRest(request, restMs);
 }
 
-/** Throws away what still comes of a request, for `restMs` at most. */
+/**
+ * Discards the rest of a request body, and destroys the request if that takes longer than `restMs`.
+ */
 export function limitRest(request: IncomingMessage, restMs: number): void {
   request.resume();
   if (request.complete) return;
@@ -33,7 +35,7 @@ export function limitRest(request: IncomingMessage, restMs: number): void {
   request.once('close', () => clearTimeout(timer));
 }
 
-/** The same on a connection that is HTTP no more, or never was. */
+/** Sends an error response on a raw socket, and closes it. */
 export function hangUp(socket: Duplex, refusal: Refusal): void {
   const { status, text } = refusal;
   const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status]}`, 'Connection: close'];
@@ -42,12 +44,15 @@ export function hangUp(socket: Duplex, refusal: Refusal): void {
   endWith(socket, `${lines.join('\r\n')}\r\n\r\n${text}\n`);
 }
 
-/** Closes after the last words, and does not wait long for the other side to do the same. */
+/**
+ * Writes the final bytes and closes the socket, waiting only briefly for the peer to close its
+ * side.
+ */
 export function endWith(socket: Duplex, lastWords: string | Uint8Array): void {
   const timer = setTimeout(() => socket.destroy(), limits.farewellMs);
   socket.once('close', () => clearTimeout(timer));
   socket.on('error', () => socket.destroy());
   socket.end(lastWords);
-  // Unread, what still comes would hide that the other side has closed.
+  // Unread input would hide the peer's close.
   socket.resume();
 }

@@ -11,7 +11,7 @@ export type ServicesParts = {
   readonly directory: Directory;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** From 0 to below 1; other than `Math.random` for tests. */
+  /** Returns a number in [0, 1). Tests replace `Math.random`. */
   readonly random: () => number;
   readonly times: ProxyTimes;
 };
@@ -20,20 +20,22 @@ const creditMax = limits.proxyRepeatsMax * limits.proxyRequestsPerRepeat;
 
 const nobody: readonly Endpoint[] = [];
 
-/** A service, or its instances with a tag, as the proxy sees them. */
+/** The proxy's state for a service, or for the subset of its instances that has a tag. */
 export class ProxiedService {
   readonly name: string;
-  /** What tells it from others that are asked for. */
+  /** The service name and tag. */
   readonly key: string;
   readonly #tag: string | null;
-  /** Requests that are under way. */
+  /** The number of requests in flight. */
   requests = 0;
-  /** Those that no instance takes. */
+  /** Requests waiting for an available instance. */
   readonly waits = new Waits();
   readonly #parts: ServicesParts;
   #instances = new Map<string, ProxiedInstance>();
   #endpoints = nobody;
-  /** Answered requests that no repeat was counted against yet. */
+  /**
+   * The retry budget. Each completed request adds 1, and each retry costs `proxyRequestsPerRepeat`.
+   */
   #credit: number = creditMax;
 
   constructor(route: Route, parts: ServicesParts) {
@@ -48,17 +50,17 @@ export class ProxiedService {
     return this.#instances.values();
   }
 
-  /** Somebody has registered it. */
+  /** Whether the service is registered. */
   get isKnown(): boolean {
     return this.#parts.directory.usable(this.name, null) !== null;
   }
 
-  /** Nobody needs what is known of it. */
+  /** Whether this state can be evicted. */
   get isIdle(): boolean {
     return this.#instances.size === 0 && this.requests === 0;
   }
 
-  /** Looks at the directory again. @returns whether it says something else. */
+  /** Reloads the endpoints from the service directory. Returns true if they changed. */
   refresh(): boolean {
     const endpoints = this.#parts.directory.usable(this.name, this.#tag) ?? nobody;
     if (endpoints === this.#endpoints) return false;
@@ -70,7 +72,8 @@ export class ProxiedService {
       const { address, state } = endpoint;
       const isSpare = isServed && state === 'failing';
       const known = before.get(address);
-      // One that begins to fail may be dead, with what it has under way: that is seen to as when it leaves.
+      // An instance that starts failing may be dead with requests in flight, so treat it as if it
+      // had left.
       const isSame = known?.isSpare === isSpare;
       const instance = isSame ? known : new ProxiedInstance(endpoint, isSpare, this.#parts.times);
       instance.endpoint = endpoint;
@@ -82,8 +85,8 @@ export class ProxiedService {
   }
 
   /**
-   * Chooses an instance that is not in `asked`. Instances that are left out are used only if no other remains, and those
-   * that fail their checks only when all others are lost.
+   * Chooses an instance that is not in `tried`. Ejected instances are used only if no other
+   * remains, and instances that fail their checks only when all others are lost.
    */
   pick(asked: ReadonlySet<ProxiedInstance>): ProxiedInstance | null {
     this.refresh();
@@ -99,12 +102,12 @@ export class ProxiedService {
     return chooseInstance(ready.length > 0 ? ready : left, this.#parts.random);
   }
 
-  /** One more request was answered. */
+  /** Adds a completed request to the retry budget. */
   counts(): void {
     if (this.#credit < creditMax) this.#credit++;
   }
 
-  /** Whether a request may be sent once more although an instance had it. */
+  /** Charges one retry to the budget. Returns false if the budget is exhausted. */
   mayRepeat(): boolean {
     if (this.#credit < limits.proxyRequestsPerRepeat) return false;
     this.#credit -= limits.proxyRequestsPerRepeat;
@@ -115,7 +118,8 @@ export class ProxiedService {
   responded(instance: ProxiedInstance, status: number): void {
     instance.recordStatus(status);
     if (status >= 502 && status <= 504) this.failed(instance, false, `it answered ${status}`);
-    // If every instance returns 500, the cause is the request or a shared dependency, and leaving one out does not help.
+    // If every instance returns 500, the cause is the request or a shared dependency, and ejecting
+    // one does not help.
     else if (status === 500 && this.#hasHealthyPeer(instance))
       this.#penalize(instance, false, 'it answered 500');
     else instance.worked();
@@ -150,7 +154,7 @@ export class ProxiedService {
 
 const keyOf = ({ service, tag }: Route): string => (tag === null ? service : `${service} ${tag}`);
 
-/** The services that requests asked for lately. */
+/** The services that requests have recently used. */
 export class ProxiedServices {
   readonly #parts: ServicesParts;
   readonly #services = new Map<string, ProxiedService>();
@@ -163,7 +167,7 @@ export class ProxiedServices {
     return this.#services.values();
   }
 
-  /** For a request, until `release`. */
+  /** Returns the service for a route and retains it until `release`. */
   take(route: Route): ProxiedService {
     const service = this.#services.get(keyOf(route)) ?? new ProxiedService(route, this.#parts);
     this.#services.set(service.key, service);
@@ -171,7 +175,9 @@ export class ProxiedServices {
     return service;
   }
 
-  /** The directory has changed: connections to who left are closed, and who waits looks again. */
+  /**
+   * Applies a table change: closes connections to instances that left, and wakes waiting requests.
+   */
   refresh(): void {
     for (const [key, service] of this.#services) {
       if (service.refresh()) service.waits.wake();

@@ -1,6 +1,6 @@
 import { limits } from '../../../base/index.ts';
 
-/** How long the proxy waits for what, in ms; each is the limit of that name. Others are for tests. */
+/** The proxy's timeouts in ms. Each defaults to the limit of the same name; tests override them. */
 export type ProxyTimes = { readonly [Name in keyof typeof usual]: number };
 
 const usual = {

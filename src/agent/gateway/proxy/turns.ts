@@ -4,16 +4,19 @@ import { limits } from '../../../base/index.ts';
 
 type Turn = { readonly response: ServerResponse; readonly next: (() => void)[] };
 
-/** A client that sends its next request before it has the answer to the last waits its turn: it gets no more than others. */
+/**
+ * Serves pipelined requests one at a time per connection, so that pipelining gives a client no
+ * advantage.
+ */
 export class Turns {
   readonly #turns = new Map<Duplex, Turn>();
 
-  /** What is being answered on the connection. */
+  /** Returns the response in progress on the connection. */
   at(socket: Duplex): ServerResponse | undefined {
     return this.#turns.get(socket)?.response;
   }
 
-  /** Calls `go` when all earlier requests of the connection were answered. */
+  /** Calls `handle` when all earlier requests on the connection have finished. */
   take(socket: Duplex, response: ServerResponse, go: () => void): void {
     const turn = this.#turns.get(socket);
     if (turn === undefined) this.#begin(socket, response, [], go);

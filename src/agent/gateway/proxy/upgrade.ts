@@ -3,8 +3,9 @@ import { type Duplex, pipeline } from 'node:stream';
 import { headersBack } from './headers.ts';
 
 /**
- * The protocol that a request wants to go on in. `null`: none that can be passed on; such a request is answered in this
- * one, as it may be (RFC 9110, 7.8). HTTP/2 is what Java's client and `curl --http2` offer with any request.
+ * Returns the protocol that a request wants to upgrade to, or `null` if the upgrade cannot be
+ * forwarded. Such a request is served as plain HTTP/1.1, which RFC 9110, 7.8 allows. Java's client
+ * and `curl --http2` offer HTTP/2 with every request.
  */
 export function offerOf({ headers, httpVersion, method }: IncomingMessage): string | null {
   const { upgrade } = headers;
@@ -14,14 +15,17 @@ export function offerOf({ headers, httpVersion, method }: IncomingMessage): stri
   return /\bh2c\b|\btls\b/i.test(upgrade) ? null : upgrade;
 }
 
-/** Node's parser has let go of the connection, in the middle of a body perhaps: it reads the request again, without the offer. */
+/**
+ * Feeds the request to the server again without its Upgrade header. Node's parser has already
+ * detached from the socket, perhaps in the middle of a body.
+ */
 export function withoutOffer(
   server: Server,
   { headers, httpVersion, method, rawHeaders, url }: IncomingMessage,
   socket: Duplex,
   head: Buffer,
 ): void {
-  // It may name more headers that are for this connection alone.
+  // Keep the original value, which may list further hop-by-hop headers.
   const connection = `Connection: close, ${headers.connection}`;
   const lines = [`${method} ${url} HTTP/${httpVersion}`, connection];
   for (let i = 0; i < rawHeaders.length; i += 2) {
@@ -35,7 +39,7 @@ export function withoutOffer(
   socket.resume();
 }
 
-/** Hands the instance's consent on, and from then on every byte, both ways. */
+/** Forwards the instance's 101 response, then pipes bytes in both directions. */
 export function joinEnds(
   client: Duplex,
   early: Buffer,
@@ -49,7 +53,7 @@ export function joinEnds(
   for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`;
   client.write(Buffer.concat([Buffer.from(`${text}\r\n`, 'latin1'), first]));
   if (early.length > 0) instance.write(early);
-  // Node has taken its own listener off.
+  // Node has removed its own error listener.
   instance.on('error', () => instance.destroy());
   pipeline(client, instance, () => {});
   pipeline(instance, client, () => {});

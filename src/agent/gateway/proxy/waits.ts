@@ -1,6 +1,6 @@
 import { limits } from '../../../base/index.ts';
 
-/** Calls that wait for a change, each for its time at most, in bounded number. */
+/** A bounded set of callbacks that wait for a change, each with a timeout. */
 export class Waits {
   readonly #calls = new Set<() => void>();
 
@@ -8,7 +8,10 @@ export class Waits {
     return this.#calls.size;
   }
 
-  /** Calls `then` once, at `wake` or after `ms`. @returns what ends the wait before; `null`: too many wait. */
+  /**
+   * Calls `callback` once, on `wake` or after `ms`. Returns a function that cancels the wait, or
+   * `null` if the set is full.
+   */
   wait(ms: number, then: () => void): (() => void) | null {
     if (this.#calls.size >= limits.proxyWaitingMax) return null;
     const end = (): void => {
