@@ -281,7 +281,7 @@ export class Cluster {
   victim(who: number): Machine {
     const leader = who % 3 === 0 ? this.leader() : null;
     const machine = leader ?? this.machines[Math.floor(who / 3) % this.machines.length];
-    if (machine === undefined) throw new TypeError('there are machines');
+    if (machine === undefined) throw new TypeError('the cluster has no machines');
     return machine;
   }
 
@@ -425,17 +425,25 @@ export class Cluster {
     const restartMs = 50 + this.#chance.below(500);
     const code = error instanceof ClusterError ? error.code : null;
     if (code === 'ERR_DISK_FAILED' && !this.troubled.has(machine)) {
-      return this.failed(new Violation('disk', `${machine.name} failed without cause: ${error}`));
+      return this.failed(
+        new Violation(
+          'disk',
+          `${machine.name} reported a disk failure without an injected fault: ${error}`,
+        ),
+      );
     }
     if (code === 'ERR_STORE_REFUSED' || code === 'ERR_STORE_UNREACHABLE') {
-      const words = `${machine.name} ended instead of waiting for the backup: ${error}`;
+      const words = `${machine.name} exited instead of waiting for the backup: ${error}`;
       return this.failed(new Violation('return', words));
     }
     if (code === 'ERR_DISK_CORRUPT') {
       happened.refusedToStart++;
       if (!this.destroyed.has(machine)) {
         return this.failed(
-          new Violation('recovery', `${machine.name} cannot read what nobody spoilt: ${error}`),
+          new Violation(
+            'recovery',
+            `${machine.name} cannot read its data, although no corruption was injected: ${error}`,
+          ),
         );
       }
       // Follow the advice in the error: delete the data directory and return as a new node.

@@ -92,7 +92,8 @@ export function blindSpots(counts: Counts, runs: number, { oldCopies }: Wanted =
     // A small batch may miss rare events by chance, so require only a third of the share.
     const wanted = Math.floor((floor * runs) / 3000);
     const found = counts[name] ?? 0;
-    if (found < wanted) missed.push(`${name}: ${found} in ${runs} runs, ${wanted} wanted`);
+    if (found < wanted)
+      missed.push(`${name}: ${found} in ${runs} runs, expected at least ${wanted}`);
   }
   return missed;
 }

@@ -15,7 +15,7 @@ export async function found(cluster: Cluster): Promise<void> {
   const isFull = (): boolean => checkers.membership.voters.length === voters;
   await until(world, isFull, 'all slots are filled', foundWithinMs);
   const areUp = (): boolean => machines.every(({ isUp }) => isUp);
-  await until(world, areUp, 'all are up', foundWithinMs);
+  await until(world, areUp, 'all nodes are up', foundWithinMs);
 }
 
 /** Bootstraps the first node and attaches the others to it. */
@@ -23,7 +23,7 @@ async function foundByOne(cluster: Cluster): Promise<void> {
   const { voters, spares } = cluster.plan.shape;
   const first = cluster.addMachine();
   first?.start([]);
-  await until(cluster.world, () => first?.isUp === true, 'the founder is up', foundWithinMs);
+  await until(cluster.world, () => first?.isUp === true, 'the bootstrap node is up', foundWithinMs);
   for (let i = 1; i < voters + spares; i++) {
     const machine = cluster.addMachine();
     if (machine === null) break;

@@ -47,7 +47,7 @@ export async function givesKeys(
     (!isAnother && (form === 'number' || first.files.has(path('/ctl/keys/short'))));
   const wanted = new Set(keyForms.filter(isKnown));
   takeKeys(cluster, net, [...wanted], (form) => wanted.delete(form));
-  await until(cluster.world, () => wanted.size === 0, 'keys are given', givenWithinMs);
+  await until(cluster.world, () => wanted.size === 0, 'keys are issued', givenWithinMs);
 }
 
 async function takeOn(
@@ -64,7 +64,7 @@ async function takeOn(
     const { client } = visitorOf(cluster, net, process);
     try {
       for (const form of forms) {
-        keys.take(form, await client.keys(form, { form }).take(1 + (n % 5)), 'a taker');
+        keys.take(form, await client.keys(form, { form }).take(1 + (n % 5)), 'a key client');
         given(form);
       }
     } catch (error) {

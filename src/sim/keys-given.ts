@@ -13,7 +13,7 @@ export class KeysGiven {
     this.sets++;
     for (const key of keys) {
       if (this.#given.has(key)) {
-        const words = `${by} is given ${key}, as somebody was before`;
+        const words = `${by} received the key ${key}, which was already issued`;
         if (form === 'uuid') throw new Violation('keys', words);
         this.#countedTwice ??= words;
       }

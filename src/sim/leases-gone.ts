@@ -59,7 +59,7 @@ export async function leasesGone(cluster: Cluster, core: readonly Machine[]): Pr
     if (world.nowMs > nowMs + withinMs) {
       throw new Violation(
         'lease',
-        `${left().length} leases of clients that left outlive ${withinMs} ms`,
+        `${left().length} leases of departed clients outlive ${withinMs} ms`,
       );
     }
     await sleep(25);

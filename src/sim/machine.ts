@@ -60,7 +60,7 @@ type Watched = {
   statusDue: boolean;
 };
 
-const everything = must(compileGlob('/**'), 'the glob of everything compiles');
+const everything = must(compileGlob('/**'), 'the glob /** compiles');
 
 /** A simulated machine: an address, a disk, and one process at a time. */
 export class Machine {

@@ -27,21 +27,21 @@ export function memoryStore(clock: () => number): MemoryStore {
   const call = async <T>(what: StoreCall, name: string, run: () => T): Promise<T> => {
     const fault = await store.fault(what, name);
     if (fault === 'unreachable')
-      throw new ClusterError('ERR_STORE_UNREACHABLE', 'The store in memory is out of reach');
+      throw new ClusterError('ERR_STORE_UNREACHABLE', 'The in-memory store is unreachable');
     if (fault === 'refused')
-      throw new ClusterError('ERR_STORE_REFUSED', 'The store in memory refuses this');
+      throw new ClusterError('ERR_STORE_REFUSED', 'The in-memory store rejected the request');
     const answer = run();
     if (fault !== 'lost') return answer;
     throw what === 'claim'
       ? new ClusterError('ERR_OUTCOME_UNKNOWN', `It is not known whether "${name}" was claimed`)
-      : new ClusterError('ERR_STORE_UNREACHABLE', 'The store in memory did not answer');
+      : new ClusterError('ERR_STORE_UNREACHABLE', 'The in-memory store did not respond');
   };
 
   const put = (name: string, bytes: Uint8Array) => {
     let used = bytes.length;
     for (const [other, object] of objects) if (other !== name) used += object.bytes.length;
     if (used > store.roomBytes)
-      throw new ClusterError('ERR_STORE_REFUSED', 'The store in memory has no room left');
+      throw new ClusterError('ERR_STORE_REFUSED', 'The in-memory store is full');
     objects.set(name, { bytes: bytes.slice(), storedMs: clock() });
   };
 

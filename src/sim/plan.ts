@@ -35,7 +35,7 @@ const groups = [
   { lastHolder: 3 },
 ] as const;
 
-/** What can be done to a cluster. docs/internals/simulator.md tells each. */
+/** The faults and operator actions of a plan. docs/internals/simulator.md describes each. */
 export type StepKind =
   | NamesOf<(typeof groups)[number]>
   | 'move'

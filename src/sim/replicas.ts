@@ -80,7 +80,7 @@ export class SimReplicas {
       const index = Math.max(...core.map(({ node }) => node?.view().appliedIndex ?? 0));
       return this.all.every(({ isUp, node }) => isUp && (node?.view().appliedIndex ?? 0) >= index);
     };
-    await until(this.#cluster.world, isLevel, 'all replicas are there', levelWithinMs);
+    await until(this.#cluster.world, isLevel, 'all replicas have caught up', levelWithinMs);
   }
 
   #start(machine: Machine): void {

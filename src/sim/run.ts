@@ -101,10 +101,11 @@ export class Run {
       if (nowMs > runMsMax || happened > actionsMax) {
         throw new Violation(
           'progress',
-          `still busy after ${nowMs} made-up ms, ${happened} actions`,
+          `still running after ${nowMs} simulated ms and ${happened} actions`,
         );
       }
-      if (!this.#world.step()) throw new Violation('progress', 'nothing happens any more');
+      if (!this.#world.step())
+        throw new Violation('progress', 'no action is scheduled, but the run has not finished');
     } catch (error) {
       this.fail(error);
     }
@@ -319,7 +320,7 @@ export class Run {
     if (elections <= electionsMax) return;
     throw new Violation(
       'stability',
-      `${elections} elections within ${12 * timeoutMs} ms, and ${electionsMax} are the most there may be`,
+      `${elections} elections within ${12 * timeoutMs} ms, but at most ${electionsMax} are allowed`,
     );
   }
 
@@ -366,7 +367,7 @@ export class Run {
     if (!alive) {
       throw new Violation(
         'progress',
-        `not within ${withinMs} ms: ${who} take a write after healing`,
+        `${who} accepted no write within ${withinMs} ms after healing`,
       );
     }
     this.#world.say(
@@ -379,12 +380,12 @@ export class Run {
     return new Set(this.#cluster.machines.filter((machine) => !core.includes(machine)));
   }
 
-  /** Nobody could go on: see docs/internals/simulator.md. */
+  /** Returns true if no implementation could make progress (see docs/internals/simulator.md). */
   #isExcused(core: readonly Machine[]): boolean {
     const haveForgotten = this.#cluster.happened.oldCopies > 0;
     const isLost = this.#cluster.isLost(this.#away(core)) || isBlocked(core, haveForgotten);
     if (!this.#isUnlucky && !isLost) return false;
-    this.#world.say(() => '-- the quorum is lost for good');
+    this.#world.say(() => '-- the quorum is permanently lost');
     this.#cluster.happened.excused++;
     return true;
   }
@@ -410,7 +411,11 @@ export class Run {
     const cluster = this.#cluster;
     const hasClones = cluster.happened.clones > 0;
     const core = hasClones ? all.filter((one) => !isOutOfReach(one, all)) : all;
-    await this.#until(() => this.#clientsBusy === 0, 'clients are answered', drainWithinMs);
+    await this.#until(
+      () => this.#clientsBusy === 0,
+      'all clients have their responses',
+      drainWithinMs,
+    );
     const isLevel = (): boolean => {
       let applied = -1;
       for (const { node, isUp } of core) {
@@ -421,20 +426,20 @@ export class Run {
       }
       return true;
     };
-    await this.#until(isLevel, 'all nodes have applied the same', drainWithinMs);
+    await this.#until(isLevel, 'all nodes have the same applied index', drainWithinMs);
     if (!this.#isWhole) {
       // Some nodes may have applied entries that are no longer committed, until digests are
       // compared. Without a majority that agrees, no node can know which state is correct.
       const nodes = () => core.flatMap(({ node }) => node ?? []);
       const isSame = (): boolean =>
         doAgree(nodes()) || nodes().some((node) => node.status().digests.dispute !== null);
-      return this.#until(isSame, 'all nodes hold the same', drainWithinMs);
+      return this.#until(isSame, 'all nodes have the same state', drainWithinMs);
     }
     await this.#replicas?.level(core);
     await leasesGone(cluster, core);
     const { checkers } = cluster;
     const isTold = (): boolean => !this.#isWhole || checkers.watchesDrained();
-    await this.#until(isTold, 'watches were told of all', drainWithinMs);
+    await this.#until(isTold, 'all watches have caught up', drainWithinMs);
   }
 
   /** True if no unavoidable data loss has occurred. */

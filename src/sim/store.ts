@@ -107,11 +107,14 @@ export class SimStore {
     const isFull = this.#has('full', machine) && (what === 'create' || what === 'claim');
     if (isFull || this.#has('refuses', machine)) {
       await process.sleep(1 + below(20));
-      throw new ClusterError('ERR_STORE_REFUSED', `The made-up store refuses this (${what})`);
+      throw new ClusterError(
+        'ERR_STORE_REFUSED',
+        `The simulated store rejected the request (${what})`,
+      );
     }
     if (this.cutOff.has(machine) || this.#has('away', machine)) {
       await process.sleep(100 + below(limits.storeTryMs));
-      throw new ClusterError('ERR_STORE_UNREACHABLE', 'The made-up store is out of reach');
+      throw new ClusterError('ERR_STORE_UNREACHABLE', 'The simulated store is unreachable');
     }
     const isForgotten = this.#has('forgets', machine) && below(3) === 0;
     const wayMs = (): number => 1 + below(this.#has('slow', machine) ? slowMs : 20);
@@ -129,8 +132,8 @@ export class SimStore {
     answer.catch(() => {});
     await process.sleep(100 + below(slowMs));
     throw what === 'claim'
-      ? new ClusterError('ERR_OUTCOME_UNKNOWN', 'The made-up store did not answer to a claim')
-      : new ClusterError('ERR_STORE_UNREACHABLE', 'The made-up store did not answer');
+      ? new ClusterError('ERR_OUTCOME_UNKNOWN', 'The simulated store did not respond to a claim')
+      : new ClusterError('ERR_STORE_UNREACHABLE', 'The simulated store did not respond');
   }
 }
 

@@ -19,7 +19,7 @@ export async function until(
   const endMs = world.nowMs + withinMs;
   while (!condition()) {
     if (world.nowMs >= endMs) {
-      throw new Violation('progress', `not within ${withinMs} ms: ${what}`);
+      throw new Violation('progress', `timed out after ${withinMs} ms waiting until ${what}`);
     }
     await sleep(world, lookMs);
   }

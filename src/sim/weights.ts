@@ -14,5 +14,5 @@ export function draw<Name extends string>(tables: readonly Weights<Name>[], { be
     left -= weight;
     if (left < 0) return name;
   }
-  throw new TypeError('a table has names');
+  throw new TypeError('cannot draw from empty weight tables');
 }

@@ -11,5 +11,5 @@ test('a sole voter continues from an older copy, and the checkers record an unde
   hand.putBack('A', copy);
   hand.start('A');
   expect([await hand.read('before'), await hand.read('after')]).toEqual(['before', null]);
-  expect(hand.cluster.oldCopies.loss).toMatch('nobody could tell');
+  expect(hand.cluster.oldCopies.loss).toMatch('no peer could detect');
 });

@@ -54,7 +54,7 @@ export class ByHand extends Stage {
   async join(): Promise<string> {
     const { cluster } = this;
     const machine = cluster.addMachine();
-    if (machine === null) throw new Error('there are enough machines');
+    if (machine === null) throw new Error('the cluster already has the maximum number of machines');
     await this.done(this.client.set(slotPath(`${cluster.machines.length - 1}`), '', -1));
     cluster.start(machine);
     await this.until(() => this.votes(machine.name) && this.areLevel());

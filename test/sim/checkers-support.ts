@@ -29,6 +29,6 @@ export function breach(rule: string, act: () => void): void {
   } catch (error) {
     broken = error;
   }
-  expect(broken, `something breaks "${rule}"`).toBeInstanceOf(Violation);
+  expect(broken, `expected a violation of "${rule}"`).toBeInstanceOf(Violation);
   expect((broken as Violation).checker).toBe(rule);
 }

@@ -15,7 +15,7 @@ describe('damage to durable data', () => {
     return bench;
   };
   const image = (bench: Bench) =>
-    bench.paths().map((path) => [path, [...must(bench.peek(path), 'it is there')]] as const);
+    bench.paths().map((path) => [path, [...must(bench.peek(path), 'the file exists')]] as const);
 
   test('flips exactly one bit, permanently, in any file that holds data', async () => {
     const files = new Set<string>();
@@ -43,7 +43,7 @@ describe('damage to durable data', () => {
   test('removes a directory entry permanently', async () => {
     const bench = await folder(1);
     const before = bench.paths();
-    const lost = must(loseName(bench.sim), 'there is one');
+    const lost = must(loseName(bench.sim), 'a file was lost');
     bench.powerCut();
     expect(before.filter((path) => !bench.paths().includes(path))).toEqual([
       lost.replace('the name ', ''),
@@ -66,7 +66,7 @@ describe('damage to durable data', () => {
       const before = image(bench);
       const file = must(
         await bench.done(bench.disk.open('log/00000001.seg', 'write')),
-        'it is there',
+        'the file exists',
       );
       bench.sim.misdirectNext();
       await bench.done(file.write(0, [filled(16, 9)]));

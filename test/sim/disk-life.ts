@@ -160,7 +160,8 @@ export class WalLife {
     );
     await turnOfTheLoop();
     for (let left = actions; left > 0 && over === null; left--) {
-      if (!this.world.step() && over === null) throw new Error('a process waits for nothing');
+      if (!this.world.step() && over === null)
+        throw new Error('the process is waiting, but no action is scheduled');
       await turnOfTheLoop();
     }
     process.end();
@@ -181,7 +182,7 @@ export class WalLife {
     }
     const found = await this.#look(Number.POSITIVE_INFINITY);
     this.disk.processEnded();
-    if (found === null) throw new Error('recovery waits for nothing');
+    if (found === null) throw new Error('recovery is waiting, but no action is scheduled');
     return found === 'refused' ? found : this.#judge(found);
   }
 
@@ -234,10 +235,10 @@ export class WalLife {
     const wrong = (what: string) =>
       new Error(`${what}: recovered ${got}, suspect ${suspect?.index}/${suspect?.term}, of ${was}`);
     if (hardState.term !== state.hardState.term || hardState.votedFor !== state.hardState.votedFor)
-      throw wrong('forgets its hard state');
+      throw wrong('lost its hard state');
     // An older tail may reappear, provided that the log suspects a newer one.
     for (const one of entries)
-      if (!this.#everSaved.has(keyOf(one))) throw wrong(`invents ${one.index}`);
+      if (!this.#everSaved.has(keyOf(one))) throw wrong(`returned the unsaved entry ${one.index}`);
     const last = entries.at(-1) ?? snapshot;
     // A completely received snapshot is valid too, even if the log was never restarted from it.
     const snapshots = [state, ...this.#covered(state)].map((one) => one.snapshot);
@@ -253,7 +254,7 @@ export class WalLife {
     const knows =
       suspect !== null &&
       (suspect.term > end.term || (suspect.term === end.term && suspect.index >= end.index));
-    if (!knows) throw wrong('forgets and does not know it');
+    if (!knows) throw wrong('lost entries without suspecting it');
     return 'suspect';
   }
 
@@ -266,7 +267,7 @@ export class WalLife {
 
   async #recover(wal: Wal): Promise<void> {
     if (wal.identity === null) {
-      expect(this.boot, 'a folder that was recovered once keeps its identity').toBe(0);
+      expect(this.boot, 'a data directory keeps its identity once it has been recovered').toBe(0);
       await wal.createIdentity(identity);
     }
     this.#check(await wal.recover());
@@ -290,7 +291,7 @@ export class WalLife {
       )
       .join('\n');
     const got = described(found.hardState, found.snapshot, found.entries);
-    if (fits === undefined) throw new Error(`D1: recovered\n${got}\nis none of\n${could}`);
+    if (fits === undefined) throw new Error(`D1: recovered\n${got}\nexpected one of\n${could}`);
     expect(found.boot).toBeGreaterThan(this.boot);
     this.boot = found.boot;
     if (this.#alone) expect(found.suspect).toBe(null);
@@ -350,7 +351,7 @@ export class WalLife {
     const after = at(index, held.term);
     const piece = await wal.log.read?.(after, logIndex(log.length), bytesMax);
     if (piece?.kind === 'compacted') return;
-    if (piece?.kind !== 'entries') throw new Error(`a reader at ${index} is told ${piece?.kind}`);
+    if (piece?.kind !== 'entries') throw new Error(`a read at ${index} returned ${piece?.kind}`);
     const got = piece.entries.map((bytes) => keyOf(decodeEntry(bytes)));
     const expected = log.slice(index, index + got.length).map((one) => one && keyOf(one));
     expect(got).toEqual(expected);

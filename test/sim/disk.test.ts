@@ -24,7 +24,7 @@ const failure = (promise: Promise<unknown>): Promise<unknown> =>
 
 /** Runs the shared `Disk` contract tests, stepping the simulation in the background. */
 for (const slowMs of [0, 3]) {
-  describeDisk(`SimDisk of ${slowMs} ms`, async () => {
+  describeDisk(`SimDisk with ${slowMs} ms latency`, async () => {
     const bench = new Bench(7, { slowMs, tailMs: slowMs * 10 });
     let isOver = false;
     const pump = () => {
@@ -50,7 +50,7 @@ describe('a power cut', () => {
       // Write the second half of one sector and the first half of the next.
       await bench.done(file.write(sector + 256, [filled(sector, 2)]));
       bench.powerCut();
-      const bytes = must(bench.peek('a'), 'it is there');
+      const bytes = must(bench.peek('a'), 'the file exists');
       expect(bytes).toHaveLength(4 * sector);
       const outside = [...bytes].filter((_, i) => i < sector + 256 || i >= 2 * sector + 256);
       expect(outside.every((byte) => byte === 1)).toBe(true);
@@ -62,7 +62,7 @@ describe('a power cut', () => {
       const file = await bench.durable('a', filled(2 * sector, 1));
       await bench.done(file.write(0, [filled(2 * sector, 2)]));
       bench.powerCut();
-      const bytes = must(bench.peek('a'), 'it is there');
+      const bytes = must(bench.peek('a'), 'the file exists');
       return [bytes.subarray(0, sector), bytes.subarray(sector)]
         .map((part) => {
           const kinds = new Set(part);
@@ -96,11 +96,11 @@ describe('a power cut', () => {
       const file = await bench.durable('a', filled(sector, 1));
       await bench.done(file.write(sector, [filled(4 * sector, 2)]));
       bench.powerCut();
-      const bytes = must(bench.peek('a'), 'it is there');
+      const bytes = must(bench.peek('a'), 'the file exists');
       expect([...bytes.subarray(0, sector)].every((byte) => byte === 1)).toBe(true);
-      const again = must(await bench.done(bench.disk.open('a', 'write')), 'it is there');
+      const again = must(await bench.done(bench.disk.open('a', 'write')), 'the file exists');
       await bench.done(again.truncate(8 * sector));
-      const rest = must(bench.peek('a'), 'it is there').subarray(bytes.length);
+      const rest = must(bench.peek('a'), 'the file exists').subarray(bytes.length);
       expect(rest.every((byte) => byte === 0)).toBe(true);
       return String(bytes.length / sector);
     });
@@ -172,12 +172,14 @@ describe('killing a process', () => {
       await bench.done(file.write(0, [filled(8, 2)]));
       void file.write(sector, [filled(3 * sector, 3)]);
       bench.kill();
-      const bytes = must(bench.peek('a'), 'it is there');
+      const bytes = must(bench.peek('a'), 'the file exists');
       expect([...bytes.subarray(0, 8)].every((byte) => byte === 2)).toBe(true);
       const written = bytes.filter((byte) => byte === 3).length;
       expect(written % sector).toBe(0);
       await bench.pass(1000);
-      expect(sameBytes(bench.peek('a'), bytes), 'what became of it is decided').toBe(true);
+      expect(sameBytes(bench.peek('a'), bytes), 'the file does not change after the kill').toBe(
+        true,
+      );
       return String(written / sector);
     });
     for (const sectors of ['0', '1', '2', '3'])
@@ -234,7 +236,7 @@ test('concurrent operations on one file run in order', async () => {
       file.size(),
     ]);
     expect((await bench.done(all))[3]).toBe(3);
-    expect([...must(bench.peek('a'), 'it is there')]).toEqual([1, 1, 3]);
+    expect([...must(bench.peek('a'), 'the file exists')]).toEqual([1, 1, 3]);
   }
 });
 
@@ -262,7 +264,9 @@ describe('an injected failure', () => {
       const file = await bench.durable('a', filled(3 * sector, 1));
       bench.sim.failNext('write');
       await failure(bench.done(file.write(0, [filled(3 * sector, 2)])));
-      return String(must(bench.peek('a'), 'it is there').filter((b) => b === 2).length / sector);
+      return String(
+        must(bench.peek('a'), 'the file exists').filter((b) => b === 2).length / sector,
+      );
     });
     expect([...written.keys()].sort()).toEqual(['0', '1', '2']);
   });
@@ -273,12 +277,12 @@ describe('an injected failure', () => {
       await bench.done(file.write(0, [filled(sector, 2)]));
       bench.sim.failNext('sync');
       await failure(bench.done(file.sync()));
-      const reads = must(bench.peek('a'), 'it is there')[0];
+      const reads = must(bench.peek('a'), 'the file exists')[0];
       await bench.done(file.write(sector, [filled(8, 3)]));
       await bench.done(file.sync());
       bench.powerCut();
-      expect(must(bench.peek('a'), 'it is there')[0]).toBe(1);
-      expect(must(bench.peek('a'), 'it is there')[sector]).toBe(3);
+      expect(must(bench.peek('a'), 'the file exists')[0]).toBe(1);
+      expect(must(bench.peek('a'), 'the file exists')[sector]).toBe(3);
       return String(reads);
     });
     expect([...answers.keys()].sort()).toEqual(['1', '2']);
@@ -290,10 +294,10 @@ describe('an injected failure', () => {
       await bench.done(file.write(0, [filled(sector, 2)]));
       bench.sim.failNext('sync');
       await failure(bench.done(file.sync()));
-      const reads = must(bench.peek('a'), 'it is there')[100];
+      const reads = must(bench.peek('a'), 'the file exists')[100];
       await bench.done(file.write(0, [filled(8, 3)]));
       bench.powerCut();
-      return `${reads} ${must(bench.peek('a'), 'it is there')[100]}`;
+      return `${reads} ${must(bench.peek('a'), 'the file exists')[100]}`;
     });
     expect([...answers.keys()]).toEqual(expect.arrayContaining(['1 1', '2 1', '2 2']));
   });
@@ -318,10 +322,10 @@ describe('a full disk', () => {
     const bench = new Bench(1);
     const file = await bench.durable('a', filled(1000, 1));
     bench.sim.capacityBytes = 1200;
-    expect(await bench.done(must(bench.disk.free, 'it can be asked')())).toBe(200);
+    expect(await bench.done(must(bench.disk.free, 'the disk reports its free space')())).toBe(200);
     await bench.done(file.write(0, [filled(1000, 2)]));
     expect(isDiskFull(await failure(bench.done(file.write(1000, [filled(201, 3)]))))).toBe(true);
-    const { length } = must(bench.peek('a'), 'it is there');
+    const { length } = must(bench.peek('a'), 'the file exists');
     expect(length).toBeLessThanOrEqual(1200);
     await bench.done(file.truncate(1000));
     await bench.done(file.write(1000, [filled(200, 3)]));
@@ -329,7 +333,7 @@ describe('a full disk', () => {
     await bench.done(bench.disk.remove('a'));
     await bench.create('b');
     bench.sim.capacityBytes = null;
-    expect(await bench.done(must(bench.disk.free, 'it can be asked')())).toBe(null);
+    expect(await bench.done(must(bench.disk.free, 'the disk reports its free space')())).toBe(null);
     expect(bench.sim.counts.full).toBe(2);
   });
 });

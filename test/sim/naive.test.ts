@@ -181,7 +181,7 @@ test('the reference model matches the tree for 20,000 random commands', { timeou
       });
       state = done.state;
       const { reply, events } = done;
-      if (reply === null) throw new TypeError('a command has a reply');
+      if (reply === null) throw new TypeError('the command produced no reply');
       if (reply.kind === 'granted') dice.leases.push(reply.lease);
       const expected = book.take({ index, term: 1 }, envelope, reply);
       const what = `${seed}.${n} ${JSON.stringify(envelope.command)}`;

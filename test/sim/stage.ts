@@ -32,7 +32,9 @@ export class Stage {
         isOver = condition();
         if (isOver || (this.world.nowMs <= endMs && this.step())) return;
         const lines = this.lines.slice(-Number(process.env['LINES'] ?? 40)).join('\n');
-        throw new Error(`not by ${this.world.nowMs} made-up ms: ${condition}\n${lines}`);
+        throw new Error(
+          `the condition does not hold after ${this.world.nowMs} simulated ms: ${condition}\n${lines}`,
+        );
       } catch (error) {
         isOver = true;
         failure = error;

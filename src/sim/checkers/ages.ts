@@ -74,14 +74,14 @@ export class Ages {
       const whom = leader === node ? 'a majority' : leader;
       throw new Violation(
         'age',
-        `${node} says at ${nowMs.toFixed(1)} that its state is ${ageMs.toFixed(1)} ms old, and has heard nothing of ${whom} for ${silentMs.toFixed(1)} ms`,
+        `${node} reports at ${nowMs.toFixed(1)} that its state is ${ageMs.toFixed(1)} ms old, but has not heard from ${whom} for ${silentMs.toFixed(1)} ms`,
       );
     }
     const staleMs = nowMs - this.#supersededMs(revision, nowMs);
     if (lagMs === null || staleMs <= ageMs + lagMs) return;
     throw new Violation(
       'age',
-      `${node} says at ${nowMs.toFixed(1)} that its state is ${ageMs.toFixed(1)} ms old, and there is something newer than revision ${revision} for ${staleMs.toFixed(1)} ms`,
+      `${node} reports at ${nowMs.toFixed(1)} that its state is ${ageMs.toFixed(1)} ms old, but revision ${revision} has been outdated for ${staleMs.toFixed(1)} ms`,
     );
   }
 

@@ -133,7 +133,7 @@ export class Checkers implements Omit<Witness, 'met'> {
     if (node.alive || (node.boot !== null && life.boot <= node.boot && !isSame)) {
       throw new Violation(
         'boot',
-        `${life.node} starts with boot ${life.boot}, and boot ${node.boot} ${node.alive ? 'still runs' : 'was before'}`,
+        `${life.node} starts with boot ${life.boot}, but boot ${node.boot} ${node.alive ? 'is still running' : 'has already run'}`,
       );
     }
     node.boot = life.boot;
@@ -169,7 +169,7 @@ export class Checkers implements Omit<Witness, 'met'> {
         if (this.cluster.committed[made.index] !== made) return;
         throw new Violation(
           'durable',
-          `${node.id} truncates ${placeText(made)} in term ${node.term}, which is committed`,
+          `${node.id} truncates the committed entry ${placeText(made)} in term ${node.term}`,
         );
       },
     );
@@ -242,7 +242,7 @@ export class Checkers implements Omit<Witness, 'met'> {
     if (commitIndex < node.commit || commitIndex > last.index) {
       throw new Violation(
         'stateMachine',
-        `${node.id} has committed ${commitIndex}, ${node.commit} before, and its log ends at ${placeText(last)}`,
+        `${node.id} has commit index ${commitIndex}, previously ${node.commit}, and its log ends at ${placeText(last)}`,
       );
     }
     node.commit = commitIndex;
@@ -302,7 +302,7 @@ export class Checkers implements Omit<Witness, 'met'> {
     if (made === null) {
       throw new Violation(
         'stateMachine',
-        `${node.id} applied ${view.appliedIndex}@${view.appliedTerm}, which nobody appended`,
+        `${node.id} applied ${view.appliedIndex}@${view.appliedTerm}, which no node appended`,
       );
     }
     const fresh = this.cluster.commit(node, made);

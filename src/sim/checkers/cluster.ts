@@ -112,7 +112,7 @@ export class Cluster {
       if (other !== made) {
         throw new Violation(
           'stateMachine',
-          `${node.id} applied ${placeText(made)}, others ${placeText(other ?? tip)}`,
+          `${node.id} applied ${placeText(made)}, but other nodes applied ${placeText(other ?? tip)}`,
         );
       }
       return [];
@@ -123,7 +123,7 @@ export class Cluster {
     if (at !== tip) {
       throw new Violation(
         'stateMachine',
-        `${node.id} applied ${placeText(made)}, whose log does not hold ${placeText(tip)}, which others applied`,
+        `${node.id} applied ${placeText(made)} from a log without ${placeText(tip)}, which other nodes applied`,
       );
     }
     fresh.reverse();
@@ -186,7 +186,7 @@ export class Cluster {
   /** Lists the nodes that hold `made`, for a violation message. */
   holdersText(made: Made): string {
     const ids = [...this.nodes.values()].filter((node) => node.held(made)).map(({ id }) => id);
-    return ids.length === 0 ? 'nobody' : ids.join(', ');
+    return ids.length === 0 ? 'no node' : ids.join(', ');
   }
 
   #isMajority(made: Made, voters: readonly NodeId[]): boolean {

@@ -95,7 +95,7 @@ export class Commands {
         if (other !== undefined && sameEvent(other, event)) continue;
         throw new Violation(
           'stateMachine',
-          `entry ${placeText(made)} makes ${shown(event)}, and nodes told of ${shown(other)}`,
+          `entry ${placeText(made)} produces ${shown(event)}, but the nodes emitted ${shown(other)}`,
         );
       }
       const { index, term } = made;
@@ -106,7 +106,7 @@ export class Commands {
     if (told.newest <= state.revision) return;
     throw new Violation(
       'stateMachine',
-      `nodes told of ${shown(told.at(told.newest))}, and the log ends with revision ${state.revision}`,
+      `the nodes emitted ${shown(told.at(told.newest))}, but the log ends at revision ${state.revision}`,
     );
   }
 
@@ -136,7 +136,7 @@ export class Commands {
       const rule = expected.standing === 'new' ? ruleOf[envelope.command.kind] : 'exactlyOnce';
       throw new Violation(
         rule,
-        `entry ${placeText(step)}, ${shown(envelope)} (${expected.standing}), does ${shown(step.events)} and answers ${describeReply(reply)}; it had to do ${shown(events)} and to answer ${describeReply(expected.reply)}`,
+        `entry ${placeText(step)}, ${shown(envelope)} (${expected.standing}), produces ${shown(step.events)} and replies ${describeReply(reply)}; expected ${shown(events)} and ${describeReply(expected.reply)}`,
       );
     }
     this.#count(envelope, expected);
@@ -165,7 +165,7 @@ export class Commands {
       if (at === -1) return;
       throw new Violation(
         'model',
-        `${id} at index ${view.appliedIndex} holds the ${what} ${shown(held[at])}, and the log makes ${shown(made[at])}`,
+        `${id} at index ${view.appliedIndex} has the ${what} ${shown(held[at])}, but the log produces ${shown(made[at])}`,
       );
     };
     check('file', tree.walk('/**'), [...view.files.entries()]);

@@ -23,7 +23,7 @@ export class Copies {
     for (const entry of entries) {
       index += 1;
       if (entry.index !== index) {
-        throw new Violation('feed', `${placeText(entry)} came where ${index} was to come`);
+        throw new Violation('feed', `received ${placeText(entry)}, expected index ${index}`);
       }
       this.#taken.set(placeText(entry), entry);
       this.#counts.copied++;
@@ -32,7 +32,7 @@ export class Copies {
 
   /** Called when a node rejects `position` as belonging to a different history. */
   refused(place: Place): void {
-    throw new Violation('feed', `${placeText(place)} was given as committed, and is denied now`);
+    throw new Violation('feed', `${placeText(place)} was served as committed, but is now rejected`);
   }
 
   check(committed: readonly Made[]): void {
@@ -40,7 +40,8 @@ export class Copies {
       const made = committed[entry.index];
       const isSame =
         made?.term === entry.term && (made.payload === null || samePayload(made.payload, entry));
-      if (!isSame) throw new Violation('feed', `${text} was given as committed, and is not`);
+      if (!isSame)
+        throw new Violation('feed', `${text} was served as committed, but is not committed`);
     }
   }
 }

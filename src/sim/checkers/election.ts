@@ -34,7 +34,7 @@ export class Elections {
       node.leadsIn = null;
       return;
     }
-    this.#leads(node.id, raft.term, 'says that it leads');
+    this.#leads(node.id, raft.term, 'claims leadership');
     if (node.leadsIn === raft.term) return;
     node.leadsIn = raft.term;
     this.checkComplete(node);
@@ -50,11 +50,7 @@ export class Elections {
     const there = node.at(index);
     throw new Violation(
       'election',
-      `${node.id} leads in term ${term} without ${placeText(made)}, which was committed before; ${
-        there === null
-          ? `its log ends at ${placeText(node.tip)}`
-          : `it holds ${placeText(there)} there`
-      }`,
+      `${node.id} is leader in term ${term} without the previously committed entry ${placeText(made)}; ${there === null ? `its log ends at ${placeText(node.tip)}` : `it holds ${placeText(there)} at that index`}`,
     );
   }
 
@@ -101,7 +97,7 @@ export class Elections {
         return;
       case 'voteRequest':
         node.vote(message.term, life.node);
-        this.#checkVote(node, message.term, life.node, 'asks for votes');
+        this.#checkVote(node, message.term, life.node, 'requests votes');
         return;
       case 'appendReply':
         this.#checkMatched(node, to, message.term, message.matched);
@@ -125,7 +121,7 @@ export class Elections {
     if (commit <= committable) return;
     throw new Violation(
       'quorum',
-      `${node.id} sends "${kind}" in term ${term} with commit index ${commit}: up to ${committable} a majority held an entry of the term of a leader in office`,
+      `${node.id} sends "${kind}" in term ${term} with commit index ${commit}, but a majority held an entry of a current leader's term only up to ${committable}`,
     );
   }
 
@@ -135,7 +131,7 @@ export class Elections {
       this.#leaders.set(term, id);
       this.#counts.elections++;
     } else if (leader !== id) {
-      throw new Violation('election', `${id} ${how} in term ${term}, which ${leader} leads`);
+      throw new Violation('election', `${id} ${how} in term ${term}, whose leader is ${leader}`);
     }
   }
 
@@ -156,7 +152,7 @@ export class Elections {
     if (own?.voters.includes(node.id) === true || own?.outgoing?.includes(node.id) === true) return;
     throw new Violation(
       'election',
-      `${node.id} sends heartbeats in term ${term}, and has applied ${placeText(config)}, by which it is no voter`,
+      `${node.id} sends heartbeats in term ${term} after applying ${placeText(config)}, in which it is not a voter`,
     );
   }
 
@@ -166,7 +162,7 @@ export class Elections {
     if (durableTerm === term && (durableVote === candidate || durableVote === 'any')) return;
     throw new Violation(
       'promise',
-      `${node.id} ${what} in term ${term}, and has durable term ${durableTerm}, vote ${durableVote ?? 'none'}`,
+      `${node.id} ${what} in term ${term}, but has durable term ${durableTerm}, vote ${durableVote ?? 'none'}`,
     );
   }
 
@@ -175,13 +171,13 @@ export class Elections {
     if (node.durableTerm < term) {
       throw new Violation(
         'promise',
-        `${node.id} acknowledges ${matched} to ${to} in term ${term}, and has durable term ${node.durableTerm}`,
+        `${node.id} acknowledges ${matched} to ${to} in term ${term}, but has durable term ${node.durableTerm}`,
       );
     }
     if (matched > durable.index) {
       throw new Violation(
         'promise',
-        `${node.id} acknowledges ${matched} to ${to} in term ${term}, and its log is durable to ${placeText(durable)}`,
+        `${node.id} acknowledges ${matched} to ${to} in term ${term}, but its log is durable only to ${placeText(durable)}`,
       );
     }
     const leader = this.#cluster.nodes.get(to);
@@ -190,7 +186,7 @@ export class Elections {
     if (mine !== null && theirs !== null && mine !== theirs) {
       throw new Violation(
         'promise',
-        `${node.id} acknowledges ${matched} to ${to} in term ${term}, where it holds ${placeText(mine)} and the leader ${placeText(theirs)}`,
+        `${node.id} acknowledges ${matched} to ${to} in term ${term}, but holds ${placeText(mine)} where the leader holds ${placeText(theirs)}`,
       );
     }
   }

@@ -36,7 +36,7 @@ export class EventTable {
     if (oldest + 1 < next) {
       throw new Violation(
         'revision',
-        `${node.id} goes back to revision ${oldest} with a snapshot, and was at ${next - 1}`,
+        `${node.id} goes back from revision ${next - 1} to ${oldest} with a snapshot`,
       );
     }
     // The event at the snapshot's own revision may already have been emitted.
@@ -49,7 +49,7 @@ export class EventTable {
     if (nextEvent !== null && (revision < nextEvent.least || revision > nextEvent.most)) {
       throw new Violation(
         'revision',
-        `${node.id} tells ${describeEvent(event)}, and revision ${nextEvent.least === nextEvent.most ? nextEvent.least : `${nextEvent.least} to ${nextEvent.most}`} comes next`,
+        `${node.id} emits ${describeEvent(event)}, expected revision ${nextEvent.least === nextEvent.most ? nextEvent.least : `${nextEvent.least} to ${nextEvent.most}`}`,
       );
     }
     node.nextEvent = { least: revision + 1, most: revision + 1 };
@@ -58,7 +58,7 @@ export class EventTable {
     else if (!sameEvent(other, event)) {
       throw new Violation(
         'stateMachine',
-        `${node.id} tells ${describeEvent(event)}, others ${describeEvent(other)}`,
+        `${node.id} emits ${describeEvent(event)}, but other nodes emitted ${describeEvent(other)}`,
       );
     }
   }
@@ -68,7 +68,7 @@ export class EventTable {
     if (this.known === this.newest) return;
     throw new Violation(
       'revision',
-      `no node told of an event at revision ${this.known + 1}, and ${this.newest} is the newest`,
+      `no node emitted an event at revision ${this.known + 1}, although the latest revision is ${this.newest}`,
     );
   }
 }

@@ -101,31 +101,34 @@ export class Heirs implements Witness {
   check(past: Past): number {
     const { first } = this;
     const next = first?.lineage ?? null;
-    if (first === null || next === null) throw new Violation('return', 'nobody came back');
+    if (first === null || next === null) throw new Violation('return', 'no node was restored');
     const { lineage } = past;
     if (next.clusterId !== lineage.clusterId || next.epoch <= lineage.epoch) {
       throw new Violation(
         'return',
-        `cluster ${next.clusterId} in epoch ${next.epoch} takes the place of ${lineage.clusterId} in epoch ${lineage.epoch}`,
+        `cluster ${next.clusterId} in epoch ${next.epoch} replaces ${lineage.clusterId} in epoch ${lineage.epoch}`,
       );
     }
     if (first.revision <= past.revision) {
       throw new Violation(
         'return',
-        `it goes on with revision ${first.revision}, and ${past.revision} was told`,
+        `the restored cluster resumes at revision ${first.revision}, but clients saw ${past.revision}`,
       );
     }
     const files = filesIn(first.files.entries());
     const revision = past.revisionOf(files);
     if (revision !== null) return revision;
-    throw new Violation('return', `it holds ${files.size} files as they never were together`);
+    throw new Violation(
+      'return',
+      `the ${files.size} restored files match no state of the lost cluster`,
+    );
   }
 
   /** The history of the restored cluster, for when it is lost in turn. */
   get past(): Past {
-    const first = must(this.first, 'they were a cluster');
+    const first = must(this.first, 'the cluster was restored');
     return {
-      lineage: must(first.lineage, 'they were a cluster'),
+      lineage: must(first.lineage, 'the restored cluster has a lineage'),
       revision: Math.max(first.revision, ...this.#events.keys()),
       revisionAt: (index) =>
         Math.max(0, ...[...this.#revisions].flatMap(([at, is]) => (at <= index ? is : []))),

@@ -95,7 +95,7 @@ export class LeaseClock {
     if (nowMs >= leastMs) return;
     throw new Violation(
       'lease',
-      `entry ${placeText(at)} ends lease ${lease} of ${workload} at ${nowMs.toFixed(1)}, and its sign of life of ${sign.sentMs.toFixed(1)} was answered with ${sign.holdsMs} ms: not before ${leastMs.toFixed(1)}`,
+      `entry ${placeText(at)} expires lease ${lease} of ${workload} at ${nowMs.toFixed(1)}, but its renewal at ${sign.sentMs.toFixed(1)} was granted ${sign.holdsMs} ms, so it must last until ${leastMs.toFixed(1)}`,
     );
   }
 
@@ -112,7 +112,7 @@ export class LeaseClock {
     if (endedMs === undefined || last === null || last.sentMs <= endedMs) return;
     throw new Violation(
       'lease',
-      `${workload} asked at ${last.sentMs.toFixed(1)} for lease ${lease} and was told that it goes on, and it had ended at ${endedMs.toFixed(1)}`,
+      `${workload} renewed lease ${lease} successfully at ${last.sentMs.toFixed(1)}, but it had ended at ${endedMs.toFixed(1)}`,
     );
   }
 
@@ -127,7 +127,7 @@ export class LeaseClock {
     if (!isQuestion && leftMs < lengthMs - tookMs - 2 * roundedMs) {
       throw new Violation(
         'lease',
-        `a sign of life makes it last ${lengthMs} ms again, and this one took ${tookMs.toFixed(1)} ms: ${operationText(operation)}`,
+        `a renewal must extend the lease to ${lengthMs} ms, and this one took ${tookMs.toFixed(1)} ms: ${operationText(operation)}`,
       );
     }
     const end = this.#ends.get(lease);
@@ -141,16 +141,16 @@ export class LeaseClock {
     if (beganMs <= end.atMs && !(end.isByTime && end.atMs < leastMs)) return;
     throw new Violation(
       'lease',
-      `it ended at ${end.atMs.toFixed(1)}, asked for from ${beganMs.toFixed(1)} on: ${operationText(operation)}`,
+      `the lease ended at ${end.atMs.toFixed(1)}, which contradicts the request sent at ${beganMs.toFixed(1)}: ${operationText(operation)}`,
     );
   }
 
   #checkHolds(first: Hold, second: Hold): void {
     const text = `${second.workload} holds ${second.path} with ${second.token} from ${second.fromMs.toFixed(1)}, ${first.workload} with ${first.token} from ${first.fromMs.toFixed(1)}`;
-    if (second.token <= first.token) throw new Violation('lock', `${text}: tokens rise`);
+    if (second.token <= first.token) throw new Violation('lock', `${text}: tokens must increase`);
     const untilMs = this.#untilMs(first);
     if (second.fromMs >= untilMs) return;
-    throw new Violation('lock', `${text} and is certain of it until ${untilMs.toFixed(1)}`);
+    throw new Violation('lock', `${text} and can rely on it until ${untilMs.toFixed(1)}`);
   }
 }
 

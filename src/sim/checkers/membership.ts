@@ -65,7 +65,7 @@ export class Memberships {
     if (termStart === made || !this.#cluster.isHeld(termStart, previous)) {
       throw new Violation(
         'membership',
-        `${node.id} appends the membership ${placeText(made)} before anything of term ${made.term} is committed: ${placeText(termStart)} is held by ${this.#cluster.holdersText(termStart)}`,
+        `${node.id} appends the membership ${placeText(made)} before any entry of term ${made.term} is committed: ${placeText(termStart)} is held by ${this.#cluster.holdersText(termStart)}`,
       );
     }
     if (before.index > termStart.index && !this.#cluster.isHeldBy(before, before.membership)) {
@@ -88,7 +88,7 @@ export class Memberships {
       if (this.#rules.wasCopied(id) && !isVoter(membership, id)) continue;
       throw new Violation(
         'membership',
-        `${id} is a member again at ${placeText(made)}, and was removed and has set its data aside`,
+        `${id} is a member again at ${placeText(made)}, although it was removed and set its data aside`,
       );
     }
     if (membership.outgoing !== null) return;
@@ -122,7 +122,7 @@ export class Memberships {
     if (config?.membership?.addresses.has(node.id) !== true) return;
     throw new Violation(
       'membership',
-      `${node.id} sets its data aside, and is a member: ${placeText(config)} is ${textOf(config.membership)}`,
+      `${node.id} sets its data aside, but is still a member: ${placeText(config)} is ${textOf(config.membership)}`,
     );
   }
 
@@ -146,7 +146,7 @@ export class Memberships {
     if (after.voters.length >= minVoters || operatorShrinks() || left.some(wasCopied)) return;
     throw new Violation(
       'membership',
-      `${node.id} applied ${placeText(made)}: ${after.voters.length} voters are left of ${before.voters.length}, nobody asked for it, and ${minVoters} were to stay`,
+      `${node.id} applied ${placeText(made)}, which leaves ${after.voters.length} of ${before.voters.length} voters without an operator's request; the minimum is ${minVoters}`,
     );
   }
 
@@ -159,7 +159,7 @@ export class Memberships {
     if (operatorShrinks() || !isAlwaysThere(id)) return;
     throw new Violation(
       'membership',
-      `${id} votes no more at ${placeText(made)}: nobody asked for it, and it was there all the time`,
+      `${id} loses its vote at ${placeText(made)} without an operator's request, although it was always reachable`,
     );
   }
 
@@ -171,7 +171,7 @@ export class Memberships {
       if (log !== undefined && (log.everDurable > 0 || log.installed > 0)) continue;
       throw new Violation(
         'membership',
-        `${id} is to vote at ${placeText(made)}, and never held anything`,
+        `${id} becomes a voter at ${placeText(made)}, but has never stored an entry`,
       );
     }
   }
@@ -185,7 +185,7 @@ export class Memberships {
     if (fits) return;
     throw new Violation(
       'membership',
-      `${node.id} appends ${placeText(made)}: ${textOf(after)}, after ${textOf(before)}: their quorums need not meet`,
+      `${node.id} appends ${placeText(made)}: ${textOf(after)}, after ${textOf(before)}: their quorums may not intersect`,
     );
   }
 

@@ -170,7 +170,7 @@ export class NodeLog {
     if (last === null) {
       throw new Violation(
         'logMatching',
-        `${this.id} recovered a log that ends at ${placeText(raft.last)}, which nobody appended`,
+        `${this.id} recovered a log that ends at ${placeText(raft.last)}, which no node appended`,
       );
     }
     if (!mayHaveLost) this.#checkKept(last, raft.suspect);
@@ -193,7 +193,7 @@ export class NodeLog {
     if (votedFor !== durableVote) {
       throw new Violation(
         'vote',
-        `${this.id} votes in term ${term} for ${votedFor ?? 'nobody'}, and did for ${durableVote}`,
+        `${this.id} votes in term ${term} for ${votedFor ?? 'no node'}, but already voted for ${durableVote}`,
       );
     }
   }
@@ -205,7 +205,7 @@ export class NodeLog {
     else if (before !== candidate) {
       throw new Violation(
         'vote',
-        `${this.id} votes in term ${term} for ${candidate}, and did for ${before}`,
+        `${this.id} votes in term ${term} for ${candidate}, but already voted for ${before}`,
       );
     }
   }
@@ -215,7 +215,7 @@ export class NodeLog {
     if (made === null) {
       throw new Violation(
         'logMatching',
-        `${this.id} installs a snapshot at ${placeText(at)}, which nobody appended`,
+        `${this.id} installs a snapshot at ${placeText(at)}, which no node appended`,
       );
     }
     this.durable = this.base;
@@ -227,7 +227,7 @@ export class NodeLog {
     if (from <= this.base.index) {
       throw new Violation(
         'durable',
-        `${this.id} truncates from ${from}, behind the beginning of its log at ${this.base.index}`,
+        `${this.id} truncates from ${from}, before the start of its log at ${this.base.index}`,
       );
     }
     if (from <= this.durable.index) this.durable = this.at(from - 1) ?? this.base;
@@ -242,7 +242,7 @@ export class NodeLog {
     if (term < this.durableTerm) {
       throw new Violation(
         'vote',
-        `${this.id} recovered in term ${term}, and had made term ${this.durableTerm} durable`,
+        `${this.id} recovered in term ${term}, but had made term ${this.durableTerm} durable`,
       );
     }
     const pending = this.#pending?.hardState ?? null;
@@ -274,7 +274,7 @@ export class NodeLog {
     if (doubts) return;
     throw new Violation(
       'durable',
-      `${this.id} recovered a log that ends at ${placeText(last)} without any doubt (${suspect === null ? 'no suspect' : placeText(suspect)}), and had made ${placeText(durable)} durable`,
+      `${this.id} recovered a log that ends at ${placeText(last)} without suspecting a loss (${suspect === null ? 'no suspect' : placeText(suspect)}), but had made ${placeText(durable)} durable`,
     );
   }
 

@@ -114,7 +114,7 @@ export class OldCopies implements Witness {
     if (this.loss !== null || this.#rules.cluster.hasQuorumWithout(this.#copied)) return;
     this.#mayLeadTwice = true;
     this.#rules.forgetTerms(new Set(this.#present.values()));
-    this.loss = 'copies that are needed cannot be read';
+    this.loss = 'copies needed for a quorum are unreadable';
   }
 
   /**
@@ -142,14 +142,16 @@ export class OldCopies implements Witness {
     if (teller !== null && !isNeeded) {
       throw new Violation(
         'oldCopy',
-        `${node} takes part on an older copy of its folder: ${teller}, which it met, knows that it ran on, and the others can do without it`,
+        `${node} participates on an older copy of its data directory, although it met ${teller}, which knows of a later state, and the others have a quorum without it`,
       );
     }
     if (teller !== null && !isBeside && this.#rules.isCommittedHeld(node)) return;
     this.#mayLeadTwice = isYoung;
     this.#rules.forgetTerms(new Set(this.#present.values()));
     this.loss =
-      teller === null ? `nobody could tell ${node}` : `only ${node} and other copies are left`;
+      teller === null
+        ? `no peer could detect the rollback of ${node}`
+        : `only ${node} and other copies are left`;
   }
 
   /**

@@ -86,7 +86,7 @@ export class Outcomes {
     if (asked.kind === 'renew' && told.code === 'ERR_TIMEOUT' && tookMs >= patienceMsMin) return;
     throw new Violation(
       'outcome',
-      `nobody knows, after ${tookMs.toFixed(1)} ms: ${operationText(operation)}`,
+      `the outcome is unknown after ${tookMs.toFixed(1)} ms: ${operationText(operation)}`,
     );
   }
 

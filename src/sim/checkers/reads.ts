@@ -42,7 +42,10 @@ export class Reads {
     if (told === null || told.kind === 'unknown') return null;
     const from = asked.kind === 'wait' ? asked.from : 'at' in asked ? (asked.at ?? 0) : 0;
     if (told.kind === 'refused' && told.code === 'ERR_COMPACTED' && from > ceiling) {
-      throw new Violation('wait', `the future is not forgotten: ${operationText(operation)}`);
+      throw new Violation(
+        'wait',
+        `a future revision was reported as compacted: ${operationText(operation)}`,
+      );
     }
     switch (asked.kind) {
       case 'rev':
@@ -66,7 +69,7 @@ export class Reads {
     if (!isStale && revision <= operation.ceiling) return revision;
     throw new Violation(
       'linearizable',
-      `it is older than revision ${floor}, which was known, or of the future: ${operationText(operation)}`,
+      `the result is in the future, or older than the known revision ${floor}: ${operationText(operation)}`,
     );
   }
 
@@ -79,7 +82,7 @@ export class Reads {
     if (first !== undefined && agrees(event, first)) return event.revision;
     throw new Violation(
       glob === '/**' ? 'follower' : 'wait',
-      `${first?.kind} ${first?.path} at ${first?.revision} comes first: ${operationText(operation)}`,
+      `expected ${first?.kind} ${first?.path} at ${first?.revision} first: ${operationText(operation)}`,
     );
   }
 
@@ -97,7 +100,7 @@ export class Reads {
     }
     throw new Violation(
       'linearizable',
-      `no state from ${from} to ${to} is like this: ${operationText(operation)}`,
+      `no state from ${from} to ${to} matches: ${operationText(operation)}`,
     );
   }
 

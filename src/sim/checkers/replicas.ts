@@ -65,7 +65,8 @@ export class Replicas implements Witness {
 
   #log(life: LifeName): NodeLog {
     const log = this.#lives.get(nameOf(life));
-    if (log === undefined) throw new TypeError('a life is known from its start on');
+    if (log === undefined)
+      throw new TypeError('a replica instance reported an event before it started');
     return log;
   }
 }

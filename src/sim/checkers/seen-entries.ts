@@ -74,7 +74,7 @@ export class SeenEntries {
     if (known.previous !== previous) {
       throw new Violation(
         'logMatching',
-        `${who} holds ${placeText(entry)} after ${placeText(previous)}, others after ${placeText(known.previous ?? root)}`,
+        `${who} holds ${placeText(entry)} after ${placeText(previous)}, but other nodes hold it after ${placeText(known.previous ?? root)}`,
       );
     }
     if (known.payload === null) {
@@ -82,7 +82,7 @@ export class SeenEntries {
     } else if (!samePayload(known.payload, entry)) {
       throw new Violation(
         'logMatching',
-        `${who} holds at ${placeText(entry)} a ${entry.kind} that is not the ${known.payload.kind} others hold there`,
+        `${who} holds a ${entry.kind} at ${placeText(entry)} that differs from the ${known.payload.kind} on other nodes`,
       );
     }
     return { made: known, fresh: false };
@@ -90,7 +90,7 @@ export class SeenEntries {
 
   /** Registers the bootstrap entry of a cluster, which is written before observation starts. */
   first(at: Position, membership: Membership): Made {
-    const made = this.#make(at, null, root, 'the founder');
+    const made = this.#make(at, null, root, 'the bootstrap node');
     made.membership = membership.voters.length > 0 ? membership : null;
     return made;
   }

@@ -57,7 +57,7 @@ export class States {
     if (sameLineage(lineage, this.#lineage)) return;
     throw new Violation(
       'lineage',
-      `${id} is of cluster ${lineage.clusterId} in epoch ${lineage.epoch}, others of ${this.#lineage.clusterId} in epoch ${this.#lineage.epoch}`,
+      `${id} belongs to cluster ${lineage.clusterId} in epoch ${lineage.epoch}, but other nodes to ${this.#lineage.clusterId} in epoch ${this.#lineage.epoch}`,
     );
   }
 }

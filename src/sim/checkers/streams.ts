@@ -64,7 +64,7 @@ export class Streams implements NativeTap {
     const stream = streams?.get(reply.tag);
     if (reply.kind === 'events') {
       if (stream === undefined) {
-        throw new Violation('stream', `events come under tag ${reply.tag}, and no watch is there`);
+        throw new Violation('stream', `received events for tag ${reply.tag}, which has no watch`);
       }
       this.#events(stream, reply);
     } else if (stream !== undefined) {
@@ -72,7 +72,10 @@ export class Streams implements NativeTap {
       if (reply.code !== 'ERR_COMPACTED' || reply.oldest === null) return;
       const next = progressOf(stream) + 1;
       if (reply.oldest <= next) {
-        fail(stream, `ends as forgotten, but ${reply.oldest} is remembered and ${next} comes next`);
+        fail(
+          stream,
+          `fails as compacted, but the history starts at ${reply.oldest} and the next revision is ${next}`,
+        );
       }
     }
   };
@@ -92,7 +95,10 @@ export class Streams implements NativeTap {
       let after = startOf(stream);
       for (const { events, progress } of stream.pieces) {
         if (progress < after || progress > tree.revision) {
-          fail(stream, `is told of progress ${progress} after ${after} of ${tree.revision}`);
+          fail(
+            stream,
+            `receives progress ${progress} after ${after}, with the tree at ${tree.revision}`,
+          );
         }
         const told = events.map(({ kind, path, revision, body, previous }) => ({
           kind,
@@ -104,7 +110,7 @@ export class Streams implements NativeTap {
         const fault = faultOf(told, tree, { glob, from: after + 1, to: progress });
         if (fault !== null) fail(stream, fault);
         if (events.length === 0 && endOfRange(progress) !== progress) {
-          fail(stream, `is marked at ${progress}, which is inside a transaction`);
+          fail(stream, `receives a progress mark at ${progress}, which is inside a transaction`);
         }
         after = progress;
       }
@@ -124,7 +130,7 @@ export class Streams implements NativeTap {
   #events(stream: Stream, reply: Events): void {
     const { length } = reply.events;
     stream.credits -= length;
-    if (stream.credits < 0) fail(stream, `is sent ${-stream.credits} events without a credit`);
+    if (stream.credits < 0) fail(stream, `receives ${-stream.credits} events beyond its credits`);
     if (length === 0) this.#counts.marks++;
     this.#counts.streamEvents += length;
     stream.pieces.push(reply);

@@ -23,7 +23,7 @@ export function checkTurns(
     if (before !== undefined && before.token > token) {
       throw new Violation(
         'fence',
-        `it took effect at ${at} with token ${token}, and one with ${before.token} had at ${before.at}: ${operationText(operation)}`,
+        `a write with token ${token} succeeded at ${at}, after one with token ${before.token} at ${before.at}: ${operationText(operation)}`,
       );
     }
     last.set(folder, { at, token });
@@ -31,7 +31,7 @@ export function checkTurns(
     if (first === token) continue;
     throw new Violation(
       'fence',
-      `it took effect at ${at} with token ${token}, and first in ${folder} was ${first ?? 'nobody'}: ${operationText(operation)}`,
+      `a write with token ${token} succeeded at ${at}, but the first token in ${folder} was ${first ?? 'none'}: ${operationText(operation)}`,
     );
   }
 }

@@ -17,7 +17,7 @@ export function faultOf(
 ): string | null {
   const happened = [...tree.matching(glob, from, to)];
   const at = differAt(told, happened);
-  return at === -1 ? null : `is told of ${shown(told[at])}, and ${shown(happened[at])} comes next`;
+  return at === -1 ? null : `receives ${shown(told[at])}, expected ${shown(happened[at])}`;
 }
 
 /**
@@ -37,8 +37,9 @@ export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: bool
   for (const [i, note] of notes.entries()) {
     if (note.kind === 'event') {
       told.push(note.event);
-      if (note.event.revision > note.ceiling) fail(`is told of the future: ${shown(note.event)}`);
-    } else if (i < notes.length - 1) fail('goes on after its end');
+      if (note.event.revision > note.ceiling)
+        fail(`receives an event from the future: ${shown(note.event)}`);
+    } else if (i < notes.length - 1) fail('continues after it ended');
   }
   // A watch without a start revision may begin anywhere.
   const from = asked ?? told[0]?.revision ?? tree.revision + 1;
@@ -51,7 +52,9 @@ export function checkWatch(record: WatchRecord, tree: NaiveTree, isDrained: bool
   if (end?.kind !== 'compacted' || end.oldest === null) return;
   const next = told.length > 0 ? last + 1 : Math.max(1, asked ?? 1);
   if (end.oldest > next && end.oldest <= tree.revision) return;
-  fail(`ends as forgotten up to ${end.oldest}, and ${next} of ${tree.revision} comes next`);
+  fail(
+    `fails as compacted up to ${end.oldest}, but the next revision is ${next} of ${tree.revision}`,
+  );
 }
 
 /** Returns true if every open watch has received all matching events. */

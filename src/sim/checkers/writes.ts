@@ -84,7 +84,7 @@ export class Writes {
       if (command.kind === 'set' && history.notDone.has(bodyOf(command).trimEnd())) {
         throw new Violation(
           'outcome',
-          `at ${after} ran ${mark.trimEnd()}, which was called not done`,
+          `${mark.trimEnd()} ran at ${after}, although it was reported as having no effect`,
         );
       }
       // A client revokes its leases automatically when it closes.
@@ -92,7 +92,7 @@ export class Writes {
       // The library prefetches keys, and the node draws the random bits.
       if (command.kind === 'takeKeys') return;
       if (command.kind === 'set' && isShared(command.path)) return;
-      throw new Violation('exactlyOnce', `at ${after} ran ${mark}, which nobody asked for`);
+      throw new Violation('exactlyOnce', `${mark} ran at ${after}, but no client requested it`);
     }
     // A client tried to revoke another client's lease.
     if (command.kind === 'revoke' && by?.name && by.name !== operation.workload) return;
@@ -107,7 +107,7 @@ export class Writes {
     if (first !== undefined && !isOver) {
       throw new Violation(
         'exactlyOnce',
-        `it ran (${describeReply(first.reply)}) and again (${describeReply(reply)}): ${operationText(operation)}`,
+        `a request ran twice (${describeReply(first.reply)}, then ${describeReply(reply)}): ${operationText(operation)}`,
       );
     }
     this.#ran.set(operation, ran);
@@ -151,7 +151,7 @@ export class Writes {
     const [extra] = unmatched(found, (at) => wishes.filter((wish) => this.#fits(wish, at)));
     if (extra !== undefined) {
       const { kind, path } = tree.shown(extra) ?? {};
-      throw new Violation('exactlyOnce', `nobody asked for ${kind} ${path} at ${extra}`);
+      throw new Violation('exactlyOnce', `no client requested ${kind} ${path} at ${extra}`);
     }
     const told = this.#unmarked.filter(({ operation }) => !isOpen(operation));
     const [lost] = unmatched(told, (one) => [...this.#placesOf(one)]);
@@ -165,7 +165,7 @@ export class Writes {
     if (code === null) return;
     throw new Violation(
       'guard',
-      `it took effect after ${before}, and had to be refused with ${code}: ${operationText(operation)}`,
+      `a write succeeded after revision ${before}, but should have been rejected with ${code}: ${operationText(operation)}`,
     );
   }
 
@@ -217,14 +217,14 @@ function placeOfRan(operation: Operation, ran: Ran, floor: number): number | nul
   if (!isOpen(operation) && !agrees(said, toldBy(asked, reply))) {
     throw new Violation(
       'durable',
-      `it came to ${describeReply(reply)}: ${operationText(operation)}`,
+      `the response differs from the logged result ${describeReply(reply)}: ${operationText(operation)}`,
     );
   }
   if (asked.kind === 'grant' || asked.kind === 'revoke') return null;
   if (before < floor || (!isOpen(operation) && after > ceiling)) {
     throw new Violation(
       'linearizable',
-      `it ran between revisions ${before} and ${after}, and it began after ${floor} and ended before anything beyond ${ceiling} was applied: ${operationText(operation)}`,
+      `a write ran between revisions ${before} and ${after}, but it started after ${floor} and completed when only ${ceiling} was applied: ${operationText(operation)}`,
     );
   }
   return isOpen(operation) ? null : after;
@@ -233,8 +233,8 @@ function placeOfRan(operation: Operation, ran: Ran, floor: number): number | nul
 function isNowhere(operation: Operation): never {
   const [rule, what] =
     operation.told?.kind === 'refused'
-      ? ['guard', 'refused, and no state of its time explains it']
-      : ['durable', 'acknowledged, and not in the log'];
+      ? ['guard', 'rejected, but no concurrent state explains why']
+      : ['durable', 'acknowledged, but not in the log'];
   throw new Violation(rule, `${what}: ${operationText(operation)}`);
 }
 

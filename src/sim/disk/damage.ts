@@ -61,7 +61,7 @@ export const loseSector: Damage = (disk) => {
   if (found === null || sector === null) return null;
   const page = Math.floor((sector * sectorBytes) / pageBytes);
   found.file.unreadable.add(page);
-  return lost(disk, 'pagesUnreadable', `page ${page} of ${found.path}, which it cannot read`);
+  return lost(disk, 'pagesUnreadable', `page ${page} of ${found.path}, which is now unreadable`);
 };
 
 function flip(disk: SimDisk, found: Found | null, sectors: readonly number[]): string | null {

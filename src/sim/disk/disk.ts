@@ -223,10 +223,10 @@ export class SimDisk {
     if (holder !== null && holder.state !== 'ended') {
       throw new ClusterError(
         'ERR_LOCKED',
-        `Cannot use folder "${this.name}": process ${this.life} holds it; stop that process or choose another folder`,
+        `Cannot use data directory "${this.name}": process ${this.life} holds it; stop that process or choose another directory`,
       );
     }
-    assert(process.state !== 'ended', 'a process that ended takes nothing');
+    assert(process.state !== 'ended', 'only a live process takes the lock');
     this.#holder = process;
   }
 

@@ -228,7 +228,7 @@ export class FileImage {
   #rollBack(sector: number, undos: readonly Undo[], keep: number): void {
     for (let i = undos.length - 1; i >= keep; i--) {
       const undo = undos[i];
-      assert(undo !== undefined, 'a write that is taken back was noted');
+      assert(undo !== undefined, 'every write to roll back has an undo record');
       const [from, to] = within(sector, undo);
       if (undo.old === null) this.#bytes.fill(0, from, to);
       else this.#bytes.set(undo.old.subarray(from - undo.from, to - undo.from), from);
@@ -261,7 +261,7 @@ export class FileImage {
 
   /** Silently overwrites durable bytes. Unsynced writes in the range stay unsynced. */
   strike(position: number, bytes: Uint8Array): void {
-    assert(position + bytes.length <= this.#size, 'what is struck is in the file');
+    assert(position + bytes.length <= this.#size, 'the overwritten range is inside the file');
     this.#bytes.set(bytes, position);
   }
 
@@ -274,7 +274,7 @@ export class FileImage {
   }
 
   flip(at: number, bit: number): void {
-    assert(at < this.#size, 'a bit that flips is in the file');
+    assert(at < this.#size, 'the flipped bit is inside the file');
     this.#bytes[at] = (this.#bytes[at] ?? 0) ^ bit;
   }
 

@@ -63,7 +63,7 @@ export class Names {
 
   rename(from: Place, to: Place): void {
     const node = from.folder.names.get(from.name);
-    assert(node !== undefined, 'what is renamed is there');
+    assert(node !== undefined, 'the source of a rename exists');
     from.folder.names.delete(from.name);
     to.folder.names.set(to.name, node);
     this.#note(node, from, to, [from.folder, to.folder]);
@@ -75,7 +75,7 @@ export class Names {
     // Syncing the top-level parent makes the removal of all contents durable.
     const removeIn = (place: Place): void => {
       const node = place.folder.names.get(place.name);
-      assert(node !== undefined, 'what is removed is there');
+      assert(node !== undefined, 'the entry to remove exists');
       if (node instanceof Folder)
         for (const name of [...node.names.keys()]) removeIn({ folder: node, name });
       if (left-- <= 0) return;

@@ -15,7 +15,9 @@ export function cutHalf(cluster: Cluster, machine: Machine): void {
   const chance = world.chance(`half cut ${machine.name}`);
   const others = machines.filter((other) => other !== machine);
   const seen = others[chance.below(others.length)];
-  world.say(() => `-- ${machine.name} is half cut off: ${how}, ${seen?.name ?? 'nobody'}`);
+  world.say(
+    () => `-- ${machine.name} is partly partitioned: mode ${how}, peer ${seen?.name ?? 'none'}`,
+  );
   if (machine.state === 'paused') machine.resume();
   for (const other of others) {
     if (how === 2 && other === seen) continue;

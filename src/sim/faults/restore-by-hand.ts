@@ -53,7 +53,7 @@ export async function restoreByHand(
     world.say(() => `-- revision ${revision} of ${restored.state.revision} was restored`);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    world.say(() => `-- nothing was restored by hand: ${error.message}`);
+    world.say(() => `-- the manual restore failed: ${error.message}`);
     machine.loseFolder();
     return;
   } finally {

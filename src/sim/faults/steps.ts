@@ -195,7 +195,7 @@ const acts: Readonly<Record<StepKind, Act>> = {
   misdirect: (cluster) =>
     spoilDisk(cluster, (disk) => {
       disk.misdirectNext();
-      return 'the place of a write';
+      return 'a misdirected write';
     }),
   loseName: (cluster) => spoilDisk(cluster, loseName),
   loseSector: (cluster) => spoilDisk(cluster, loseSector),

@@ -99,7 +99,7 @@ export class TotalLoss {
       await this.#hold(this.#cluster.net);
       await sleep(world, writesMs);
     }
-    world.say(() => `-- all is lost: ${how}`);
+    world.say(() => `-- total loss: ${how}`);
     const lostMs = world.nowMs;
     const livesOn = how === 'cutOff' || how === 'inSight';
     const left = how === 'oneLeft' ? oneLeft(this.#cluster, this.#loss.who) : [];
@@ -123,7 +123,7 @@ export class TotalLoss {
     this.#cluster.observe();
     const past = pastOf(
       this.#cluster.checkers.finish(false),
-      must(this.#lineage, 'it was founded'),
+      must(this.#lineage, 'the cluster was bootstrapped'),
     );
     this.#check(past, { lostMs, storedIndex, isSure: isAlive && !livesOn });
     if (!livesOn) await this.#lockAgain(net);
@@ -148,7 +148,7 @@ export class TotalLoss {
           await process.sleep(50);
         }
       }
-      if (!before.isLost) throw new Violation('return', 'two clients hold one lock');
+      if (!before.isLost) throw new Violation('return', 'two clients hold the same lock');
       this.#cluster.happened.locksPassed++;
     };
     take().catch(this.#cluster.failed);
@@ -164,7 +164,7 @@ export class TotalLoss {
     this.#acknowledged = [];
     this.#write(net);
     await sleep(world, this.#loss.writesMs);
-    world.say(() => '-- all is lost again');
+    world.say(() => '-- second total loss');
     const lostMs = world.nowMs;
     for (const machine of lost) machine.retire();
     heirs.length = 0;
@@ -189,7 +189,7 @@ export class TotalLoss {
     await sleep(world, this.#troubledUntilMs + 2 * slowMs - world.nowMs);
     const { index } = checkers.cluster.tip;
     const isStored = (): boolean => stored.some((one) => one.index >= index);
-    await until(world, isStored, `all through index ${index} is in the backup`, copiedWithinMs);
+    await until(world, isStored, `the backup is complete through index ${index}`, copiedWithinMs);
   }
 
   /** Writes at a steady rate and records the acknowledged writes. */
@@ -219,7 +219,10 @@ export class TotalLoss {
         for await (const { revision } of client.watch('/alive')) {
           const begins = this.#heirs.first?.revision ?? 0;
           if (before < begins && revision >= begins) {
-            throw new Violation('return', `a watch goes on from ${before} with ${revision}`);
+            throw new Violation(
+              'return',
+              `a watch skips from revision ${before} to ${revision} without an error`,
+            );
           }
           before = revision;
         }
@@ -260,7 +263,7 @@ export class TotalLoss {
       world.after(stoppedWithinMs / 2, () => {
         for (const machine of lost) if (machine.state === 'runs') machine.terminate();
       });
-      await until(world, areDown, 'all have stopped', stoppedWithinMs);
+      await until(world, areDown, 'all nodes have stopped', stoppedWithinMs);
     }
     for (const [i, machine] of lost.entries()) {
       world.after((this.#loss.who >> i) % 7, () => machine.retire());
@@ -335,7 +338,10 @@ export class TotalLoss {
     while (world.nowMs < untilMs && this.#heirs.first === null) await sleep(world, 25);
     if (this.#heirs.first !== null) {
       if (isAlive && votes && after.length === 0) {
-        throw new Violation('return', 'the cluster came back while somebody held its data');
+        throw new Violation(
+          'return',
+          'the cluster was restored while a surviving voter still held its data',
+        );
       }
       if (how === 'inSight' && !this.#isAnother) await this.#isRefused();
     }
@@ -352,7 +358,7 @@ export class TotalLoss {
       isBack = true;
     };
     stayAlive(client, process, () => isBack).then(done, this.#cluster.failed);
-    await until(world, () => isBack, 'the cluster is back', backWithinMs);
+    await until(world, () => isBack, 'the restored cluster accepts a write', backWithinMs);
     world.say(() => '-- back');
     const areEqual = (): boolean => {
       const views = heirs.map((heir) => (heir.isUp ? heir.node?.view() : undefined));
@@ -364,11 +370,16 @@ export class TotalLoss {
           view.membership.addresses.size === heirs.length,
       );
     };
-    await until(world, areEqual, 'all are members and hold the same', equalWithinMs);
-    const index = must(heirs[0]?.node, 'it is up').view().appliedIndex;
+    await until(
+      world,
+      areEqual,
+      'all machines are members and have the same applied index',
+      equalWithinMs,
+    );
+    const index = must(heirs[0]?.node, 'the first restored node is up').view().appliedIndex;
     const isStored = (): boolean => this.#stored.some((one) => one.index >= index);
     await until(world, isStored, 'the new epoch is in the backup', copiedWithinMs);
-    const first = must(this.#heirs.first, 'somebody came back');
+    const first = must(this.#heirs.first, 'a node was restored');
     await givesKeys(this.#cluster, net, first, this.#isAnother);
   }
 
@@ -398,7 +409,12 @@ export class TotalLoss {
         (machine) => refused.has(machine) || (machine.node?.view().lineage ?? null) === null,
       );
     };
-    await until(world, isRefused, 'the old cluster gives way', refusedWithinMs);
+    await until(
+      world,
+      isRefused,
+      'the old cluster rejects requests as superseded',
+      refusedWithinMs,
+    );
     await this.#isRefusedAgain();
   }
 
@@ -413,7 +429,7 @@ export class TotalLoss {
     await sleep(world, restartedMs);
     const { length } = this.#acknowledged;
     if (length === 0) return;
-    throw new Violation('return', `${length} writes were taken by a cluster that was replaced`);
+    throw new Violation('return', `a superseded cluster accepted ${length} writes`);
   }
 
   // Checks
@@ -436,7 +452,7 @@ export class TotalLoss {
     if (revision < stored) {
       throw new Violation(
         'return',
-        `it came back with revision ${revision}, and ${stored} was said to be stored`,
+        `revision ${revision} was restored, but ${stored} was reported as stored`,
       );
     }
     const missing = this.#acknowledged.filter((write) => write.revision > revision);

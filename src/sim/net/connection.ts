@@ -122,7 +122,7 @@ export class End implements Wire, Omit<LinkWire, 'ping'>, Receiver {
 
   /** Accepts the connection and notifies the peer. */
   accept(): void {
-    assert(this.#state === 'opening', 'a connection is taken once');
+    assert(this.#state === 'opening', 'a connection is accepted only once');
     this.#state = 'open';
     this.#lane?.put({ kind: 'opened' });
   }

@@ -78,7 +78,8 @@ export class SimNet extends Network {
     }
     // The remote kernel drops an idle connection after two keep-alive probes.
     this.world.after(2 * limits.keepAliveMs, () => {
-      for (const end of ends) if (end.kind !== 'peer') end.other?.cutFromOutside('no sign of life');
+      for (const end of ends)
+        if (end.kind !== 'peer') end.other?.cutFromOutside('keep-alive timeout');
     });
   }
 

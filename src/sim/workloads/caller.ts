@@ -247,7 +247,7 @@ class Caller {
     const { cluster, chance, process } = this.#workload;
     const { machines } = cluster;
     const machine = machines[chance.below(machines.length)];
-    if (machine === undefined) throw new TypeError('there are machines');
+    if (machine === undefined) throw new TypeError('the cluster has no machines');
     const [there, back] = [this.#delayMs(), this.#delayMs()];
     return new Promise((resolve) => {
       const timer = process.after(patienceMs, () => resolve(null));

@@ -50,7 +50,7 @@ export const transactionOf = (asked: Extract<Asked, { kind: 'transact' }>) => ({
 
 function pathOf(text: string): Path {
   const path = parsePath(text);
-  if (path === null) throw new TypeError(`clients ask for paths, not ${text}`);
+  if (path === null) throw new TypeError(`a workload used an invalid path: ${text}`);
   return path;
 }
 

@@ -150,7 +150,8 @@ async function perform(line: Line, asked: Asked): Promise<Told> {
     case 'walk':
       return browse(line, asked);
     default: {
-      if (!isSingle(asked)) throw new TypeError(`doozer of 2011 knows no ${asked.kind}`);
+      if (!isSingle(asked))
+        throw new TypeError(`the legacy protocol does not support ${asked.kind}`);
       const response = await line.ask(requestOf(asked));
       return response === null ? nobody(asked) : toldBy(asked, response);
     }

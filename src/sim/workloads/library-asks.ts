@@ -159,7 +159,8 @@ function resultOf(isRead: boolean, result: Result): ToldResult {
     const { body, revision, created, lease } = result;
     return { kind: 'read', file: { body: textOf(body), revision, created, lease } };
   }
-  if (result === null || 'body' in result) throw new TypeError('a write has a revision');
+  if (result === null || 'body' in result)
+    throw new TypeError('the result of a write has no revision');
   const { revision } = result;
   return 'value' in result
     ? { kind: 'counted', revision, value: result.value }

@@ -102,7 +102,8 @@ class Locker {
     const path = turnFileOf(folder);
     const always: AskedCompare = { kind: 'exists', path: mark, exists: false };
     const ifTrue: AskedOperation[] = [{ kind: 'set', path, body, guard: -1 }];
-    if (guard.kind !== 'created') throw new TypeError('a lock is guarded by what made its file');
+    if (guard.kind !== 'created')
+      throw new TypeError('a lock guard must compare the creation revision');
     const compares = [always, guard];
     const asked = { kind: 'transact', mark, compares, ifTrue, ifFalse: [] } as const;
     const operation = history.began(name, asked);

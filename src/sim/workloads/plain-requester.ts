@@ -64,7 +64,7 @@ export class PlainRequester {
       case 'near':
         return this.#near(choice);
       default:
-        throw new TypeError(`${verb} is no task of 2011`);
+        throw new TypeError(`${verb} is not a legacy task`);
     }
   }
 

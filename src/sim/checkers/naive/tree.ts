@@ -114,7 +114,7 @@ export class NaiveTree {
   walk(glob: string, revision = this.revision): (readonly [Path, NaiveFile])[] {
     let paths = this.#matches.get(glob);
     if (paths === undefined) {
-      const pattern = must(compileGlob(glob), 'what was answered was a glob');
+      const pattern = must(compileGlob(glob), 'the server accepted this glob');
       const all = [...this.#versions.keys()] as Path[];
       paths = all.filter((path) => pattern.matches(path)).sort(comparePaths);
       this.#matches.set(glob, paths);
@@ -156,7 +156,7 @@ export class NaiveTree {
 
   /** Yields the events that a watch receives between two revisions, inclusive. */
   *matching(glob: string, from: number, to = this.revision): Generator<Shown> {
-    const pattern = must(compileGlob(glob), 'what was answered was a glob');
+    const pattern = must(compileGlob(glob), 'the server accepted this glob');
     for (let revision = Math.max(1, from); revision <= to; revision++) {
       const event = this.#events[revision - 1];
       // A nop has the path `/` and matches like any other event.

@@ -35,7 +35,7 @@ it('old saves are removed also after takeovers that failed', async () => {
   for (let i = 0; i < 4; i++) {
     old.push(await save());
     store.fault = (_, name) => (name.startsWith('packs/') ? 'unreachable' : null);
-    await expect(there.start()).rejects.toThrow('out of reach');
+    await expect(there.start()).rejects.toThrow('store is unreachable');
     store.fault = () => null;
     // Its next turn.
     if (i === 1) there = folder('there', 'shop', there.kept);
