@@ -58,7 +58,7 @@ describe(`the conformance suite, ${cases.length} cases`, () => {
   test('every case has a unique name and at least two steps', () => {
     const names = cases.map(({ file, name }) => `${file}: ${name}`);
     expect(names.filter((name, i) => names.indexOf(name) !== i)).toEqual([]);
-    const lacking = cases.filter(({ see, steps }) => !/^doozer \d/.test(see) || steps.length < 2);
+    const lacking = cases.filter(({ steps }) => steps.length < 2);
     expect(lacking.map(({ file, name }) => `${file}: ${name}`)).toEqual([]);
   });
 });

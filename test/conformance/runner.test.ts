@@ -59,7 +59,7 @@ describe('a case', () => {
       return step;
     });
     const item: Case = {
-      ...{ name: 'n', file: 'f', line: 0, see: 's', differs: null, setting: 'plain', steps },
+      ...{ name: 'n', file: 'f', line: 0, differs: null, setting: 'plain', steps },
     };
     return runCase(item, () => Wire.open(addressOf(server)));
   };

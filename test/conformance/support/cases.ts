@@ -29,7 +29,6 @@ export type Case = {
   readonly name: string;
   readonly file: string;
   readonly line: number;
-  readonly see: string;
   /** How the original doozerd behaves differently, or `null` if it behaves the same. */
   readonly differs: string | null;
   readonly setting: Setting;
@@ -58,7 +57,7 @@ export function readCases(file: string): readonly Case[] {
     };
     if (said.startsWith('= ')) {
       const name = said.slice(2);
-      cases.push({ name, file, line, see: '', differs: null, setting: 'plain', steps: [] });
+      cases.push({ name, file, line, differs: null, setting: 'plain', steps: [] });
       continue;
     }
     const last = cases.at(-1) ?? fail('a line before the first case');
@@ -72,7 +71,6 @@ export function readCases(file: string): readonly Case[] {
 function headOf(said: string, fail: (why: string) => never): Partial<Head> {
   const [word = '', ...rest] = said.split(' ');
   const value = rest.join(' ');
-  if (word === 'see') return { see: value };
   if (word === 'differs') return { differs: value };
   const setting = settings.find((known) => known === value);
   if (word === 'at' && setting !== undefined) return { setting };
