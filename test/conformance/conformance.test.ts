@@ -24,7 +24,8 @@ const connectionsOf = (setting: Setting): number =>
 
 function clusterOf(item: Case): FourKinds {
   const cluster = clusters.get(item.setting);
-  if (cluster === undefined) throw new Error(`no nodes are started at "${item.setting}"`);
+  if (cluster === undefined)
+    throw new Error(`no cluster was started for the setting "${item.setting}"`);
   return cluster;
 }
 

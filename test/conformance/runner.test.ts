@@ -31,10 +31,10 @@ describe('byte templates', () => {
   });
 
   test.each([
-    ['another byte', '0801 1801', '0801 1802'],
-    ['a byte more', '0801', '080100'],
-    ['a byte less', '0801', '08'],
-    ['a number that is longer than it need be', '18{R}', '188100'],
+    ['a different byte', '0801 1801', '0801 1802'],
+    ['an extra byte', '0801', '080100'],
+    ['a missing byte', '0801', '08'],
+    ['an overlong varint', '18{R}', '188100'],
   ])('rejects a frame with %s', (_, template, frame) => {
     expect(match(template, hex(frame), none)).toBeNull();
   });

@@ -74,7 +74,7 @@ function headOf(said: string, fail: (why: string) => never): Partial<Head> {
   if (word === 'differs') return { differs: value };
   const setting = settings.find((known) => known === value);
   if (word === 'at' && setting !== undefined) return { setting };
-  return fail(`"${said}" is no line of a case`);
+  return fail(`"${said}" is not a valid line of a case`);
 }
 
 function stepOf(said: string, line: number): Step | null {

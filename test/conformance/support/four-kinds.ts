@@ -51,7 +51,7 @@ export class FourKinds {
     const attached = { ...options, attach: [leader.address] };
     const vote = async (slot: string) => {
       await client.set(`/ctl/cal/${slot}`, '', 0);
-      await until(async () => !(await slots(client)).includes(''), 'the slot is held');
+      await until(async () => !(await slots(client)).includes(''), 'the slot is filled');
     };
     const follower = await town.start('follower', attached);
     await vote('1');
@@ -107,5 +107,5 @@ async function quiet(client: Client): Promise<void> {
     return Object.entries(wanted).every(
       ([name, count]) => names.filter((path) => path.endsWith(`/${name}`)).length === count,
     );
-  }, 'no node has anything to tell');
+  }, 'all nodes have written their /ctl/node files');
 }

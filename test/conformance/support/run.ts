@@ -21,7 +21,7 @@ export async function runCase(item: Case, dial: () => Promise<Wire>): Promise<st
     return null;
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    return `${item.file}:${at}: ${item.name} (${item.see}): ${why}`;
+    return `${item.file}:${at}: ${item.name}: ${why}`;
   } finally {
     run.close();
   }
@@ -76,7 +76,7 @@ class Run {
       const frame = await wire.frame();
       const bound = new Map([...this.#bound].filter(([name]) => name !== 'ID'));
       if (match(probe.reply, frame, bound) === null) {
-        throw new Error(`at the end came, unasked, ${replyIn(frame)}`);
+        throw new Error(`unexpected frame at the end: ${replyIn(frame)}`);
       }
     }
   }
@@ -109,7 +109,7 @@ class Run {
       const bound = step === undefined ? null : match(step.bytes, frame, this.#bound);
       if (step === undefined || bound === null) {
         const wanted = left.map((one) => `${one.bytes} ; ${one.reads}`).join(' or ');
-        throw new Error(`came ${hexOf(frame)} ; ${replyIn(frame)}, not ${wanted}`);
+        throw new Error(`received ${hexOf(frame)} ; ${replyIn(frame)}, expected ${wanted}`);
       }
       this.#bound = bound;
       if (step.reads !== null) same('the reply', replyIn(frame), say(step.reads, bound));
@@ -119,11 +119,11 @@ class Run {
 
 async function endsSilently(wire: Wire): Promise<void> {
   const rest = await wire.end();
-  if (rest.length > 0) throw new Error(`before the end came ${hexOf(rest)}`);
+  if (rest.length > 0) throw new Error(`received ${hexOf(rest)} before the close`);
 }
 
 function same(what: string, reads: string, said: string): void {
-  if (reads !== said) throw new Error(`${what} read ${reads}, the case says ${said}`);
+  if (reads !== said) throw new Error(`${what} decoded as ${reads}, but the case says ${said}`);
 }
 
 const shownBytesMax = 120;

@@ -25,7 +25,7 @@ function tokensOf(template: string): Token[] {
 
 function literal(part: string): Token {
   const hex = part.replaceAll(/\s/g, '');
-  if (!/^([0-9a-f]{2})*$/.test(hex)) throw new Error(`"${part.trim()}" is no hex`);
+  if (!/^([0-9a-f]{2})*$/.test(hex)) throw new Error(`"${part.trim()}" is not valid hex`);
   return { kind: 'bytes', bytes: Buffer.from(hex, 'hex') };
 }
 
@@ -37,7 +37,7 @@ function variable(inside: string): Token {
     return { kind: 'bytes', bytes };
   }
   const [, name, plus, length] = /^([A-Z]+)(?:([+-]\d+)|:(\d+))?$/.exec(inside) ?? [];
-  if (name === undefined) throw new Error(`"{${inside}}" is no variable`);
+  if (name === undefined) throw new Error(`"{${inside}}" is not a valid variable`);
   if (length !== undefined) return { kind: 'text', name, length: Number(length) };
   return { kind: 'number', name, plus: BigInt(plus ?? 0) };
 }

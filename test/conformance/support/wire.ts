@@ -78,6 +78,6 @@ export class Wire {
       });
     }
     clearTimeout(timer);
-    if (!reached()) throw new Error(`${what} never came`);
+    if (!reached()) throw new Error(`timed out waiting for ${what}`);
   }
 }

@@ -186,7 +186,7 @@ export class Server {
     if (hello.version < nativeProtocol.oldest) {
       return refused(
         'ERR_BAD_FRAME',
-        `Cannot speak version ${hello.version} of the native protocol: this node speaks ${nativeProtocol.oldest} to ${nativeProtocol.newest}`,
+        `Cannot use version ${hello.version} of the native protocol: this node supports ${nativeProtocol.oldest} to ${nativeProtocol.newest}`,
       );
     }
     if (hello.clusterName !== null && hello.clusterName !== status.clusterName) {

@@ -59,7 +59,9 @@ test('delays the response to a wrong secret with exponential backoff and stalls 
   talk.clock.pass(limits.wrongSecretForgottenMs + 1);
   talk.ask('ACCESS', { value: 'guess' });
   talk.clock.pass(limits.wrongSecretMsMin);
-  expect(talk.session.client.full, 'after a quiet minute it begins anew').toBe(false);
+  expect(talk.session.client.full, 'the backoff resets after a minute without failures').toBe(
+    false,
+  );
 });
 
 test('cancels the delay timer when the client disconnects', () => {
@@ -76,8 +78,10 @@ test('throttles guesses per address, across connections, without affecting other
   const judge = (secret: string, address: string) => access.judge(utf8(secret), address).kind;
   const spent = Array.from({ length: 100 }, () => judge('guess', '10.0.0.9'));
   expect(spent.filter((kind) => kind === 'wrong')).toHaveLength(limits.wrongSecretsPendingMax);
-  expect(judge('w', '10.0.0.9'), 'or a right guess would be told from a wrong one').toBe('unheard');
-  expect(judge('', '10.0.0.9'), 'no secret is no guess').toBe('right');
+  expect(judge('w', '10.0.0.9'), 'a correct guess must be indistinguishable from a wrong one').toBe(
+    'unheard',
+  );
+  expect(judge('', '10.0.0.9'), 'an empty secret is not a guess').toBe('right');
   expect(judge('w', '10.0.0.8')).toBe('right');
   clock.pass(limits.wrongSecretMsMax);
   expect(judge('w', '10.0.0.9')).toBe('right');

@@ -122,13 +122,13 @@ class World {
     const hello = { version: 6, clusterName: null, secret: 'app.one', client: '' };
     const sink = { answer: hear, room: () => true };
     const { session } = this.#server.openNative(hello, sink, () => {});
-    if (session === null) throw new Error('the secret counts');
+    if (session === null) throw new Error('the secret was rejected');
     this.native = session;
     const answer = (response: DoozerResponse) => hear(told(response));
     this.doozer = this.#server.openDoozer({ answer, drop: hear }, () => {});
     this.doozer.handle(asked('ACCESS', { value: 'app.one' }));
     const verdict = this.#server.judge('app.one', '');
-    if (verdict.kind !== 'right') throw new Error('the secret counts');
+    if (verdict.kind !== 'right') throw new Error('the secret was rejected');
     const { node } = verdict.rights;
     const frames = (frame: Uint8Array) => {
       const messages: { kind?: string }[] = [JSON.parse(textOf(frame))].flat();

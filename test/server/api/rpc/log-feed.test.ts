@@ -85,7 +85,7 @@ test('reports compacted once a snapshot has replaced the start of the log', asyn
   Reflect.deleteProperty(cluster.store('A').log, 'read');
   const node = new Readable(cluster);
   for (let i = 0; i < 20; i++) await cluster.write('A', '/f', 'x'.repeat(200));
-  await cluster.until(() => cluster.status('A').raft.firstIndex > 1, 'the log is shorter');
+  await cluster.until(() => cluster.status('A').raft.firstIndex > 1, 'the log is compacted');
   const { outcome } = await node.settle(node.client().admin.entries(beginning));
   expect(outcome).toBe('compacted');
 });
@@ -95,7 +95,7 @@ test('reads entries evicted from memory from disk, without a gap to those in mem
   const cluster = await Cluster.found({ node: options });
   const node = new Readable(cluster);
   for (let i = 0; i < 20; i++) await cluster.write('A', '/f', 'x'.repeat(200));
-  await cluster.until(() => cluster.status('A').raft.firstIndex > 10, 'the log is shorter');
+  await cluster.until(() => cluster.status('A').raft.firstIndex > 10, 'the log is compacted');
   const client = node.client();
   const { found } = await readAll(node, client);
   const last = cluster.status('A').appliedIndex;
@@ -134,7 +134,7 @@ test('defers responses to a client that is not reading', async () => {
   const client = node.client('', 500);
   await node.settle(client.open());
   const [line] = node.lines;
-  if (line === undefined) throw new Error('no line');
+  if (line === undefined) throw new Error('no connection');
   line.isFull = true;
   const after = { ...beginning, index: 1, term: 1 };
   const asked = [1, 2, 3].map(() => client.admin.entries(after, { timeoutMs: 10_000 }));

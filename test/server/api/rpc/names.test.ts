@@ -59,7 +59,7 @@ test('lets an account write where its globs match, but never below /ctl', () => 
     talk.ask(request('create', { prefix, body: new Uint8Array() }));
   expect(create('/queue/')).toMatch(/^1 created/);
   expect(create('/config/a/b')).toMatch(/^1 created/);
-  expect(create('/one'), 'it would be another file').toBe('1 ERR_ACCESS_DENIED');
+  expect(create('/one'), 'the created file has a different path').toBe('1 ERR_ACCESS_DENIED');
   const transact = (fields: object) => talk.ask(request('transact', fields));
   const path = '/ctl/access/app';
   expect(transact({ compares: [{ kind: 'exists', path, exists: true }] })).toBe(

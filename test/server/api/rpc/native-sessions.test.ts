@@ -21,7 +21,7 @@ const grantOf = (lengthMs: number, window: number) => request('grant', { lengthM
 /** Grants a lease and returns its id. With a window, the lease is a session. */
 function grant(talk: NativeConversation, window = 0): number {
   talk.session.handle(grantOf(10_000, window));
-  const reply = must(talk.replies.pop(), 'a grant is answered');
+  const reply = must(talk.replies.pop(), 'a grant gets a reply');
   if (reply.kind !== 'lease') throw new TypeError(`not granted: ${reply.kind}`);
   return reply.lease;
 }

@@ -98,7 +98,7 @@ export class Access {
     this.#clock = clock;
     this.#errors = parts.errors;
     this.#names = new Names(parts);
-    const all = new Scope([must(compileGlob('/**'), 'the glob of all paths is one')], [], null);
+    const all = new Scope([must(compileGlob('/**'), '/** is a valid glob')], [], null);
     this.#operator = rightsWith(node, operatorName, null, never);
     this.#reader = rightsWith(node, '', all, never);
     const { rw, ro, oldRw = '', oldRo = '' } = secrets;
@@ -155,7 +155,10 @@ export class Access {
    */
   refusalTo(author: Author | null, command: Command): ClusterError | null {
     if (!isOfClients(command)) {
-      return new ClusterError('ERR_BAD_ARGUMENT', `A replica does not hand on a ${command.kind}`);
+      return new ClusterError(
+        'ERR_BAD_ARGUMENT',
+        `A replica cannot relay a ${command.kind} command`,
+      );
     }
     if (author === null || author.name === operatorName) return null;
     const { anonymous } = this;
@@ -244,7 +247,7 @@ const clientsDo: ReadonlySet<Command['kind']> = new Set([
 const isOfClients = ({ kind }: Command): boolean => clientsDo.has(kind);
 
 const nobodyOperates =
-  'clients have secrets of their own, and this node was started without DOOZER_RWSECRET: nobody can operate it';
+  'client accounts exist, but this node was started without DOOZER_RWSECRET, so no operator can administer it';
 
 const never = (): boolean => false;
 

@@ -155,7 +155,7 @@ class NamedRights implements Rights {
   };
 
   readonly refusal = (): ClusterError | null => {
-    if (this.isOver) return denied('a secret that counts');
+    if (this.isOver) return denied('a valid secret');
     return this.#names.isStale ? stale() : null;
   };
 
@@ -202,5 +202,5 @@ const fileOf = (name: string): Path => childOf(accessFolder, name);
 const stale = (): ClusterError =>
   new ClusterError(
     'ERR_NO_LEADER',
-    `This node has heard of no leader for ${limits.accessQuietMs} ms, and cannot know whose secret still counts`,
+    `This node has had no contact with a leader for ${limits.accessQuietMs} ms, so it cannot verify that the secret is still valid`,
   );

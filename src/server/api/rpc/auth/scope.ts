@@ -123,7 +123,7 @@ export class Scope {
 
   toRead(path: Path): ClusterError | null {
     if (this.mayRead(path)) return null;
-    return denied(isHidden(path) ? operatorNeeded : `a right to read "${shown(path)}"`);
+    return denied(isHidden(path) ? operatorNeeded : `permission to read "${shown(path)}"`);
   }
 
   /**
@@ -134,7 +134,7 @@ export class Scope {
     if (glob.exact !== null) return this.toRead(glob.exact);
     if (isHidden(glob.prefix)) return denied(operatorNeeded);
     if (this.#readable.some((readable) => readable.mayBegin(glob.head))) return null;
-    return denied(`a right to read something that matches "${shown(glob.text)}"`);
+    return denied(`permission to read a path that matches "${shown(glob.text)}"`);
   }
 
   toDo(command: Command): ClusterError | null {
@@ -147,7 +147,7 @@ export class Scope {
       case 'nop':
       case 'grant':
       case 'revoke':
-        return this.writes ? null : denied('a right to write somewhere');
+        return this.writes ? null : denied('permission to write at least one path');
       case 'takeKeys':
         return this.#toTakeKeys(command);
       case 'transaction': {
@@ -174,7 +174,7 @@ export class Scope {
     if (begin !== null) return denied(operatorNeeded);
     const file = keySpaceFile(space);
     if (this.#writable.some((glob) => glob.matches(file))) return null;
-    return denied(`a right to write "${file}"`);
+    return denied(`permission to write "${file}"`);
   }
 
   #toOperate(operation: Operation): ClusterError | null {
@@ -186,10 +186,10 @@ export class Scope {
   #toWrite(path: Path, text: string): ClusterError | null {
     if (isIn(path, controlFolder)) return denied(operatorNeeded);
     const matching = this.#writable.filter((glob) => glob.matches(path));
-    if (matching.length === 0) return denied(`a right to write "${shown(text)}"`);
+    if (matching.length === 0) return denied(`permission to write "${shown(text)}"`);
     if (!isWeightPath(path) || matching.some(coversWeights)) return null;
     return denied(
-      `a right to write all of /service, or one that ends in ".weight", for "${shown(text)}"`,
+      `permission to write all of /service, or a glob that ends in ".weight", for "${shown(text)}"`,
     );
   }
 }

@@ -234,7 +234,7 @@ export class SeenNode implements ClientNode {
         : !(code === 'ERR_IS_DIRECTORY' || isAtDirectory(reply)) ||
           showsDirectory(seen, writtenPaths(command));
     if (isTold) return reply;
-    const { code: denial, message } = denied('a right to read what is in the way');
+    const { code: denial, message } = denied('permission to read the conflicting path');
     return { ...reply, code: denial, detail: message };
   }
 }

@@ -118,15 +118,15 @@ function digestConcerns({ digests }: NodeStatus): readonly Concern[] {
       ? []
       : concern(
           'condemned',
-          `this node held another state at index ${diverged.index} than a majority`,
-          'nothing, if it ends within a minute: it takes the right state by itself. If it comes again, replace the machine',
+          `this node's state at index ${diverged.index} differed from the majority's`,
+          'no action is needed if this clears within a minute: the node fetches the correct state automatically. If it recurs, replace the machine',
         )),
     ...(outvoted.length === 0
       ? []
       : concern(
           'state-differs',
           `the state of ${outvoted.join(', ')} differs from that of a majority`,
-          'look at the alarms there: it replaces its state by itself',
+          'check the alarms on the affected node: it replaces its state automatically',
         )),
     ...(dispute === null
       ? []
@@ -171,20 +171,20 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
   const { raft, diskFull, isOlderCopy, replica, waitsFor } = status;
   const { suspect, leader } = raft;
   const syncMs = host.sustainedSyncMs();
-  const startVoters = `${movedAdvice(status)}start the voters that are missing: \`doozer status\` names them`;
+  const startVoters = `${movedAdvice(status)}start the missing voters: \`doozer status\` lists them`;
   return [
     ...(diskFull
       ? concern(
           'disk-full',
-          `less than ${limits.diskLowBytes} bytes are free, or the next segment finds no room`,
-          'make room on the disk of the data folder, or delete files: `doozer del PATH -1`',
+          `less than ${limits.diskLowBytes} bytes are free, or there is no space for the next log segment`,
+          'free up space on the disk of the data directory, or delete files: `doozer del PATH -1`',
         )
       : []),
     ...(syncMs >= limits.slowSyncMs
       ? concern(
           'disk-slow',
           `syncs of the log repeatedly take ${limits.slowSyncMs} ms or more`,
-          'see what else writes to the disk of the data folder: `iostat -x 5`; if this node leads: `doozer transfer`',
+          'check what else writes to the disk of the data directory: `iostat -x 5`; if this node is the leader, run `doozer transfer`',
           slowMs,
         )
       : []),
@@ -192,20 +192,20 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
       ? []
       : concern(
           'suspect',
-          `what was promised ${suspect.index === anyIndex ? '' : `up to index ${suspect.index} `}of term ${suspect.term} cannot be read any more`,
-          'start the other voters: it is brought up to date by them. Then look at this disk: `doozerd check DIR`',
+          `acknowledged log data ${suspect.index === anyIndex ? '' : `up to index ${suspect.index} `}of term ${suspect.term} can no longer be read`,
+          'start the other voters, which will bring this node up to date. Then check this disk: `doozerd check DIR`',
         )),
     ...(isOlderCopy
       ? concern(
           'older-copy',
-          'the data folder of this node is an older copy of itself: it takes no part until it has a new id',
+          "this node's data directory is an older copy: the node does not participate until it has a new id",
           'nothing, if it ends within a minute; else start the voters that are missing, and see docs/operations/troubleshooting.md, "A data folder that is an older copy"',
         )
       : []),
     ...(waitsFor !== null && !isOlderCopy
       ? concern(
           'start-unconfirmed',
-          `this node has just started, and waits until a majority has confirmed that its data folder is the newest; not heard: ${waitsFor.join(', ')}${troublesText(status)}`,
+          `this node has just started and is waiting for a majority to confirm that its data directory is current; no response from: ${waitsFor.join(', ')}${troublesText(status)}`,
           startVoters,
           leaderlessMs,
         )
@@ -214,18 +214,18 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
       ? concern(
           'no-leader',
           replica.source === null
-            ? 'this replica finds no node to read from'
-            : `${replica.source}, from which this replica reads, knows of no leader`,
+            ? 'this replica cannot find a node to read from'
+            : `${replica.source}, the source of this replica, has no leader`,
           replica.source === null
-            ? 'start it again with -a and an address at which a member answers: `doozer status` names them'
-            : 'start the voters that are missing: `doozer status` names them',
+            ? 'restart it with -a and the address of a running member: `doozer status` lists them'
+            : 'start the missing voters: `doozer status` lists them',
           leaderlessMs,
         )
       : []),
     ...(leader === null && replica === null
       ? concern(
           'no-leader',
-          `this node knows of no leader: there is no majority of voters, or it is cut off${troublesText(status)}`,
+          `this node has no leader: a majority of voters is down, or this node is cut off${troublesText(status)}`,
           `${startVoters}. If their folders are lost: docs/operations/troubleshooting.md, "Loss of the quorum"`,
           leaderlessMs,
         )

@@ -71,13 +71,13 @@ async function join(node: NodeHandle, request: Join, version: number): Promise<v
   checkRelease(node, version);
   checkCluster(status, request);
   checkAddress(request.address);
-  checkLeads(status, 'take a node in');
+  checkLeads(status, 'add a node');
   const { membershipAt } = status.raft;
   const seen = request.membershipIndexSeen;
   if (seen !== null && seen !== membershipAt.index) {
     throw new ClusterError(
       'ERR_MEMBERSHIP_REFUSED',
-      `Cannot take in "${request.nodeId}": it saw the membership of index ${seen}, which is at ${membershipAt.index} now`,
+      `Cannot add "${request.nodeId}": it saw the membership at index ${seen}, but the current one is at index ${membershipAt.index}`,
     );
   }
   const { nodeId: id, address } = request;
@@ -93,7 +93,7 @@ async function change(node: NodeHandle, request: Change): Promise<void> {
 
 /** @throws ERR_NOT_LEADER, ERR_MEMBERSHIP_REFUSED, or ERR_TIMEOUT if no node took over. */
 async function transfer(node: NodeHandle, to: NodeId | null): Promise<void> {
-  checkLeads(node.status(), 'hand leadership over');
+  checkLeads(node.status(), 'transfer leadership');
   await node.transferLeadership(to);
 }
 
@@ -113,11 +113,11 @@ async function finishUpgrade(node: NodeHandle): Promise<void> {
     const { addresses } = node.status().raft.membership;
     const whys = behind.map(
       ({ id, isThere }) =>
-        `${id} at ${addresses.get(id)} ${isThere ? 'runs an older release' : 'is not linked with this node'}`,
+        `${id} at ${addresses.get(id)} ${isThere ? 'runs an older release' : 'is not connected to this node'}`,
     );
     throw new ClusterError(
       'ERR_MEMBERSHIP_REFUSED',
-      `Cannot finish the upgrade: ${whys.join(', ')}; upgrade or remove it, and ask again`,
+      `Cannot finish the upgrade: ${whys.join(', ')}; upgrade or remove it, then retry`,
     );
   }
   await new Promise<void>((resolve, reject) => {
@@ -162,13 +162,13 @@ function checkRelease(node: NodeHandle, version: number): void {
   if (knowsRules(version, node.view().behaviourVersion)) return;
   throw new ClusterError(
     'ERR_MEMBERSHIP_REFUSED',
-    'Cannot join: the new node has a release that does not know the rules of this cluster; install the release of the other nodes there',
+    "Cannot join: the new node's release does not support this cluster's behaviour version; install the release that the other nodes run",
   );
 }
 
 function checkLeads(status: NodeStatus, what: string): void {
   if (status.raft.role !== 'leader') {
-    throw new ClusterError('ERR_NOT_LEADER', `Cannot ${what}: this node does not lead`);
+    throw new ClusterError('ERR_NOT_LEADER', `Cannot ${what}: this node is not the leader`);
   }
 }
 

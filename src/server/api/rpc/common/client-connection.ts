@@ -188,7 +188,7 @@ export class ClientConnection {
     if (why !== null || scope === null || what === 'know') return why;
     if (what === 'operate') return denied(name && operatorNeeded);
     if (what === 'read' ? scope.reads : scope.writes) return null;
-    return denied(name && `a right to ${what} somewhere`);
+    return denied(name && `permission to ${what} at least one path`);
   }
 
   /**
@@ -210,7 +210,7 @@ export class ClientConnection {
   refusalToTakeKeys(space: string): ClusterError | null {
     const why = this.refusalTo('know');
     if (why !== null || this.scope?.writes !== false) return why;
-    return denied(`a right to write "${keysFolder}/${shown(space)}"`);
+    return denied(`permission to write "${keysFolder}/${shown(space)}"`);
   }
 
   /**
@@ -237,7 +237,7 @@ export class ClientConnection {
   }
 
   end(): void {
-    assert(this.#requests > 0, 'a request ends once, after it began');
+    assert(this.#requests > 0, 'endRequest follows a matching beginRequest');
     const wasFull = this.full;
     this.#requests -= 1;
     if (wasFull && !this.full && !this.#closed) this.#parts.room();
@@ -245,7 +245,7 @@ export class ClientConnection {
 
   /** Stops accepting requests until `unstall`, to throttle the client. */
   stall(): void {
-    assert(!this.#stalled, 'nothing is taken while a client is stalled');
+    assert(!this.#stalled, 'a stalled client cannot be stalled again');
     this.#stalled = true;
   }
 

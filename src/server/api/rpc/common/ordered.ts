@@ -33,7 +33,7 @@ export class Ordered<A> {
 
   /** Fills a slot and releases all responses up to the next unfilled one. */
   fill(place: Place<A>, answer: A): void {
-    assert(place.answer === null, 'a place in the order is filled once');
+    assert(place.answer === null, 'a reply slot is filled only once');
     place.answer = answer;
     while (this.#first < this.#places.length) {
       const next = this.#places[this.#first]?.answer ?? null;

@@ -34,7 +34,7 @@ export const revisionAsked = (rev: number): Revision =>
 export const compacted = (asked: number, oldest: Revision): ClusterError =>
   new ClusterError(
     'ERR_COMPACTED',
-    `Cannot read revision ${asked}: the oldest this node remembers is ${oldest}`,
+    `Cannot read revision ${asked}: the oldest revision on this node is ${oldest}`,
   );
 
 /** Returns true if a read at `rev` reads the latest state. */
@@ -49,7 +49,7 @@ export const tooManyWaits = ({ limits, waits }: Answerer<unknown>['client']): Cl
   new ClusterError(
     'ERR_OVERLOADED',
     waits >= limits.watchersPerConnectionMax
-      ? `Cannot wait: this connection has ${limits.watchersPerConnectionMax} waits already`
+      ? `Cannot wait: this connection has reached its limit of ${limits.watchersPerConnectionMax} waits`
       : `Cannot wait: this node has ${limits.watchersMax} watches, the most that its memory allows; use another node or fewer watches`,
   );
 
@@ -159,7 +159,7 @@ export function lookAtLeast<R>(
 const tooLate = (node: ClientNode, least: number): ClusterError =>
   new ClusterError(
     'ERR_TIMEOUT',
-    `Cannot read at revision ${least} or later: this node holds ${node.view().revision}, and no more came within ${limits.requestTimeoutMs} ms`,
+    `Cannot read at revision ${least} or later: this node is still at revision ${node.view().revision} after ${limits.requestTimeoutMs} ms`,
   );
 
 /**

@@ -149,7 +149,7 @@ export class ResponseQueue<A> {
       const room = this.#roomForBytes();
       if (room <= 0) break;
       const count = write(this.#answers, this.#first, room);
-      assert(count > 0, 'every write takes an answer with it');
+      assert(count > 0, 'every write sends at least one response');
       for (let i = 0; i < count; i++) this.#pinned -= this.#pins?.[this.#first + i] ?? 0;
       this.#first += count;
       this.#count();
@@ -178,7 +178,7 @@ export class ResponseQueue<A> {
     const held = wire.isFull ? this.#pinned + this.#unsent : 0;
     all.bytes += held - this.#counted;
     this.#counted = held;
-    assert(all.bytes >= 0, 'N3: what clients do not read is counted once');
+    assert(all.bytes >= 0, 'N3: unsent bytes are counted exactly once');
   }
 
   #checkOverrun(): void {

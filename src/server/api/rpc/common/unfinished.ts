@@ -64,10 +64,10 @@ export class HalfFrame {
     const isNew = begins || this.#bytes === 0;
     all.bytes += bytes - this.#bytes;
     this.#bytes = bytes;
-    assert(all.bytes >= 0, 'N3: what unfinished frames hold is counted once');
+    assert(all.bytes >= 0, 'N3: the bytes of partial frames are counted exactly once');
     if (bytes === 0) return;
     if (all.bytes > all.bytesMax) {
-      this.#parts.drop(`all unfinished frames hold more than ${all.bytesMax} bytes`);
+      this.#parts.drop(`partial frames hold more than ${all.bytesMax} bytes in total`);
       return;
     }
     if (isNew) this.again();
@@ -93,6 +93,6 @@ export class HalfFrame {
     const allowedMs = lengthMs + Math.floor(slowTransferMs(this.#bytes));
     const leftMs = this.#sinceMs + allowedMs - clock.now();
     if (leftMs > 0) this.#timer = clock.after(Math.ceil(leftMs), this.#look);
-    else this.#parts.drop(`a frame did not end within ${allowedMs} ms`);
+    else this.#parts.drop(`a frame was not completed within ${allowedMs} ms`);
   };
 }

@@ -61,7 +61,7 @@ export class DoozerConnection implements Connection {
       unsentBytesMax: parts.unsentBytesMax ?? limits.unsentBytesMax,
       all: parts.unsent,
       drained: () => this.#requests.goOn(),
-      overrun: () => this.#drop('it does not read its answers'),
+      overrun: () => this.#drop('the client is not reading its responses'),
       threw: (error) => this.#threw(error),
     });
     this.#requests = new RequestQueue<Uint8Array>({
@@ -130,7 +130,7 @@ export class DoozerConnection implements Connection {
     this.closed();
     // Read and discard further input; otherwise the client's close would go unnoticed.
     this.#wire.resume();
-    this.#wire.close(closeCodes.goingAway, 'the node stops');
+    this.#wire.close(closeCodes.goingAway, 'the node is shutting down');
   }
 
   drained(): void {
@@ -148,7 +148,7 @@ export class DoozerConnection implements Connection {
   #handle(frame: Uint8Array): void {
     try {
       const request = decodeDoozerRequest(frame);
-      if (request === null) this.#drop('a request does not decode');
+      if (request === null) this.#drop('cannot decode a request');
       else this.#session.handle(request);
     } catch (error) {
       this.#threw(error);

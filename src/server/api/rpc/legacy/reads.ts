@@ -47,7 +47,10 @@ export function* readAnswer(request: DoozerRequest, read: ReadContext): Scan<Doo
         : refusedWith(tag, notListed[child.kind]);
     }
     default: {
-      const glob = must(compileGlob(request.path ?? ''), 'the glob of a WALK was checked');
+      const glob = must(
+        compileGlob(request.path ?? ''),
+        'the glob of a WALK was already validated',
+      );
       const found = yield* scanItem(matchesOf(view, glob), offset, cursors);
       return found === null ? refusedWith(tag, 'RANGE') : matchIs(tag, found.path, found.file);
     }

@@ -46,7 +46,7 @@ export function wroteReply(request: WriteRequest, reply: Reply): NativeReply {
   if (reply.kind === 'refused') return refusedReply(tag, reply.code, reply.detail, revision);
   if (reply.kind !== kindOfReply[request.kind]) {
     const { session, seq } = request;
-    const why = `Session ${session} used request number ${seq} for something else than this ${request.kind}`;
+    const why = `Session ${session} already used request number ${seq} for a request other than this ${request.kind}`;
     return refusedReply(tag, 'ERR_REQUEST_NUMBER', why, revision);
   }
   switch (reply.kind) {
@@ -132,7 +132,7 @@ export const compactedReply = (tag: number, asked: Revision, oldest: Revision): 
   kind: 'error',
   tag,
   code: 'ERR_COMPACTED',
-  detail: `Cannot go on from revision ${asked}: the oldest this node remembers is ${oldest}`,
+  detail: `Cannot continue from revision ${asked}: the oldest revision on this node is ${oldest}`,
   effect: 'none',
   leaderAddress: null,
   oldest,
@@ -180,7 +180,7 @@ const untouched: ReadonlySet<NativeRequest['kind']> = new Set([
 export const asksTheTree = ({ kind }: NativeRequest): boolean => !untouched.has(kind);
 
 export const diverged = (): ClusterError =>
-  new ClusterError('ERR_CONDEMNED', 'The state of this node is condemned; ask another node');
+  new ClusterError('ERR_CONDEMNED', 'The state of this node is condemned; use another node');
 
 export const homeReply = (tag: number, node: ClientNode, { home }: About): NativeReply => ({
   kind: 'home',

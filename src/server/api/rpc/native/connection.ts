@@ -70,7 +70,7 @@ export class NativeConnection implements Connection {
         this.#requests.goOn();
         this.#session?.roomAgain();
       },
-      overrun: () => this.drop(closeCodes.refused, 'it does not read its answers'),
+      overrun: () => this.drop(closeCodes.refused, 'the client is not reading its responses'),
       threw: (error) => this.#threw(error),
     });
     this.#requests = new RequestQueue<Received>({
@@ -107,7 +107,7 @@ export class NativeConnection implements Connection {
     this.closed();
     // A paused transport would never read the client's half of the closing handshake.
     this.#wire.resume();
-    this.#wire.close(closeCodes.goingAway, 'the node stops');
+    this.#wire.close(closeCodes.goingAway, 'the node is shutting down');
   }
 
   drained(): void {
@@ -233,7 +233,7 @@ const farewell: Extract<NativeReply, { kind: 'error' }> = {
   kind: 'error',
   tag: 0,
   code: 'ERR_STOPPED',
-  detail: 'the node stops',
+  detail: 'the node is shutting down',
   effect: 'none',
   leaderAddress: null,
   oldest: null,

@@ -13,7 +13,7 @@ export function keepAlive(
   const { tag, leases, renew } = request;
   const { keepAliveLeasesMax: most } = limits;
   if (leases.length > most) {
-    const words = `Cannot keep ${leases.length} leases alive at once: at most ${most}`;
+    const words = `Cannot keep ${leases.length} leases alive at once: the limit is ${most}`;
     return answerer.refuse(request, new ClusterError('ERR_TOO_LARGE', words));
   }
   if (leases.length === 0) return sink.answer({ kind: 'leases', tag, leftMs: [] }, 0);

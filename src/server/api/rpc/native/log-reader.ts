@@ -136,7 +136,7 @@ export class LogReader implements Abandonable, Task {
 const replicaTooOld = (): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    'this replica runs a release that does not know the rules of the cluster; install the release of the members',
+    "this replica's release does not support the cluster's behaviour version; install the release that the members run",
   );
 
 const nothing: FeedPiece = { outcome: 'entries', entries: [], clock: null };

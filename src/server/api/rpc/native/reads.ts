@@ -88,7 +88,7 @@ export function* readReply(request: NativeRequest, read: NativeRead): Scan<Outco
       return reply;
     }
     default:
-      throw new AssertionError(`only reads are answered from a view, not ${request.kind}`);
+      throw new AssertionError(`only reads are served from a view, not ${request.kind}`);
   }
 }
 
@@ -189,7 +189,7 @@ function* names(request: OfKind<'list'>, read: NativeRead): Scan<Outcome> {
 
 function* files(request: OfKind<'walk'>, read: NativeRead): Scan<Outcome> {
   const { view } = read;
-  const glob = must(compileGlob(request.glob), 'the glob of a walk was checked');
+  const glob = must(compileGlob(request.glob), 'the glob of a walk was already validated');
   const after = request.after === null ? null : parsePath(request.after);
   if (request.after !== null && after === null) return badAfter(request);
   const sizeOf = ({ path, file }: Found): number => path.length + lengthOf(file);
@@ -245,7 +245,7 @@ function leaseFiles(request: OfKind<'lease'>, view: View): NativeReply | Cluster
   if (lease === undefined) {
     return new ClusterError(
       'ERR_NO_LEASE',
-      `Lease ${request.lease} is not there: it ended, or never was`,
+      `Lease ${request.lease} does not exist: it has ended or was never granted`,
     );
   }
   const most = Math.min(request.limit, limits.pageEntriesMax);
@@ -263,7 +263,15 @@ function leaseFiles(request: OfKind<'lease'>, view: View): NativeReply | Cluster
 }
 
 function wrongPage({ offset, limit }: { offset: number; limit: number }): ClusterError | null {
-  if (offset < 0) return new ClusterError('ERR_RANGE', `Cannot begin at offset ${offset}`);
-  if (limit < 1) return new ClusterError('ERR_BAD_ARGUMENT', `A page of ${limit} entries is empty`);
+  if (offset < 0)
+    return new ClusterError(
+      'ERR_RANGE',
+      `Cannot start at offset ${offset}: it must not be negative`,
+    );
+  if (limit < 1)
+    return new ClusterError(
+      'ERR_BAD_ARGUMENT',
+      `Cannot read a page of ${limit} entries: the limit must be at least 1`,
+    );
   return null;
 }

@@ -184,7 +184,7 @@ export class NativeSession implements Answerer<NativeRequest> {
       case 'ping':
         return this.#answer({ kind: 'pong', tag: request.tag });
       case 'unknown': {
-        const words = `Cannot do verb ${request.verb}: it is not known here`;
+        const words = `Cannot handle verb ${request.verb}: this node does not support it`;
         return this.refuse(request, new ClusterError('ERR_UNKNOWN_VERB', words));
       }
       default:
@@ -252,7 +252,7 @@ export class NativeSession implements Answerer<NativeRequest> {
     if (least === null) return this.#keep(request, look(this, request, rev));
     if (rev === null)
       return this.#keep(request, lookAtLeast(this, this.#parts.clock, request, least));
-    const words = `Cannot read at revision ${rev} and at ${least} or later: one of the two`;
+    const words = `Cannot read both at revision ${rev} and at ${least} or later: specify only one`;
     this.refuse(request, new ClusterError('ERR_BAD_ARGUMENT', words));
   }
 
@@ -332,7 +332,7 @@ export class NativeSession implements Answerer<NativeRequest> {
     const isRead = this.#reads.cancel((request) => request.tag === tag).length > 0;
     if (!isRead && !this.#waits.has(tag)) return;
     this.abandon(tag);
-    const error = new ClusterError('ERR_CANCELLED', 'The wait was cancelled, as asked');
+    const error = new ClusterError('ERR_CANCELLED', 'The wait was cancelled by the client');
     // Waits and reads change nothing, so the effect is known.
     this.#answer({ ...errorReply(this.client.node, tag, error), effect: 'none' });
   }

@@ -96,7 +96,12 @@ export class StateStream implements Abandonable {
       const { clock, room } = this.#parts;
       const { feedQuietMs } = limits;
       const timer = clock.after(feedQuietMs, () => {
-        reject(new ClusterError('ERR_TIMEOUT', `The reader took no piece for ${feedQuietMs} ms`));
+        reject(
+          new ClusterError(
+            'ERR_TIMEOUT',
+            `The reader accepted no snapshot chunk for ${feedQuietMs} ms`,
+          ),
+        );
       });
       this.#look = () => {
         if (!this.#isOver && (this.#credits === 0 || !room())) return;

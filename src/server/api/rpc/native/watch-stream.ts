@@ -95,7 +95,7 @@ export class WatchStream implements Abandonable, Task {
   #sendProgress(newest: Revision, revisionsMin: number): void {
     if (this.#live === null || newest - this.#told < revisionsMin) return;
     if (!this.#parts.to.room()) return;
-    assert(newest >= this.#told, 'W2: progress never falls');
+    assert(newest >= this.#told, 'W2: progress never decreases');
     this.#next = revision(newest + 1);
     this.#told = newest;
     this.#parts.to.events([], newest);
@@ -162,7 +162,7 @@ export class WatchStream implements Abandonable, Task {
    * paused.
    */
   take(event: Event): boolean {
-    assert(event.revision >= this.#next, 'W2: a watch sees nothing twice and nothing older');
+    assert(event.revision >= this.#next, 'W2: a watch never receives a duplicate or older event');
     this.#next = event.revision;
     if (this.#credits === 0 || !this.#parts.to.room()) {
       this.#live = null;
@@ -183,7 +183,7 @@ export class WatchStream implements Abandonable, Task {
     const last = events.at(-1);
     if (last === undefined) return;
     this.#credits -= events.length;
-    assert(this.#credits >= 0, 'a watch sends no more events than its client asked for');
+    assert(this.#credits >= 0, 'a watch sends no more events than it has credits for');
     this.#told = last.revision;
     this.#parts.to.events(events, last.revision);
   }

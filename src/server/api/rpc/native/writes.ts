@@ -105,13 +105,13 @@ function checkGrant(
   if (lengthMs < least || lengthMs > most) {
     return new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot grant a lease of ${lengthMs} ms: it lasts from ${least} to ${most} ms`,
+      `Cannot grant a lease of ${lengthMs} ms: the length must be from ${least} to ${most} ms`,
     );
   }
   if (window <= sessionWindowMax) return null;
   return new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot open a session with a window of ${window} requests: it has at most ${sessionWindowMax}`,
+    `Cannot open a session with a window of ${window} requests: the limit is ${sessionWindowMax}`,
   );
 }
 
@@ -162,13 +162,13 @@ function checkTransaction(
   if (count > transactionOperationsMax) {
     return new ClusterError(
       'ERR_TOO_LARGE',
-      `Cannot transact ${count} compares and operations: at most ${transactionOperationsMax} go together`,
+      `Cannot run a transaction with ${count} compares and operations: the limit is ${transactionOperationsMax}`,
     );
   }
   const bytes = transactionBytes([...compares, ...ifTrue, ...ifFalse]);
   if (bytes <= transactionBytesMax) return null;
   return new ClusterError(
     'ERR_TOO_LARGE',
-    `Cannot transact ${bytes} bytes of paths and values: at most ${transactionBytesMax} go together`,
+    `Cannot run a transaction with ${bytes} bytes of paths and values: the limit is ${transactionBytesMax}`,
   );
 }

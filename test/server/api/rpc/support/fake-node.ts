@@ -93,7 +93,7 @@ export class FakeNode implements NodeHandle {
 
   /** A stub: the log feed tests use real nodes. */
   readonly openStates = {
-    open: () => Promise.reject(new ClusterError('ERR_TIMEOUT', 'there is none')),
+    open: () => Promise.reject(new ClusterError('ERR_TIMEOUT', 'the fake node has no snapshot')),
   };
   readonly feed: LogFeed = {
     committed: { index: logIndex(0), term: term(0) },
@@ -370,4 +370,4 @@ export class FakeNode implements NodeHandle {
   }
 }
 
-export const noQuorum = new ClusterError('ERR_NO_LEADER', 'Nobody leads');
+export const noQuorum = new ClusterError('ERR_NO_LEADER', 'no leader is known');

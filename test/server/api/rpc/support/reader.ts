@@ -117,7 +117,7 @@ export class Readable {
       isOver = true;
     };
     asked.then(over, over);
-    await this.#cluster.until(() => isOver, 'an answer', 60_000);
+    await this.#cluster.until(() => isOver, 'a response', 60_000);
     return asked;
   }
 }
