@@ -204,7 +204,7 @@ describe('doozer access renew, and drop-old', () => {
 
 it('a refusal tells which right is missing, behind the words of 2011', () => {
   const told = (message: string) => errorText(new ClusterError('ERR_ACCESS_DENIED', message), true);
-  const needed = 'permission denied: this needs a right to write "/config/x"';
+  const needed = 'permission denied: this needs permission to write "/config/x"';
   expect(told(needed)).toBe(`${needed} (OTHER, ERR_ACCESS_DENIED)`);
   expect(told('h:1 refused this client: permission denied')).toBe(
     'permission denied: -a or DOOZER_URI needs the secret, as "&sk=SECRET" (OTHER, ERR_ACCESS_DENIED)',
@@ -269,7 +269,7 @@ it('a real node honours what was added, until it is removed, and lets nobody add
     expect(await at(deploy, 'set', '/config/a', '-1')).toMatchObject({ status: 0 });
     expect(await at(deploy, 'set', '/other', '-1')).toMatchObject({
       errors:
-        'Error: permission denied: this needs a right to write "/other" (OTHER, ERR_ACCESS_DENIED)\n',
+        'Error: permission denied: this needs permission to write "/other" (OTHER, ERR_ACCESS_DENIED)\n',
     });
     expect((await at(deploy, 'access')).errors).toContain('needs the read-write secret');
     expect((await at(`${uri}w`, 'access')).output).toMatch(/^deploy .* ago +127\.0\.0\.1$/m);

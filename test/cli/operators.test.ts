@@ -213,7 +213,7 @@ test('a status says why somebody does not answer, and what brings him back', () 
   expect(found.problems).toMatchObject([
     {
       name: 'voter-silent',
-      cause: `voter ${idC} at n2:1 (connection refused) is silent`,
+      cause: `voter ${idC} at n2:1 (connection refused) is unresponsive`,
       next: expect.stringMatching(/^at n2:1: `systemctl restart doozerd`; .*`journalctl /),
     },
     { name: 'no-answer', cause: 'the replica at n3:1 does not answer: no answer' },
@@ -253,7 +253,7 @@ test('a leader whose entries are not committed does not make a cluster healthy',
   const stuck = health(0, { uncommittedMs: 12_000 });
   const found = clusterStatusOf(surveyOf(stuck, health(1), health(2)));
   expect(found).toMatchObject({ verdict: 'unhealthy', writes: false, leader: idA });
-  expect(found.why).toEqual(['what is written is not committed']);
+  expect(found.why).toEqual(['writes are not being committed']);
 });
 
 test('text fits a terminal of 80 columns, and commands stay whole', () => {

@@ -89,13 +89,17 @@ describe('a case', () => {
   test('fails with the line number when a frame, the order or an annotation differs', async () => {
     const first: [Step['kind'], string] = ['send', '00000000'];
     expect(await run(first, ['receive', '00000002 0802'])).toMatch(
-      /^f:2: .* came 000000020801 ; tag=1/,
+      /^f:2: .* received 000000020801 ; tag=1/,
     );
     expect(await run(first, ['receiveAny', '00000002 0803'])).toMatch(/^f:2: /);
-    expect(await run(first, ['receive', '00000002 0801', 'tag=2'])).toMatch(/^f:2: .* read tag=1/);
-    expect(await run(['send', '00000000', 'SELF'])).toMatch(/^f:1: .* read no verb/);
+    expect(await run(first, ['receive', '00000002 0801', 'tag=2'])).toMatch(
+      /^f:2: .* decoded as tag=1/,
+    );
+    expect(await run(['send', '00000000', 'SELF'])).toMatch(/^f:1: .* decoded as no verb/);
     // Unexpected frames are detected at the end of a case and before a close.
-    expect(await run(first, ['receive', '00000002 0801'])).toMatch(/^f:0: .* unasked, tag=2/);
-    expect(await run(first, ['send', '00000000'], ['closed', ''])).toMatch(/^f:3: .* came 0000/);
+    expect(await run(first, ['receive', '00000002 0801'])).toMatch(/^f:0: .* at the end: tag=2/);
+    expect(await run(first, ['send', '00000000'], ['closed', ''])).toMatch(
+      /^f:3: .* received 0000/,
+    );
   });
 });

@@ -99,7 +99,9 @@ describe.concurrent.each(releases)('a cluster of $version', ({ version, behaviou
     // The old release can now neither join nor open a data directory.
     const joining = `doozerd -l ${outsider} -w false -data none -a ${addresses[0]}`;
     const joiner = sandbox.start(version, joining);
-    await eventually(() => expect(joiner.output).toMatch(/release that does not know the rules/));
+    await eventually(() =>
+      expect(joiner.output).toMatch(/release does not support this cluster's behaviour version/),
+    );
     await nodes[2].stop();
     const reopened = sandbox.start(version, line(2));
     await reopened.exited;

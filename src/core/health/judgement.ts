@@ -138,7 +138,7 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
   if (voters.length === 0) {
     return {
       name: 'no-leader',
-      cause: 'these nodes are in no cluster yet',
+      cause: 'these nodes have not joined a cluster yet',
       next: "check each node's log to see what it is waiting for: `journalctl -u doozerd -n 20`",
       forMs: null,
     };
@@ -147,7 +147,7 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
   const behind = voters.filter((voter) => isHeard(voter) && isBehind(voter));
   const count = voters.length - missing.length - behind.length;
   const cause = [
-    `${count} of ${voters.length} voters ${count === 1 ? 'keeps' : 'keep'} up, ${needed} ${isAre(needed)} needed`,
+    `${count} of ${voters.length} voters ${isAre(count)} up to date, ${needed} ${isAre(needed)} needed`,
     ...(missing.length === 0 ? [] : [`missing: ${missed(missing)}`]),
     ...(behind.length === 0 ? [] : [`behind: ${named(behind)}`]),
   ].join('; ');
@@ -158,7 +158,7 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
   if (view.leaderAddress !== null) {
     return {
       name: 'no-commit',
-      cause: `what is written is not committed: ${cause}`,
+      cause: `writes are not being committed: ${cause}`,
       next: next || 'wait, or check which disk is slow: `doozer status`',
       forMs: view.uncommittedMs,
     };
@@ -172,7 +172,7 @@ function blocked(view: ClusterView, voters: readonly JudgedMember[], needed: num
       : '';
   return {
     name: 'no-leader',
-    cause: `nobody leads: ${cause}`,
+    cause: `the cluster has no leader: ${cause}`,
     next:
       count < needed
         ? `${moved}${next}; if their data directories are permanently lost, see docs/operations/troubleshooting.md, "Loss of the quorum"`
@@ -187,7 +187,7 @@ function silentVoters(view: ClusterView, voters: readonly JudgedMember[]): reado
   return [
     {
       name: 'voter-silent',
-      cause: `voter ${missed(silent)} ${isAre(silent.length)} silent`,
+      cause: `voter ${missed(silent)} ${isAre(silent.length)} unresponsive`,
       next: `${bringBack(addressesOf(silent))}; if a machine is permanently lost, ${newNode(view)}`,
       forMs: Math.max(...silent.map(({ silentMs }) => silentMs ?? 0)),
     },
@@ -204,7 +204,7 @@ function laggingVoters(voters: readonly JudgedMember[]): readonly Judged[] {
   return [
     {
       name: 'voter-behind',
-      cause: `voter ${named(behind)} ${isAre(behind.length)} there and ${behind.length === 1 ? 'lacks' : 'lack'} what is committed: ${why}`,
+      cause: `voter ${named(behind)} ${isAre(behind.length)} reachable but missing committed entries: ${why}`,
       next: isFed
         ? 'wait; if the transfer does not finish, check the network'
         : `wait if the lag is shrinking; otherwise, at ${addressesOf(behind)}: \`systemctl restart doozerd\``,
@@ -223,7 +223,7 @@ function emptySlots(view: ClusterView, voters: number): readonly Judged[] {
   return [
     {
       name: 'slot-empty',
-      cause: `slot ${empty.join(', ')} ${isAre(empty.length)} empty: ${voters} vote, ${voters + empty.length} are wanted`,
+      cause: `slot ${empty.join(', ')} ${isAre(empty.length)} empty: the cluster has ${voters} of ${voters + empty.length} voters`,
       next:
         spares.length < empty.length
           ? `${take}; or, to run with fewer voters: \`doozer del /ctl/cal/${slot} -1\``

@@ -62,5 +62,5 @@ test('a read-only secret is told what it takes', async () => {
   const headers = { authorization: 'Bearer r' };
   const { json, status } = await ask(served, 'POST /v1/keys/orders', { headers });
   expect(status).toBe(403);
-  expect(json.detail).toContain('a right to write "/ctl/keys/orders"');
+  expect(json.detail).toContain('permission to write "/ctl/keys/orders"');
 });

@@ -228,7 +228,7 @@ test('stop() answers what is in flight and says good-bye', async () => {
     // Under no request's tag: the rest was not taken.
     '0 ERR_STOPPED',
   ]);
-  expect(client.closing).toBe('1001 the node stops');
+  expect(client.closing).toBe('1001 the node is shutting down');
   expect(served.node.watches.size).toBe(0);
 });
 

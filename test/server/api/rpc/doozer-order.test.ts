@@ -55,11 +55,13 @@ test('responds to REV with the local revision without a quorum, and fails other 
   talk.node.set('/a', 'x');
   talk.node.failsWith = noQuorum;
   expect(talk.ask('REV', { tag: 1 })).toBe('tag=1 rev=1');
-  expect(talk.ask('GET', { tag: 2, path: '/a' })).toBe('tag=2 OTHER "no quorum: Nobody leads"');
+  expect(talk.ask('GET', { tag: 2, path: '/a' })).toBe(
+    'tag=2 OTHER "no quorum: no leader is known"',
+  );
   // A read at a fixed revision needs no quorum.
   expect(talk.ask('GET', { tag: 3, path: '/a', rev: 1 })).toBe('tag=3 rev=1 value="x"');
   expect(talk.ask('SET', { tag: 4, path: '/a', rev: -1 })).toBe(
-    'tag=4 OTHER "no quorum: Nobody leads"',
+    'tag=4 OTHER "no quorum: no leader is known"',
   );
 });
 
@@ -92,8 +94,8 @@ test('maps every error code to a legacy error', () => {
 
 test('does not repeat a detail prefix that the message already has', () => {
   const talk = new Conversation();
-  talk.node.failsWith = new ClusterError('ERR_NO_LEADER', 'No quorum: nobody leads');
-  expect(talk.ask('NOP')).toBe('OTHER "no quorum: nobody leads"');
+  talk.node.failsWith = new ClusterError('ERR_NO_LEADER', 'No quorum: the election failed');
+  expect(talk.ask('NOP')).toBe('OTHER "no quorum: the election failed"');
 });
 
 test('docs/reference/errors.md documents the legacy error of each code', () => {

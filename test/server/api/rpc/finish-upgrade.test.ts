@@ -29,7 +29,7 @@ test('raises the behaviour version once all members support it, and then reports
   const refusal = await finish(talk);
   expect(refusal).toContain('ERR_MEMBERSHIP_REFUSED');
   expect(refusal).toContain(`${fakeId} at 127.0.0.1:8046 runs an older release`);
-  expect(refusal).toContain(`${otherId} at 127.0.0.1:8047 is not linked with this node`);
+  expect(refusal).toContain(`${otherId} at 127.0.0.1:8047 is not connected to this node`);
   expect(talk.node.state.behaviourVersion).toBe(2);
   talk.node.behind = [];
   expect(await finish(talk)).toMatch(/members/);
@@ -59,7 +59,7 @@ test.each([
   const asked = request('join', { ...joiner, membershipIndexSeen: null }) as never;
   await expect(perform(node, asked, version)).rejects.toMatchObject({
     code: 'ERR_MEMBERSHIP_REFUSED',
-    message: expect.stringContaining('install the release of the other nodes'),
+    message: expect.stringContaining('install the release that the other nodes run'),
   });
 });
 
@@ -69,7 +69,7 @@ test('stops sending entries to an outdated replica, but not to a backup', () => 
   Object.assign(talk.node.feed, { after: () => piece });
   const asked = { epochId: '', after: { index: 0, term: 0 }, waitMs: 0, bytesMax: 1000 };
   talk.ask(request('entries', { ...asked, replica: 'r:1' }));
-  expect(talk.detail).toContain('install the release of the members');
+  expect(talk.detail).toContain('install the release that the members run');
   talk.ask(request('entries', { ...asked, replica: null }));
   expect(talk.replies.at(-1)?.kind).toBe('entries');
 });

@@ -106,7 +106,7 @@ test('raises slot-empty on the leader after a spare has had time to fill the slo
   clock.pass(7000);
   expect(names(host)).toEqual(['slot-empty']);
   expect(host.alarms.standing[0]).toMatchObject({
-    cause: 'slot 1 is empty: 1 vote, 2 are wanted',
+    cause: 'slot 1 is empty: the cluster has 1 of 2 voters',
     next: expect.stringContaining('`doozerd -c test ') as string,
   });
   node.isLeading = false;

@@ -228,7 +228,7 @@ test('gives identical responses on two trees that differ only in unreadable data
       answers += 1;
       if (heard === alsoHeard) return true;
       // A write that conflicts with a hidden file has to fail, so this difference is allowed.
-      if (!`${heard}${alsoHeard}`.includes('read what is in the way')) {
+      if (!`${heard}${alsoHeard}`.includes('read the conflicting path')) {
         expect(heard, `seed ${seed}, ${JSON.stringify(rights)}: ${context()}`).toBe(alsoHeard);
       }
       inTheWay += 1;

@@ -52,7 +52,7 @@ test("write permission on a space's file allows taking its keys, but no other ch
   expect(talk.ask(keys('orders'))).toMatch(/^1 keys uuid 1 from/);
   expect(talk.ask(get('/ctl/keys/orders'))).toMatch(/"sets\\":1/);
   const denied: [object, string][] = [
-    [keys('invoices'), 'a right to write "/ctl/keys/invoices"'],
+    [keys('invoices'), 'permission to write "/ctl/keys/invoices"'],
     [keys('orders', { begin: 5 }), 'the read-write secret of the nodes'],
     [request('delete', { path: '/ctl/keys/orders' }), 'the read-write secret of the nodes'],
   ];
@@ -66,7 +66,7 @@ test('rejects a keys request from a read-only client and names the missing permi
   const { node } = appTalk();
   const talk = new NativeConversation({ ...secrets, node, secret: 'r' });
   expect(talk.ask(keys('orders'))).toBe('1 ERR_ACCESS_DENIED');
-  expect(talk.detail).toContain('this needs a right to write "/ctl/keys/orders"');
+  expect(talk.detail).toContain('this needs permission to write "/ctl/keys/orders"');
 });
 
 test('audits setting the counter of a space, but not taking keys', () => {

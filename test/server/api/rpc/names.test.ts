@@ -34,7 +34,7 @@ test('shows an account only the paths that its globs match', () => {
   const talk = talkOfApp({ read: ['/config/**', '/svc/*/*/addr'] }, files);
   expect(talk.ask(get('/config/a'))).toMatch(/^9 value .* "1"/);
   expect(talk.ask(get('/private/x'))).toBe('9 ERR_ACCESS_DENIED');
-  expect(talk.detail).toBe('permission denied: this needs a right to read "/private/x"');
+  expect(talk.detail).toBe('permission denied: this needs permission to read "/private/x"');
   expect(talk.ask(get('/private/none'))).toBe('9 ERR_ACCESS_DENIED');
   expect(talk.ask(list('/'))).toMatch(/ config,svc$/);
   expect(talk.ask(list('/svc/web/1'))).toMatch(/ addr$/);
@@ -78,7 +78,7 @@ test('does not reveal the conflicting path of a failed write unless it is readab
     { '/a/hidden': '', '/b/c': '', '/d/e': '' },
   );
   expect(talk.ask(set(1, '/a', ''))).toMatch(/^1 ERR_ACCESS_DENIED/);
-  expect(talk.detail).toBe('permission denied: this needs a right to read what is in the way');
+  expect(talk.detail).toBe('permission denied: this needs permission to read the conflicting path');
   expect(talk.ask(set(1, '/b/c/d', ''))).toMatch(/^1 ERR_ACCESS_DENIED/);
   expect(talk.ask(set(1, '/a', '', -5))).toMatch(/^1 ERR_ACCESS_DENIED/);
   expect(talk.ask(set(1, '/d/e/f', ''))).toMatch(/^1 ERR_NOT_DIRECTORY/);
@@ -150,7 +150,7 @@ test('rejects account secrets after a long time without a leader', () => {
       clock: talk.clock,
       secret: 'app.one',
     });
-  expect(open).toThrow('heard of no leader');
+  expect(open).toThrow('no contact with a leader');
   talk.node.age = 0;
   expect(talk.ask(get('/x'))).toMatch(/^9 value/);
 });
@@ -166,7 +166,7 @@ test('applies account permissions to a legacy client', () => {
   expect(talk.ask('ACCESS', { value: 'app.one' })).toBe('empty');
   expect(talk.ask('GET', { path: '/config/a' })).toBe('rev=1 value="1"');
   expect(talk.ask('GET', { path: '/private/x' })).toMatch(
-    /^OTHER "permission denied: this needs a right/,
+    /^OTHER "permission denied: this needs permission/,
   );
   expect(talk.ask('GETDIR', { path: '/', offset: 1 })).toBe('RANGE');
   expect(talk.ask('WALK', { path: '/**', offset: 1 })).toBe('RANGE');
@@ -303,7 +303,7 @@ test('rejects creating an account when the nodes have no secret', () => {
   expect(talk.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
   expect(talk.ask(get('/x'))).toBe('9 ERR_ACCESS_DENIED');
   expect(lines).toHaveLength(1);
-  expect(lines[0]).toContain('nobody can operate it');
+  expect(lines[0]).toContain('no operator can administer it');
 });
 
 test('disables accounts before behaviour version 3', () => {

@@ -63,7 +63,7 @@ test('times out and cleans up if the revision is never reached', () => {
   talk.ask(get('/a', 2 ** 53 - 1));
   talk.clock.pass(limits.requestTimeoutMs);
   expect(talk.detail).toContain(
-    `at revision ${2 ** 53 - 1} or later: this node holds 1, and no more came within 5000 ms`,
+    `at revision ${2 ** 53 - 1} or later: this node is still at revision 1 after 5000 ms`,
   );
 });
 
@@ -107,7 +107,7 @@ test('rejects a read with both a fixed and a minimum revision', () => {
   expect(talk.ask(request('get', { tag: 9, path: '/a', rev: 1, least: 1 }))).toBe(
     '9 ERR_BAD_ARGUMENT',
   );
-  expect(talk.detail).toBe('Cannot read at revision 1 and at 1 or later: one of the two');
+  expect(talk.detail).toBe('Cannot read both at revision 1 and at 1 or later: specify only one');
   expect(talk.node.state.revision).toBe(revision(0));
 });
 

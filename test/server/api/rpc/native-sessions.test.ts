@@ -69,7 +69,7 @@ describe('a request in a session', () => {
       for (const [other] of others) {
         if (other === request) continue;
         expect(talk.ask(within(other, session, i + 1))).toContain('ERR_REQUEST_NUMBER');
-        expect(talk.detail).toContain(`request number ${i + 1} for something else`);
+        expect(talk.detail).toContain(`request number ${i + 1} for a request other than`);
       }
     }
     expect(talk.node.state.revision).toBe(2);
@@ -92,7 +92,7 @@ describe('a lease', () => {
     expect(talk.ask(revoke)).toBe('1 revision 6');
     expect(talk.ask(revoke)).toBe('1 ERR_NO_LEASE rev=6');
     expect(talk.ask(filesOf(2))).toBe('1 ERR_NO_LEASE');
-    expect(talk.detail).toContain('Lease 2 is not there');
+    expect(talk.detail).toContain('Lease 2 does not exist');
     expect(talk.ask(leased('/a', 2))).toBe('1 ERR_NO_LEASE rev=7');
     expect(talk.ask(keepAlive([2]))).toBe('1 leases 0');
   });
@@ -101,11 +101,11 @@ describe('a lease', () => {
     const bounds = { leaseLengthMsMin: 2000, leaseLengthMsMax: 60_000, sessionWindowMax: 8 };
     const talk = founded(bounds);
     for (const [lengthMs, window, words] of [
-      [1999, 0, 'a lease of 1999 ms: it lasts from 2000 to 60000 ms'],
-      [60_001, 8, 'a lease of 60001 ms: it lasts from 2000 to 60000 ms'],
-      [2 ** 53 - 1, 0, 'it lasts from 2000 to 60000 ms'],
+      [1999, 0, 'a lease of 1999 ms: the length must be from 2000 to 60000 ms'],
+      [60_001, 8, 'a lease of 60001 ms: the length must be from 2000 to 60000 ms'],
+      [2 ** 53 - 1, 0, 'the length must be from 2000 to 60000 ms'],
       [0, 0, 'a lease of 0 ms'],
-      [2000, 9, 'a window of 9 requests: it has at most 8'],
+      [2000, 9, 'a window of 9 requests: the limit is 8'],
     ] as const) {
       expect(talk.ask(grantOf(lengthMs, window))).toBe('1 ERR_BAD_ARGUMENT');
       expect(talk.detail).toContain(words);
@@ -144,7 +144,7 @@ describe('a lease', () => {
     const talk = founded();
     const many = Array.from({ length: limits.keepAliveLeasesMax + 1 }, (_, i) => i + 1);
     expect(talk.ask(keepAlive(many))).toBe('1 ERR_TOO_LARGE');
-    expect(talk.detail).toBe('Cannot keep 1025 leases alive at once: at most 1024');
+    expect(talk.detail).toBe('Cannot keep 1025 leases alive at once: the limit is 1024');
     expect(talk.node.kept).toEqual([]);
     expect(talk.ask(keepAlive(many.slice(1)))).toContain('1 leases 0,0');
     // An empty keep-alive succeeds without reaching the node.

@@ -98,7 +98,7 @@ describe('validation before the proposal', () => {
     talk.node.proposed.length = 0;
     const four = transact([exists('/a')], [set('/a')], [set('/b'), read('/c')]);
     expect(refusedWith(talk, four, 'ERR_TOO_LARGE')).toBe(
-      'Cannot transact 4 compares and operations: at most 3 go together',
+      'Cannot run a transaction with 4 compares and operations: the limit is 3',
     );
   });
 
@@ -114,7 +114,7 @@ describe('validation before the proposal', () => {
     talk.node.proposed.length = 0;
     const large = transact([compare], [set('/b', '12345678')], [read('/')]);
     expect(refusedWith(talk, large, 'ERR_TOO_LARGE')).toBe(
-      'Cannot transact 21 bytes of paths and values: at most 20 go together',
+      'Cannot run a transaction with 21 bytes of paths and values: the limit is 20',
     );
   });
 

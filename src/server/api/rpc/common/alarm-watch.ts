@@ -133,7 +133,7 @@ function digestConcerns({ digests }: NodeStatus): readonly Concern[] {
       : concern(
           'state-dispute',
           `voters differ at index ${dispute.index} and no majority agrees: ${[...dispute.groups].map(([digest, ids]) => `${ids.join(' ')} hold ${digest.slice(0, 8)}`).join(', ')}`,
-          'start the voters that are missing; else docs/operations/troubleshooting.md, "Nodes that differ"',
+          'start the missing voters; otherwise see docs/operations/troubleshooting.md, "Nodes that differ"',
         )),
   ];
 }
@@ -199,7 +199,7 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
       ? concern(
           'older-copy',
           "this node's data directory is an older copy: the node does not participate until it has a new id",
-          'nothing, if it ends within a minute; else start the voters that are missing, and see docs/operations/troubleshooting.md, "A data folder that is an older copy"',
+          'no action is needed if this clears within a minute; otherwise start the missing voters, and see docs/operations/troubleshooting.md, "A data folder that is an older copy"',
         )
       : []),
     ...(waitsFor !== null && !isOlderCopy
@@ -226,7 +226,7 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
       ? concern(
           'no-leader',
           `this node has no leader: a majority of voters is down, or this node is cut off${troublesText(status)}`,
-          `${startVoters}. If their folders are lost: docs/operations/troubleshooting.md, "Loss of the quorum"`,
+          `${startVoters}. If their data directories are lost, see docs/operations/troubleshooting.md, "Loss of the quorum"`,
           leaderlessMs,
         )
       : []),
