@@ -60,7 +60,7 @@ describe('doozer register', () => {
   });
 
   it.each([
-    [['Web', '80'], 'no name of a service: it may hold a-z, 0-9 and "-" only, as in "web"'],
+    [['Web', '80'], 'no name of a service: it may contain only a-z, 0-9 and "-", as in "web"'],
     [['"web"', '80'], 'as in "web"'],
     [['-id', 'i_7', 'web', '80'], 'no name of an instance'],
     [['web', 'http://10.0.0.5'], 'it is a URL, use 10.0.0.5:80'],

@@ -59,7 +59,7 @@ it.each([
   ['/api web', 'that host is no name'],
   ['shop.example/a/../b web', 'as parts'],
   ['shop.example', 'to which service?'],
-  ['shop.example Web_1', 'is no name of a service: it may hold a-z'],
+  ['shop.example Web_1', 'is no name of a service: it may contain only a-z'],
   ['-remove shop.example web', '-remove takes the host and path alone'],
 ])('says what is wrong with "%s"', async (line, why) => {
   const { errors, status } = await run(line);
@@ -70,6 +70,6 @@ it.each([
 it('touches no file that it cannot read', async () => {
   cluster.set('/route/shop.example', 'mine');
   const { errors } = await run('shop.example web');
-  expect(errors).toContain('/route/shop.example holds no routes: it is no JSON');
+  expect(errors).toContain('/route/shop.example holds no routes: it is not valid JSON');
   expect((await run('')).errors).toContain('holds no routes');
 });

@@ -34,7 +34,7 @@ describe('doozer services', () => {
     expect(output).toBe(
       `SERVICE  PASSING  FOR  TROUBLE
 api      1 of 1   -
-db       0 of 1   -    a ignored: it is no JSON, as in {"address":"10.0.0.5:8080"}
+db       0 of 1   -    a ignored: it is not valid JSON, such as {"address":"10.0.0.5:8080"}
 web      1 of 2   -    b failing: a b${' '}
 `.replace(' \n', '\n'),
     );
@@ -59,7 +59,7 @@ b         10.0.0.3:80  failing  -    100     -          a b
   });
 
   it.each([
-    [['Web'], 2, '"Web" is no name: it may hold a-z, 0-9 and "-" only, as in "web"'],
+    [['Web'], 2, '"Web" is no name: it may contain only a-z, 0-9 and "-", as in "web"'],
     [['wep'], 1, 'there is no service "wep"'],
     [['web', 'c'], 1, '"web" has no instance "c"; there are a, b'],
     [['-weight', '0', 'web', 'c'], 1, 'there are a, b'],

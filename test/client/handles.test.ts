@@ -51,7 +51,7 @@ it('destructures a registration and a service', async () => {
   const { client, world } = begin();
   const { move, report } = await client.register('a', { address: '10.0.0.5:80' });
   const { changes, close, pick } = await client.service('a');
-  expect(() => report('healthy')).toThrow('"state" has to be one of');
+  expect(() => report('healthy')).toThrow('"state" must be one of');
   move('10.0.0.6:80');
   report('failing');
   await world.settle();

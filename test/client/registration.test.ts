@@ -293,7 +293,7 @@ describe('what cannot be registered', () => {
     ['web', { id: '-' }, '"-" is no name of an instance'],
     ['web', { address: 'db:80' }, 'use IP:PORT'],
     ['web', { address: 'http://10.0.0.5:80' }, 'use IP:PORT'],
-    ['web', { ports: { metrics: 0 } }, '"ports" has to be'],
+    ['web', { ports: { metrics: 0 } }, '"ports" must be'],
     ['web', { lengthMs: 10 }, 'lengthMs must be from 1000'],
     ['web', { meta: { all: 'x'.repeat(20_000) } }, 'more than 16384 bytes'],
   ])('%s %j', async (service, options, why) => {

@@ -276,5 +276,5 @@ test('a large message is decoded request by request, and oversized lists are ref
   expect(Object.keys(decoded.ifTrue)).toHaveLength(limits.requestItemsMax);
   client.socket.send(Buffer.concat([bytes, Buffer.from([0])]));
   await until(() => client.closing !== null);
-  expect(client.closing).toMatch(/^1002 .*1 bytes too many/);
+  expect(client.closing).toMatch(/^1002 .*1 trailing bytes/);
 });
