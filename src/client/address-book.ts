@@ -1,21 +1,24 @@
 import { limits, type Prng } from '../base/index.ts';
 
 /**
- * Where nodes may be found: the addresses the user gave, for ever; the members, as of the last time the
- * cluster named them; and those that the last node named when it greeted. A client that was given one
- * address outlives the node behind it that way.
+ * The addresses at which a client looks for nodes: the configured ones (never dropped), the members
+ * that the cluster last reported, and those in the last node's hello. A client configured with one
+ * address can therefore outlive that node.
  */
 export class AddressBook {
   readonly #given: readonly string[];
-  /** Tried before all others, unless they failed last time. */
+  /** Preferred addresses. They are tried first, unless their last attempt failed. */
   readonly near: readonly string[];
   readonly #prng: Prng;
   #learnt: readonly string[] = [];
-  /** A node greets with the members it knows of; one that is behind knows old ones. */
+  /** The members listed by the last node. They may be outdated if that node lags. */
   #heard: readonly string[] = [];
-  /** The leader's address, as a node gave it; tried first, until it fails. */
+  /**
+   * The leader's address, as reported by a node. It is tried first until the attempt succeeds or
+   * fails.
+   */
   #preferred: string | null = null;
-  /** When each address failed last, in failures counted from 1. Holds known addresses only. */
+  /** The sequence number (from 1) of each address's last failure. Contains only known addresses. */
   readonly #failedAt = new Map<string, number>();
   #failures = 0;
 
@@ -25,11 +28,14 @@ export class AddressBook {
     this.#prng = prng;
   }
 
-  /** All addresses, the promising ones first: shuffled those that never failed, then by oldest failure. */
+  /**
+   * Returns all addresses, best first: those without a failure in random order, then the rest by
+   * oldest failure.
+   */
   inOrder(): string[] {
     const all = this.#shuffled([...new Set([...this.#given, ...this.#learnt, ...this.#heard])]);
     const failedAt = (address: string) => this.#failedAt.get(address) ?? 0;
-    // Array sort is stable: what compares equal stays shuffled.
+    // The sort is stable, so addresses that compare equal stay shuffled.
     all.sort((a, b) => failedAt(a) - failedAt(b));
     const near = all.filter((address) => this.near.includes(address) && failedAt(address) === 0);
     return [...new Set([...(this.#preferred === null ? [] : [this.#preferred]), ...near, ...all])];
@@ -40,8 +46,8 @@ export class AddressBook {
   }
 
   /**
-   * The cluster named its members: what one node named before counts no more. An empty list, from a node
-   * that knows of none, changes nothing.
+   * Stores the cluster's member list, which replaces the last node's hints. An empty list, from a
+   * node that knows no members, is ignored.
    */
   learn(addresses: readonly string[]): void {
     if (addresses.length === 0) return;
@@ -50,13 +56,13 @@ export class AddressBook {
     this.#forgetFailures();
   }
 
-  /** A node named the members it knows of. They are tried too, instead of those the last node named. */
+  /** Stores the members that a node listed, replacing the previous node's hints. */
   hear(addresses: readonly string[]): void {
     this.#heard = bounded(addresses);
     this.#forgetFailures();
   }
 
-  /** Takes back what was learnt of `address`: another cluster answers there. */
+  /** Drops a discovered address because it now belongs to another cluster. */
   forget(address: string): void {
     this.#learnt = this.#learnt.filter((known) => known !== address);
     this.#heard = this.#heard.filter((known) => known !== address);
@@ -83,7 +89,7 @@ export class AddressBook {
     }
   }
 
-  /** So that a thousand clients given one list do not all begin with its first address. */
+  /** Shuffling keeps clients with the same list from all connecting to its first address. */
   #shuffled(addresses: string[]): string[] {
     const left = [...addresses];
     const shuffled: string[] = [];

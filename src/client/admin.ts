@@ -25,7 +25,7 @@ import type {
   Members,
 } from './types.ts';
 
-/** What operators and their tools ask of a cluster: its nodes, its members, its log. */
+/** Administrative requests for operators and their tools: node status, membership and the log. */
 export class Admin {
   readonly #requests: Requests;
 
@@ -34,34 +34,32 @@ export class Admin {
     bindMethods(this);
   }
 
-  /** What the node this client is connected to knows of itself. */
+  /** Returns the status of the connected node. */
   async status(options: CallOptions = {}): Promise<NodeReport> {
     return (await this.#ask('Cannot ask for the status', { kind: 'status' }, options)).report;
   }
 
   /**
-   * How the node this client is connected to is: members, slots, alarms, disk.
+   * Returns the health of the connected node: members, slots, alarms and disk usage.
    *
-   * @throws ERR_ACCESS_DENIED without the right to read.
+   * @throws ERR_ACCESS_DENIED without read permission.
    */
   async health(options: CallOptions = {}): Promise<Health> {
     const reply = await this.#ask('Cannot ask for the health', { kind: 'health' }, options);
     return { ...reply.report, ...reply.health };
   }
 
-  /**
-   * How much the node this client is connected to logs from now on; `null`: only asks. Resolves with the level
-   * in force.
-   */
+  /** Sets the log level of the connected node and returns it. Pass `null` to read it unchanged. */
   async logLevel(level: LogLevel | null, options: CallOptions = {}): Promise<LogLevel> {
     const request = { kind: 'logLevel', level } as const;
     return (await this.#ask('Cannot change the log level', request, options)).level;
   }
 
   /**
-   * Every connection that other clients have to the node this client is connected to.
+   * Lists the connections of other clients to the connected node.
    *
-   * @throws ERR_ACCESS_DENIED without the secret that lets write; ERR_UNKNOWN_VERB: an older node.
+   * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_UNKNOWN_VERB if the node is too
+   * old.
    */
   async connections(options: CallOptions = {}): Promise<readonly ConnectionReport[]> {
     const action = 'Cannot ask who is connected';
@@ -69,10 +67,11 @@ export class Admin {
   }
 
   /**
-   * Closes what clients at `address` have open to that node, or the one connection from their `port`, but never this
-   * client's own. Resolves with what was closed. Who is still alive may connect anew.
+   * Closes the connections from `address` to the connected node, or only the one from `port`, and
+   * returns them. This client's own connection is never closed. Clients that are still running may
+   * reconnect.
    *
-   * @throws as `connections`.
+   * @throws The same errors as `connections`.
    */
   async disconnect(
     address: string,
@@ -84,29 +83,33 @@ export class Admin {
   }
 
   /**
-   * Hands leadership to the voter `to`, or to the best one. Resolves when the former leader leads no more.
+   * Transfers leadership to the voter `to`, or to the most suitable voter if `to` is `null`.
+   * Resolves once the former leader has stepped down.
    *
-   * @throws ERR_MEMBERSHIP_REFUSED with the reason; ERR_TIMEOUT when nobody took over; ERR_OUTCOME_UNKNOWN.
+   * @throws ERR_MEMBERSHIP_REFUSED with the reason; ERR_TIMEOUT if no node took over;
+   * ERR_OUTCOME_UNKNOWN.
    */
   async transferLeadership(to: NodeId | null, options: CallOptions = {}): Promise<Members> {
     return this.#members('Cannot hand leadership over', { kind: 'transfer', to }, options);
   }
 
   /**
-   * Makes the cluster follow the newest rules, once all nodes run the new release: before, the release before can still
-   * come back. Done already, it succeeds again.
+   * Switches the cluster to the latest behaviour version, once all nodes run the new release. Until
+   * then, you can still roll back to the previous release. The call is idempotent.
    *
-   * @throws ERR_MEMBERSHIP_REFUSED naming the nodes that are in the way; ERR_UNKNOWN_VERB: an older node.
+   * @throws ERR_MEMBERSHIP_REFUSED with the nodes that block the upgrade; ERR_UNKNOWN_VERB if the
+   * node is too old.
    */
   async finishUpgrade(options: CallOptions = {}): Promise<void> {
     await this.#members('Cannot finish the upgrade', { kind: 'finishUpgrade' }, options);
   }
 
   /**
-   * Whether the node this client is connected to belongs to a cluster, or is empty and waits to found one with
-   * others. It answers at once, in whatever state it is.
+   * Reports whether the connected node belongs to a cluster, or is empty and waiting to bootstrap
+   * one with other nodes. The node responds immediately in any state.
    *
-   * @throws ERR_ACCESS_DENIED without the secret that lets write; ERR_UNKNOWN_VERB: an older node.
+   * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_UNKNOWN_VERB if the node is too
+   * old.
    */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     const action = 'Cannot ask which cluster the node belongs to';
@@ -114,16 +117,17 @@ export class Admin {
     return { nodeId, belongs, seeds };
   }
 
-  /** Who belongs to the cluster, as the node this client is connected to knows. */
+  /** Returns the cluster's members, as known to the connected node. */
   async members(options: CallOptions = {}): Promise<Members> {
     return this.#members('Cannot ask for the members', { kind: 'members' }, options);
   }
 
   /**
-   * Asks the cluster to take a node in as a learner. One that is in already succeeds again. `seenAt`: the log
-   * index of the membership the asker knows; refused when another is in force by now.
+   * Adds a node to the cluster as a learner. Succeeds if the node is already a member. `seenAt` is
+   * the log index of the membership that the caller knows; the request is rejected if the
+   * membership has changed since.
    *
-   * @throws ERR_WRONG_CLUSTER, ERR_MEMBERSHIP_REFUSED with the reason.
+   * @throws ERR_WRONG_CLUSTER; ERR_MEMBERSHIP_REFUSED with the reason.
    */
   async join(node: Joiner, options: CallOptions = {}): Promise<Members> {
     const { address, clusterName, lineage, nodeId, seenAt: membershipIndexSeen } = node;
@@ -133,8 +137,8 @@ export class Admin {
   }
 
   /**
-   * Changes who belongs to the cluster; resolves with the membership afterwards. `ifAt`: refused unless the
-   * membership in force stands there.
+   * Changes the cluster's membership and returns the new membership. If `ifAt` is not `null`, the
+   * change is rejected unless the current membership is the one at that log position.
    *
    * @throws ERR_MEMBERSHIP_REFUSED with the reason; ERR_OUTCOME_UNKNOWN.
    */
@@ -153,10 +157,12 @@ export class Admin {
   }
 
   /**
-   * What follows `after` in the log of the node this client is connected to: committed entries, as many as fit, or
-   * the next ones when there are some. For copies of the log outside the cluster; see docs/reference/log-feed.md.
+   * Returns the committed log entries that follow `after` on the connected node, as many as fit in
+   * one response. If there are none yet, waits up to `waitMs` for them. Use it to copy the log
+   * outside the cluster; see docs/reference/log-feed.md.
    *
-   * @throws ERR_ACCESS_DENIED without the secret that lets write; ERR_CONDEMNED; ERR_UNKNOWN_VERB: an older node.
+   * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_CONDEMNED; ERR_UNKNOWN_VERB if the
+   * node is too old.
    */
   async entries(after: LogPlace, options: EntriesOptions = {}): Promise<LogEntries> {
     const { epochId, index, term } = after;
@@ -176,9 +182,10 @@ export class Admin {
   }
 
   /**
-   * The newest snapshot of the node this client is connected to, in pieces, which have to be read without long pauses.
+   * Streams the latest snapshot of the connected node in chunks. Read them without long pauses.
    *
-   * @throws as `entries`; ERR_OVERLOADED while others read as many as a node gives at once.
+   * @throws The same errors as `entries`; ERR_OVERLOADED if the node is already serving its maximum
+   * number of snapshot readers.
    */
   async state(options: EventOptions = {}): Promise<LogState> {
     return new StateReader({
@@ -189,9 +196,11 @@ export class Admin {
   }
 
   /**
-   * Hands on what somebody asked of a replica, in bytes, and resolves with the cluster's answer, in bytes. For replicas.
+   * Forwards an encoded command that a replica received, and returns the cluster's encoded
+   * response. Used by replicas.
    *
-   * @throws ERR_ACCESS_DENIED, ERR_NO_LEADER, ERR_OUTCOME_UNKNOWN; ERR_UNKNOWN_VERB: an older node.
+   * @throws ERR_ACCESS_DENIED, ERR_NO_LEADER, ERR_OUTCOME_UNKNOWN; ERR_UNKNOWN_VERB if the node is
+   * too old.
    */
   async relay(command: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const request = { kind: 'relay', command: aBody(command) } as const;
@@ -199,7 +208,10 @@ export class Admin {
     return (await this.#ask('', request, options, { size })).reply;
   }
 
-  /** For how long each of these leases lasts, in ms, after a sign of life if `renew`; 0: it is not there. For replicas. */
+  /**
+   * Returns the remaining time of each lease in milliseconds, or 0 for a lease that does not exist.
+   * Renews the leases first if `renew` is true. Used by replicas.
+   */
   async leftOf(
     leases: readonly number[],
     renew: boolean,

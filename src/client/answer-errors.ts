@@ -4,11 +4,12 @@ import type { NativeReply } from '../protocol/native/index.ts';
 type ErrorReply = Extract<NativeReply, { kind: 'error' }>;
 
 /**
- * A node's error as a value to throw. The words and the effect are the node's; `action` stands in where it
- * has no words.
+ * Converts an error reply to a `ClusterError` with the node's message and effect. `action` is used
+ * if the reply has no message.
  */
 export function errorOf(reply: ErrorReply, action: string): ClusterError {
-  // The node knows better than the table: where it is not sure the effect is unknown, whatever the code.
+  // The node's report overrides the table of error codes: if the node is unsure, the effect is
+  // unknown for any code.
   const { effect } = reply;
   const unsure = effect === 'unknown' && errorCodes[reply.code].effect === 'none';
   const code = unsure ? 'ERR_OUTCOME_UNKNOWN' : reply.code;
@@ -22,20 +23,24 @@ export function errorOf(reply: ErrorReply, action: string): ClusterError {
 }
 
 /**
- * Whether the cluster itself refused, from its log: then every copy of a request of a session gets the
- * same answer. Else one node did, of one copy.
+ * Returns true if the rejection went through the log, so that every retry within the session gets
+ * the same response. Otherwise one node rejected one attempt.
  */
 export const isDecided = (reply: ErrorReply): boolean => reply.revision !== null;
 
 /**
- * With ERR_COMPACTED, the oldest revision that could still be read: read the state again and go on from
- * there. `null` for other errors, and when the node did not answer it.
+ * Returns the oldest revision that was still readable when ERR_COMPACTED was thrown, or `null` for
+ * other errors and if the node did not report it. To recover, read the state again and continue
+ * from there.
  */
 export function oldestRevision(error: unknown): number | null {
   return error instanceof ClusterError ? (error.oldestRevision ?? null) : null;
 }
 
-/** Whether looking again may succeed. Not when the client was closed: it would fail at once for ever. */
+/**
+ * Returns true if a retry may succeed. Returns false for a closed client, where every retry would
+ * fail immediately.
+ */
 export const mayPass = (error: unknown): boolean =>
   error instanceof ClusterError &&
   error.code !== 'ERR_STOPPED' &&

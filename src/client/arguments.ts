@@ -2,18 +2,22 @@ import { ClusterError, errorMessage, limits, utf8 } from '../base/index.ts';
 import { decodeRequests, encodeRequests, type NativeRequest } from '../protocol/native/index.ts';
 import { sessionless } from './session.ts';
 
-/* Wrong arguments are refused before anything is sent: they certainly did nothing. */
+/*
+ * Argument validation. Invalid arguments are rejected before anything is sent, so the request has
+ * no effect.
+ */
 
-/** What a frame needs beside path and body. */
+/** The size of a frame without its path and body. */
 export const frameOverheadBytes = 1024;
 
-/** Longer than any path may be, and short enough for a message full of them. */
+/** Longer than any valid path, yet short enough that a full batch fits in one message. */
 const textMax = 5000;
 
 /**
- * `text`, quoted for a message.
+ * Validates a string argument and returns it quoted, for use in error messages.
  *
- * @throws ERR_TOO_LARGE: a node would close the connection, on which others wait as well, and so would the next one.
+ * @throws ERR_TOO_LARGE if it is too long. Every node would close the connection, which other
+ * requests share.
  */
 export function aText(text: string, name: string, max = textMax): string {
   if (typeof text !== 'string')
@@ -27,18 +31,18 @@ export function aWhole(n: unknown, name: string): number {
   throw new RangeError(`The ${name} must be a whole number within 2^53, not ${String(n)}`);
 }
 
-/** The longest time a timer holds, some 24 days. */
+/** The longest delay that a timer supports, about 24 days. */
 const longestMs = 2 ** 31 - 1;
 
-/** `ms`, if a timer can take so long. @throws RangeError. */
+/** Returns `ms` if it is a valid timer delay. @throws RangeError. */
 export function aTime(ms: number, name: string): number {
   if (typeof ms === 'number' && ms > 0 && ms <= longestMs) return ms;
   throw new RangeError(`The ${name} must be above 0 and at most ${longestMs}, not ${String(ms)}`);
 }
 
 /**
- * Whether a node will be able to read `request`, whose parts the caller made. It would close the connection, on which
- * others wait as well, and so would the next one.
+ * Checks that a node can decode `request`, which contains values supplied by the caller. Otherwise
+ * every node would close the connection, which other requests share.
  */
 export function checkReadable(action: string, request: object): void {
   try {
@@ -55,18 +59,20 @@ export function aBody(body: Uint8Array | string): Uint8Array {
   return new Uint8Array(body);
 }
 
-/** Refused before anything is sent. */
 export const tooLarge = (action: string, reason: string): ClusterError =>
   new ClusterError('ERR_TOO_LARGE', `${action}: ${reason}`);
 
-/** How long a lease or session lives without a keep-alive. */
+/** Validates the length of a lease or session: the time that it lasts without a keep-alive. */
 export function aLeaseLength(lengthMs: number, name: string): number {
   const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
   if (aWhole(lengthMs, name) >= min && lengthMs <= max) return lengthMs;
   throw new RangeError(`The ${name} must be from ${min} to ${max}, not ${lengthMs}`);
 }
 
-/** About how many bytes a write of `body` takes to send. @throws ERR_TOO_LARGE when no message holds it. */
+/**
+ * Estimates the encoded size of a write in bytes. @throws ERR_TOO_LARGE if it does not fit in a
+ * message.
+ */
 export function sizeOf(action: string, path: string, body: Uint8Array): number {
   const size = body.length + path.length * 3 + frameOverheadBytes;
   if (size <= limits.frameBytesMax / 2) return size;

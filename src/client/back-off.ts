@@ -4,8 +4,9 @@ const firstMs = 50;
 const longestMs = 1000;
 
 /**
- * How long to pause before attempt `n` (from 0) of a series: drawn from the upper half of a span that
- * doubles from 50 ms to a second, so that a thousand clients of one dead node come back spread out.
+ * Returns the delay before retry `n` (from 0). It is drawn from the upper half of a range that
+ * doubles from 50 ms to one second, so that the clients of a failed node do not all reconnect at
+ * once.
  */
 export function pauseMs(n: number, prng: Prng): number {
   const spanMs = backoffMs(n, firstMs, longestMs);

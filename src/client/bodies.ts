@@ -2,8 +2,8 @@ import { errorMessage, type LeaseId, type Revision } from '../base/index.ts';
 import type { NativeEvent, NativeFile, WrittenBy } from '../protocol/native/index.ts';
 import type { Added } from './added.ts';
 
-/** A `Buffer`, as far as the program has the types of Node. */
-// oxlint-disable-next-line no-restricted-globals -- Only a type is asked for.
+/** `Buffer` if the program has Node's type definitions, otherwise `Uint8Array`. */
+// oxlint-disable-next-line no-restricted-globals -- Only the type is used.
 export type NodeBuffer = typeof globalThis extends {
   readonly Buffer: { readonly prototype: infer Found };
 }
@@ -14,12 +14,12 @@ export type NodeBuffer = typeof globalThis extends {
 export abstract class BodyReader {
   abstract readonly body: Uint8Array;
 
-  /** The body as text: UTF-8, without a byte order mark. */
+  /** Decodes the body as UTF-8, without a byte order mark. */
   text(): string {
     return new TextDecoder().decode(this.body);
   }
 
-  /** The value that the body says. @throws SyntaxError when it is no JSON. */
+  /** Parses the body as JSON. @throws SyntaxError if it is not valid JSON. */
   json<Value = unknown>(): Value {
     try {
       return JSON.parse(this.text()) as Value;
@@ -28,10 +28,10 @@ export abstract class BodyReader {
     }
   }
 
-  /** The same bytes as a `Buffer`. */
+  /** Returns the body as a `Buffer` that shares its memory. */
   buffer(): NodeBuffer {
     const { buffer, byteLength, byteOffset } = this.body;
-    // oxlint-disable-next-line no-restricted-globals -- What programs on Node are used to.
+    // oxlint-disable-next-line no-restricted-globals -- Node programs expect a Buffer.
     return Buffer.from(buffer, byteOffset, byteLength);
   }
 }
@@ -44,21 +44,25 @@ export abstract class BodyReader {
 export const WithBody: abstract new () => Added<Omit<BodyReader, 'body'>> = BodyReader;
 
 /*
- * What is read from a message is a view of it: a small body that is kept would keep the whole message. So each gets
- * bytes of its own. Classes with all fields, since a copy by spread with another prototype takes three times as long.
+ * A decoded body is a view of its message, so retaining a small body would retain the whole
+ * message. Each result therefore gets a copy. The classes assign every field, because spreading
+ * into an object with another prototype takes three times as long.
  */
 const own = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
 
-/** A file as it is read. */
+/** The content and metadata of a file. */
 export class FileContent extends WithBody {
   readonly body: Uint8Array;
-  /** Of its last write. */
+  /** The revision of the file's last write. */
   readonly revision: number;
-  /** Of the write that made it; another one after it was deleted and made again. */
+  /** The revision that created the file. It changes if the file is deleted and created again. */
   readonly created: number;
-  /** The lease it goes with; 0: none. */
+  /** The id of the lease that the file is attached to, or 0 if it has none. */
   readonly lease: number;
-  /** Who wrote it last; `null`: the cluster itself, or it is not known. */
+  /**
+   * The client that last wrote the file, or `null` if the cluster wrote it or the writer is
+   * unknown.
+   */
   declare readonly by?: WrittenBy | null;
 
   constructor(file: Omit<NativeFile, 'path'>) {
@@ -71,7 +75,7 @@ export class FileContent extends WithBody {
   }
 }
 
-/** A file that a walk met. */
+/** A file returned by `Client.walk`, with its path. */
 export class WalkedFile extends FileContent {
   readonly path: string;
   declare readonly revision: Revision;
@@ -84,17 +88,26 @@ export class WalkedFile extends FileContent {
   }
 }
 
-/** One change, or a nop, whose path is `/`. Its body is empty unless it is a `set`. One event, one revision. */
+/**
+ * One change to a file, or a nop (whose path is `/`). The body is empty unless the kind is `set`.
+ * Each event has its own revision.
+ */
 export class Event extends WithBody {
   readonly kind: 'set' | 'delete' | 'nop';
   readonly path: string;
   readonly body: Uint8Array;
   readonly revision: Revision;
-  /** What the file held before; `null`: there was none, it was not asked for, or it is not known. */
+  /**
+   * The previous body, or `null` if the file did not exist, or the body was not requested or is
+   * unknown.
+   */
   readonly previous: Uint8Array | null;
-  /** `null`: the cluster itself, or it is not known. */
+  /** The client that made the change, or `null` if the cluster made it or the writer is unknown. */
   declare readonly by?: WrittenBy | null;
-  /** Of a `set`: the lease that the file goes with; 0: none. Not given: the node does not tell. */
+  /**
+   * For a `set`, the id of the file's lease, or 0 if it has none. Absent if the node does not
+   * report leases.
+   */
   declare readonly lease?: LeaseId;
 
   constructor(event: NativeEvent, tellsLeases: boolean) {

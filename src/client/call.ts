@@ -28,37 +28,43 @@ import {
 import { type Numbers, type RequestNumber, sessionless, type Waiter } from './session.ts';
 
 export type CallPlan<Kind extends RequestKind> = {
-  /** For error messages: `Cannot set "/x"`; empty: the reason is enough. */
+  /** The prefix of error messages, such as `Cannot set "/x"`. May be empty. */
   readonly action: string;
   readonly request: Question<Kind>;
-  /** Asked for with each copy: the client may have seen more by then. */
+  /** Evaluated for each attempt, because the client may have seen a later revision by then. */
   readonly freshness?: () => Freshness;
-  /** Default: that of its kind. */
+  /** Defaults to the rule for the request's kind. */
   readonly retry?: RetryRule;
   readonly timeoutMs: number;
-  /** The timeout does not end while data is moving slowly. Default: it is a fixed deadline. */
+  /** Extends the timeout while a slow transfer makes progress. By default the deadline is fixed. */
   readonly isExtensible?: boolean;
-  /** Bytes to send, about. Default: few. */
+  /** The approximate encoded size in bytes. Defaults to 0. */
   readonly size?: number;
-  /** What is asked for is still to come: the node is not slow if it says nothing. Default: as its kind. */
+  /**
+   * The request waits for a future event, so silence does not mean that the node is slow. The
+   * default depends on its kind.
+   */
   readonly isPatient?: boolean;
   readonly signal?: AbortSignal | undefined;
-  /** Told the revision of a refusal. */
+  /** Called with the revision of a rejection. */
   readonly seen?: (revision: number) => unknown;
 };
 
-/** When a call was sent, on the client's clock: the copy that was answered, and the first of all. */
+/** When the last and the first attempt were sent, on the client's clock. */
 type SentAt = { readonly lastMs: number; readonly firstMs: number };
 
 export type CallParts = {
   readonly connections: ConnectionManager;
   readonly clock: Clock;
   readonly prng: Prng;
-  /** Without them no call is in a session. */
+  /** Assigns request numbers. If absent, calls are sent without a session. */
   readonly numbers?: Numbers;
 };
 
-/** Refusals that another node may not share: this one stops, is cut off or behind, is wrong, or does not lead. */
+/**
+ * Rejections that another node may not repeat: this node is stopping, partitioned, lagging,
+ * diverged or not the leader.
+ */
 const elsewhere: ReadonlySet<ErrorCode> = new Set([
   'ERR_NO_LEADER',
   'ERR_NOT_LEADER',
@@ -74,7 +80,10 @@ const forCaller = (why: ClusterError): ClusterError =>
     ? new ClusterError('ERR_UNREACHABLE', why.message, { cause: why, effect: why.effect })
     : why;
 
-/** A node that has not answered for so long is left. A caller may be less patient: that is not the node's fault. */
+/**
+ * The client switches nodes after this long without a response. A shorter caller timeout does not
+ * count against the node.
+ */
 const slowMs = 250;
 
 /** How often a call whose timeout was extended checks that the reason still holds. */
@@ -89,12 +98,14 @@ const explainsItself: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /**
- * Where a call is. `numbering`: for a number in a session. `pausing`: refused for now, and sent again after a
- * pause.
+ * The stage of a call. In `numbering` it waits for a request number in a session. In `pausing` it
+ * was rejected and backs off before a retry.
  */
 type Stage = 'numbering' | 'waiting' | 'sent' | 'pausing' | 'settled';
 
-/** One request, from the caller's call to its end, over as many connections and sessions as it takes. */
+/**
+ * One request from start to completion, retried over as many connections and sessions as necessary.
+ */
 export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
   readonly prompt: boolean;
   readonly size: number;
@@ -105,18 +116,17 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
   #resolve: (reply: ReplyTo<Kind>) => void = () => undefined;
   #reject: (why: Error) => void = () => undefined;
   #stage: Stage = 'waiting';
-  /** Its number; `null`: none yet, or it goes without. */
+  /** The request number, or `null` if none is assigned yet or the call has no session. */
   #number: RequestNumber | null = null;
-  /** Where its answer is to come from, while it is sent. */
+  /** The connection and tag of the attempt in flight. */
   #sentAs: { readonly connection: Connection; readonly tag: number } | null = null;
-  /** A copy under its number was sent, with unknown effect. */
+  /** An attempt with the current number was sent, and its effect is unknown. */
   #mayHaveRun = false;
   #pauses = 0;
   #startedAtMs = 0;
   #sentAt: SentAt | null = null;
   #deadline: Timer | null = null;
   #pause: Timer | null = null;
-  /** Why it was not done at the last try. */
   #lastRefusal: ClusterError | null = null;
 
   constructor(parts: CallParts, plan: CallPlan<Kind>) {
@@ -131,12 +141,12 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     });
   }
 
-  /** Why it is not done yet. */
+  /** The error that rejected the last attempt. */
   get lastRefusal(): ClusterError | null {
     return this.#lastRefusal;
   }
 
-  /** Once it was answered. */
+  /** Valid only after the request has been sent. */
   get sentAt(): SentAt {
     assert(this.#sentAt !== null, 'what is answered was sent');
     return this.#sentAt;
@@ -170,7 +180,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     const { freshness, request } = this.#plan;
     const { ackedBelow, seq, session } =
       this.#number?.session.inSession(this.#number.seq) ?? sessionless;
-    // The spread stands last: before other fields V8 takes ten times as long for it.
+    // Keep the spread last: V8 takes ten times as long if other fields follow it.
     const copy = { tag, session, seq, ackedBelow, ...request };
     return Object.assign(copy, freshness?.()) as never;
   }
@@ -214,7 +224,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     return this.#retry === 'once' || this.#retry === 'session';
   }
 
-  /** Waits for a number, where it needs one; then for a connection. */
+  /** Waits for a request number, if the call needs one, and then for a connection. */
   #begin(): void {
     const { numbers } = this.#parts;
     this.#mayHaveRun = false;
@@ -228,11 +238,11 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     this.#parts.connections.submit(this);
   }
 
-  /** A node refused. What may pass is tried again, until the time is up. */
+  /** Handles a rejection. Temporary errors are retried until the timeout. */
   #refusedBy(refusal: Refusal, connection: Connection | null): void {
     const { decided, why } = refusal;
     const number = this.#number;
-    // The session kept this answer: all copies under its number were refused with this one.
+    // The session cached this response, so it applies to every attempt with this number.
     if (decided && !explainsItself.has(why.code)) this.#mayHaveRun = false;
     if (why.effect === 'unknown' && this.#isWrite) this.#mayHaveRun = true;
     this.#lastRefusal = forCaller(why);
@@ -246,7 +256,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     if (decision === 'fail') return this.#fail(why);
     if (!this.#mayHaveRun && this.#isTooLate) {
       this.#fail(this.#lastRefusal);
-      // Else every later request would wait as long at a node that is cut off.
+      // Otherwise every later request would wait just as long at a partitioned node.
       if (elsewhere.has(why.code)) connection?.avoid();
       return;
     }
@@ -255,7 +265,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
       this.#parts.connections.prefer(leader);
     this.#pauseBefore(decision === 'renumber' ? () => this.#begin() : () => this.#submit());
     if (decision === 'renumber') this.#giveUpNumber();
-    // Last: the connection may end by it, and this call hears that it is lost.
+    // This comes last because it may close the connection, which calls `lost` on this call.
     if (elsewhere.has(why.code)) connection?.avoid();
   }
 
@@ -272,9 +282,9 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
   }
 
   /**
-   * Whether another try that takes as long as the last one would end after the time is up. A node that
-   * looks for a leader takes its whole time to say that there is none: a second try would be cut off,
-   * and "certainly not done" would become "unknown".
+   * True if another attempt as long as the last one would exceed the timeout. A node without a
+   * leader uses its whole timeout before it says so. A second attempt would be cut short and turn
+   * "no effect" into "unknown effect".
    */
   get #isTooLate(): boolean {
     const nowMs = this.#parts.clock.now();
@@ -313,7 +323,8 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     const ms = this.#plan.timeoutMs;
     const isSent = this.#stage === 'sent';
     if (isSent && this.#isWrite) this.#mayHaveRun = true;
-    // The node answers pings, or the connection would have gone; it does not serve all the same, if it had time to.
+    // The node responds to pings, or the connection would be closed. If it had enough time, it is
+    // failing to serve requests.
     const nowMs = this.#parts.clock.now();
     const waitedMs = nowMs - (this.#sentAt?.firstMs ?? nowMs);
     if (!this.#plan.isPatient) this.#sentAs?.connection.late(waitedMs >= slowMs);
@@ -326,7 +337,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     } else if (this.#lastRefusal !== null) this.#fail(this.#lastRefusal);
     else {
       const noSession = this.#stage === 'numbering' ? (numbers?.lastRefusal ?? null) : null;
-      // Where no node was reached the manager knows best why.
+      // If no node was reached, the connection manager has the most specific error.
       const [first, second] =
         noSession?.code === 'ERR_UNREACHABLE'
           ? [connections.lastFailure, noSession]
@@ -373,7 +384,9 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     this.#reject(error);
   }
 
-  /** An earlier copy may have run, whatever ended this one. */
+  /**
+   * Marks the effect as unknown: an earlier attempt may have been applied, however this one failed.
+   */
   #unsure(why: ClusterError): ClusterError {
     const code = explainsItself.has(why.code) ? why.code : 'ERR_OUTCOME_UNKNOWN';
     const message = `${why.message}; it may have taken effect`;

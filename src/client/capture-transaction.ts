@@ -11,7 +11,7 @@ type Part = Compare | Operation;
 
 type CapturedTransaction = {
   readonly branches: Branches;
-  /** About how many bytes it takes to send. */
+  /** The approximate encoded size in bytes. */
   readonly size: number;
   readonly bounds: CallOptions;
 };
@@ -23,7 +23,7 @@ const lists = ['compares', 'ifTrue', 'ifFalse'] as const;
 const isCompare = (part: unknown): boolean =>
   isRecord(part) && compareKinds.includes(part['kind']) && 'path' in part;
 
-/** An event has the kind `set` or `delete` too, and a revision. */
+/** Events also have the kinds `set` and `delete`, but they have a revision. */
 const isOperation = (part: unknown): boolean =>
   isRecord(part) &&
   operationKinds.includes(part['kind']) &&

@@ -12,7 +12,7 @@ export type ChangesClient = {
 /** A file as it was listed, or as an event wrote it during the listing. */
 export type KnownFile = WalkedFile | Event;
 
-/** All files that match, or one change to them. */
+/** Either all matching files, or one change to them. */
 export type Changes = { readonly kind: 'all'; readonly files: readonly KnownFile[] } | Event;
 
 /** A long listing fetches the events that it has missed after this many files, or bytes of values. */
@@ -20,8 +20,8 @@ const catchUpFiles = 5000;
 const catchUpBytes = 4 * 1024 * 1024;
 
 /**
- * The files that match `glob` as they are now, then every change; where changes were missed and are forgotten, all
- * files again. Only the signal ends it, or an error that would come again.
+ * Yields the files that match `glob`, then every change to them. If missed changes have been
+ * compacted, yields all files again. Ends only when the signal is aborted or on a permanent error.
  */
 export async function* changes(
   client: ChangesClient,
@@ -62,12 +62,12 @@ class Reading {
     this.#options = options;
   }
 
-  /** The revision of what `all` returned. */
+  /** The revision of the files that `all` returned. */
   get revision(): number {
     return this.#replayedTo ?? 0;
   }
 
-  /** @throws ERR_COMPACTED if events were lost, so that the reading has to start again. */
+  /** @throws ERR_COMPACTED if events were lost, in which case the scan must start again. */
   async all(): Promise<readonly KnownFile[]> {
     while (!(await this.#walk()));
     const events = this.#events;

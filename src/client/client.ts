@@ -91,19 +91,20 @@ import { Watches } from './watches.ts';
 import { within } from './within.ts';
 import { type DeleteOptions, type SetOptions, writeTerms } from './write-terms.ts';
 
-/** How long each of the last two requests for what is registered may take when a client is closed. */
+/** The timeout for each of the two requests that remove a registration when the client closes. */
 const closeMs = 250;
 
 /**
- * A cluster, as a program sees it.
+ * A client of a doozer cluster. Create one with `connect`.
  *
- * Any node answers any request, so a client keeps one connection to one node and moves to the next when that
- * one is lost. What was not answered then goes on by itself. Writes, too: they are numbered in a session,
- * so that however often one is sent, it takes effect once. A write is done, or certainly not done, or, rarely,
- * unknown: the error's `effect` tells. Every wait has an end: a time, or a signal.
+ * Any node can serve any request, so the client keeps one connection and fails over to another node
+ * when it is lost. Pending requests are retried automatically. Writes are numbered within a
+ * session, so each takes effect at most once, however often it is sent. When a write fails, the
+ * error's `effect` says whether it had no effect or, rarely, an unknown one. Every wait can be
+ * bounded by a timeout or a signal.
  *
- * Methods throw `ClusterError`, whose `code` docs/reference/errors.md explains; a wrong argument is a `TypeError` or
- * `RangeError` at once.
+ * Methods throw `ClusterError`; docs/reference/errors.md lists the codes. An invalid argument
+ * causes a `TypeError` or `RangeError` before anything is sent.
  *
  * @example
  * const client = await connect('doozer:?ca=127.0.0.1:8046');
@@ -111,7 +112,7 @@ const closeMs = 250;
  * for await (const event of client.watch('/**', { from: revision })) console.log(event.path);
  */
 export class Client {
-  /** What operators and their tools ask. */
+  /** Administrative requests for operators and their tools. */
   readonly admin: Admin;
   readonly #requests: Requests;
   readonly #leases: Leases;
@@ -124,7 +125,7 @@ export class Client {
   readonly #registered = new Set<Registered>();
   readonly #listeners: Listeners;
   readonly #whenClosed: (() => void) | undefined;
-  /** Not given: it was told, or nobody hears it. */
+  /** Cleared after the first warning. Also `undefined` if warnings are disabled. */
   #warn: ((text: string) => void) | undefined;
   #closing: Promise<void> | null = null;
 
@@ -156,12 +157,18 @@ export class Client {
     bindMethods(this);
   }
 
-  /** The highest revision this client has seen. No answer goes back behind it. */
+  /**
+   * The highest revision that this client has seen. Reads of the current state never return an
+   * older one.
+   */
   get floor(): number {
     return this.#requests.floor;
   }
 
-  /** Calls `listener` whenever the client has found a node, or lost the one that it had. */
+  /**
+   * Adds a listener that is called when the client connects to a node (`connected`) or loses its
+   * connection (`disconnected`).
+   */
   on<Name extends keyof ClientEvents>(event: Name, listener: ClientListener<Name>): this {
     if (typeof listener !== 'function') {
       throw new TypeError(`A listener is a function, not ${typeof listener}`);
@@ -170,15 +177,15 @@ export class Client {
     return this;
   }
 
-  /** Takes `on` back. */
+  /** Removes a listener that was added with `on`. */
   off<Name extends keyof ClientEvents>(event: Name, listener: ClientListener<Name>): this {
     this.#listeners.of(event).delete(listener);
     return this;
   }
 
   /**
-   * Resolves when a node answers. Nothing needs it, as every request finds a node itself; it finds a wrong
-   * address early.
+   * Resolves when a node responds. Calling it is optional, because every request connects on
+   * demand, but it detects a wrong address early.
    *
    * @throws ERR_UNREACHABLE, ERR_ACCESS_DENIED, ERR_WRONG_CLUSTER.
    */
@@ -187,20 +194,20 @@ export class Client {
   }
 
   /**
-   * The file at `path`, or `null` when there is none.
+   * Returns the file at `path`, or `null` if it does not exist.
    *
-   * @throws ERR_IS_DIRECTORY; ERR_COMPACTED when `revision` is forgotten; ERR_TIMEOUT when the node does not
-   *   come to `atLeast`, or to what this client has seen.
+   * @throws ERR_IS_DIRECTORY; ERR_COMPACTED if `revision` has been compacted; ERR_TIMEOUT if the
+   * node does not catch up with `atLeast` or `floor` in time.
    */
   async get(path: string, options: ReadOptions = {}): Promise<FileContent | null> {
     return (await this.read(path, options)).file;
   }
 
   /**
-   * The file at `path` and when that was so: the revision of the state that was read, from which on a watch
-   * misses nothing, and the age of what one node alone has said.
+   * Like `get`, but also returns the revision at which the file was read and, for a read served by
+   * one node alone, the age of its state. A watch from the next revision misses no change.
    *
-   * @throws as `get`.
+   * @throws The same errors as `get`.
    */
   async read(path: string, options: ReadOptions = {}): Promise<Reading> {
     const action = `Cannot get ${aText(path, 'path')}`;
@@ -213,14 +220,16 @@ export class Client {
   }
 
   /**
-   * Writes `body` to the file at `path`: in any case, or only with `ifAbsent` or `ifRevision`. Resolves with the new
-   * revision, when a majority has it on disk. With a `lease` the file goes when that ends; without, it stays.
+   * Writes `body` to the file at `path` and returns the new revision, once a majority has the write
+   * on disk. The write is unconditional unless you pass `ifAbsent` or `ifRevision`. With a `lease`,
+   * the file is deleted when the lease ends.
    *
-   * A number in the third place is a guard: the write is done if the file's revision is that or less; 0: if there is no
-   * such file; -1: in any case.
+   * A number as the third argument is a guard: the write succeeds only if the file's revision is at
+   * most that number. Use 0 to require that the file does not exist, or -1 to write
+   * unconditionally.
    *
    * @throws ERR_REV_MISMATCH, ERR_BAD_PATH, ERR_IS_DIRECTORY, ERR_NOT_DIRECTORY, ERR_TOO_LARGE,
-   *   ERR_NO_LEASE; ERR_OUTCOME_UNKNOWN, ERR_SESSION_LOST: look before writing again.
+   * ERR_NO_LEASE. After ERR_OUTCOME_UNKNOWN or ERR_SESSION_LOST, read the file before retrying.
    */
   set(
     path: string,
@@ -253,10 +262,11 @@ export class Client {
   }
 
   /**
-   * Deletes the file at `path`: in any case, or only with `ifRevision`. A number is a guard, as for `set`. A missing file
-   * is no error but with `ifRevision`. Resolves with the revision it took.
+   * Deletes the file at `path` and returns the revision of the deletion. The deletion is
+   * unconditional unless you pass `ifRevision` or a numeric guard, as for `set`. A missing file is
+   * an error only with `ifRevision`.
    *
-   * @throws as `set`.
+   * @throws The same errors as `set`.
    */
   delete(path: string, terms?: DeleteOptions | number, options?: CallOptions): Promise<number>;
   delete(path: string, guard: number, options?: CallOptions): Promise<number>;
@@ -268,7 +278,10 @@ export class Client {
     return (await this.#requests.ask(action, request, options)).revision;
   }
 
-  /** Does it if the file was last written at `revision`: a guard alone would take a missing file, too. */
+  /**
+   * Applies `operation` if the file was last written at `revision`. A guard would also accept a
+   * missing file.
+   */
   async #ifAt(
     action: string,
     revision: number,
@@ -286,10 +299,10 @@ export class Client {
   }
 
   /**
-   * Makes a file whose name is `prefix` and the revision it takes, in 16 digits: never the same twice, and
-   * in the order of creation. A prefix may end with a slash.
+   * Creates a file whose path is `prefix` followed by the write's revision in 16 digits, so names
+   * are unique and sort in creation order. The prefix may end with a slash.
    *
-   * @throws as `set`.
+   * @throws The same errors as `set`.
    */
   async createNumbered(
     prefix: string,
@@ -306,15 +319,17 @@ export class Client {
     return { path, revision };
   }
 
-  /** As `createNumbered`. */
+  /** An alias of `createNumbered`. */
   create(prefix: string, body: Uint8Array | string, options: LeaseOptions = {}): Promise<Created> {
     return this.createNumbered(prefix, body, options);
   }
 
   /**
-   * Adds `delta` to the whole number in the file at `path`; a missing file counts as 0. Resolves with the sum.
+   * Atomically adds `delta` to the integer in the file at `path`, and returns the sum and the
+   * revision. A missing file counts as 0.
    *
-   * @throws as `set`; ERR_BAD_ARGUMENT when the file holds something else; ERR_RANGE beyond 2^53.
+   * @throws The same errors as `set`; ERR_BAD_ARGUMENT if the file does not contain an integer;
+   * ERR_RANGE if the sum is not a safe integer.
    */
   async count(path: string, delta: number, options: CountOptions = {}): Promise<Counted> {
     const captured = captureOptions(options, countRules);
@@ -327,10 +342,12 @@ export class Client {
   }
 
   /**
-   * If all of `compares` hold, does `ifTrue`, else `ifFalse`: whole, at one moment, or not at all. Neither is
-   * an error; what the branch may not do is.
+   * Runs a transaction atomically: applies `ifTrue` if all `compares` hold, and `ifFalse`
+   * otherwise. A failed compare is not an error. If an operation of the chosen branch is rejected,
+   * the call throws and nothing is applied.
    *
-   * @throws as `set`; ERR_TOO_LARGE beyond 128 compares and operations or 1 MiB.
+   * @throws The same errors as `set`; ERR_TOO_LARGE for more than 128 compares and operations, or
+   * more than 1 MiB.
    */
   async transact<
     const T extends readonly Operation[] = readonly [],
@@ -343,45 +360,51 @@ export class Client {
     return decisionOf(action, branches, reply) as Decision<T, F>;
   }
 
-  /** Takes a revision and changes nothing. */
+  /** Commits a write that changes no file, and returns its revision. */
   async nop(options: CallOptions = {}): Promise<number> {
     const captured = captureOptions(options, callRules);
     return (await this.#requests.ask('Cannot take a revision', { kind: 'nop' }, captured)).revision;
   }
 
   /**
-   * Grants a lease that lasts `lengthMs`, 1,000 to 86,400,000, beyond each keep-alive. This client sends them by
-   * itself and ends the lease when it is closed, unless `keep` is false.
+   * Grants a lease that lasts `lengthMs` (1,000 to 86,400,000) after each keep-alive. Unless `keep`
+   * is false, the client sends keep-alives automatically and revokes the lease when it closes.
    *
-   * @throws ERR_OVERLOADED when the cluster has as many as it keeps; ERR_UNKNOWN_VERB when it knows none.
+   * @throws ERR_OVERLOADED if the cluster has reached its lease limit; ERR_UNKNOWN_VERB if it does
+   * not support leases.
    */
   async grant(lengthMs: number, options: GrantOptions = {}): Promise<Lease & Releasable> {
     return this.#leases.grant(lengthMs, captureOptions(options, grantRules));
   }
 
   /**
-   * Ends a lease, whoever holds it, and its files. Resolves with the tree's revision after that.
+   * Revokes a lease, even one held by another client, and deletes its files. Returns the revision
+   * after the deletions.
    *
-   * @throws ERR_NO_LEASE when it is not there.
+   * @throws ERR_NO_LEASE if the lease does not exist.
    */
   async revoke(lease: Lease | number, options: CallOptions = {}): Promise<number> {
     return this.#leases.revoke(lease, captureOptions(options, callRules));
   }
 
-  /** Keeps any lease alive, once. How long it lasts from now on at least; `null`: it is not there. */
+  /**
+   * Sends one keep-alive for any lease. Returns its minimum remaining time in milliseconds, or
+   * `null` if it does not exist.
+   */
   async renew(lease: Lease | number, options: CallOptions = {}): Promise<number | null> {
     const captured = captureOptions(options, callRules);
     return this.#leases.leftMs(`Cannot renew lease ${idOf(lease)}`, lease, true, captured);
   }
 
-  /** What the cluster knows of a lease; `null`: it is not there. */
+  /** Returns the length, remaining time and paths of a lease, or `null` if it does not exist. */
   async lease(lease: Lease | number, options: CallOptions = {}): Promise<LeaseReport | null> {
     return this.#leases.report(lease, captureOptions(options, callRules));
   }
 
   /**
-   * The keys of a space, for orders, invoices, rows that do not exist yet: nobody else gets one of them, whatever fails
-   * or is restored. Nothing is asked of the cluster before the first key. With a `form` TypeScript knows what they are.
+   * Returns a generator of unique keys in `space`, for example for orders, invoices or new database
+   * rows. No key is issued twice, even after a failure or a restore. No request is sent until the
+   * first key is needed. Pass `form` to give the keys a precise TypeScript type.
    *
    * @example
    * const orders = client.keys('orders', { form: 'uuid' });
@@ -395,14 +418,16 @@ export class Client {
   }
 
   /**
-   * Takes the lock at `path`, a folder of its own, when all who came before have let it go. It is held until
-   * `release`, until its `lost` is aborted, or until this client is closed.
+   * Acquires the lock at `path`, a directory used only for this lock, after all earlier waiters
+   * have released it. The lock is held until you call `release`, its `lost` signal is aborted, or
+   * the client is closed.
    *
-   * Each that waits has a file of its own, which goes when the wait ends, however it ends. After a lost lock
-   * its holder may be the last to know: see `Lock`.
+   * Each waiter creates a file, which is deleted however the wait ends. A holder may find out late
+   * that it has lost the lock; see `Lock`.
    *
-   * @throws ERR_CANCELLED by the signal; ERR_LOCK_LOST when the cluster was out of reach for the length of the
-   *   lease, or somebody deleted the file; what `grant` and `create` throw.
+   * @throws ERR_CANCELLED if the signal is aborted; ERR_LOCK_LOST if the cluster was unreachable
+   * for the length of the lease, or the waiter's file was deleted; the errors of `grant` and
+   * `create`.
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
     const captured = captureLockOptions(options, lockRules);
@@ -412,7 +437,11 @@ export class Client {
     );
   }
 
-  /** Takes the lock at `path` if nobody has it or waits for it; else `null`. @throws as `lock`. */
+  /**
+   * Acquires the lock at `path` if it has no holder and no waiters. Returns `null` otherwise.
+   *
+   * @throws The same errors as `lock`.
+   */
   async tryLock(path: string, options: LockOptions = {}): Promise<Lock | null> {
     const captured = captureLockOptions(options, tryLockRules);
     const action = `Cannot try the lock ${aText(path, 'path')}`;
@@ -422,8 +451,9 @@ export class Client {
   }
 
   /**
-   * Goes on with a lock that another process had, and noted: its path, its token and the id of its lease. `null`: it is
-   * lost. That process must be gone, or not rely on it any more.
+   * Takes over a lock from another process, given the lock's path, token and lease id. Returns
+   * `null` if the lock has been lost. The other process must have exited or stopped relying on the
+   * lock.
    */
   async resumeLock(
     noted: Pick<Lock, 'path' | 'token'> & { readonly lease: number },
@@ -447,10 +477,11 @@ export class Client {
   }
 
   /**
-   * Campaigns at `path`, a folder of the election's own, with `value` for everybody to read, and resolves when
-   * elected: when all who stood before have resigned or are gone.
+   * Campaigns in the election at `path`, a directory used only for this election, and publishes
+   * `value` to observers. Resolves when this candidate is elected, which is after all earlier
+   * candidates have resigned or expired.
    *
-   * @throws as `lock`.
+   * @throws The same errors as `lock`.
    */
   async campaign(
     path: string,
@@ -465,14 +496,15 @@ export class Client {
     );
   }
 
-  /** Who leads at `path`; `null`: nobody. */
+  /** Returns the leader of the election at `path`, or `null` if there is none. */
   async leader(path: string, options: CallOptions = {}): Promise<Leader | null> {
     return leader(this.#queues, path, captureOptions(options, readRules));
   }
 
   /**
-   * Who leads at `path`: now, and whenever that or its value changes; `null` while nobody does. One that came
-   * and went between two looks is left out. Ends when the loop is left or the signal is aborted.
+   * Yields the current leader of the election at `path`, and again whenever the leader or its value
+   * changes. Yields `null` while there is no leader. A leader that comes and goes between two reads
+   * is skipped. Ends when you leave the loop or abort the signal.
    */
   observe(
     path: string,
@@ -485,33 +517,37 @@ export class Client {
   }
 
   /**
-   * The cluster's present revision, with every write that was acknowledged before the call.
+   * Returns the cluster's current revision, which includes every write acknowledged before the
+   * call.
    *
-   * @throws ERR_NO_LEADER, ERR_TIMEOUT without a majority.
+   * @throws ERR_NO_LEADER or ERR_TIMEOUT if no majority is available.
    */
   async revision(options: CallOptions = {}): Promise<number> {
     return this.#requests.revision(captureOptions(options, callRules));
   }
 
-  /** As `revision`. */
+  /** An alias of `revision`. */
   rev(options: CallOptions = {}): Promise<number> {
     return this.revision(options);
   }
 
-  /** The id of the node this client is connected to. */
+  /** Returns the id of the connected node. */
   async self(options: CallOptions = {}): Promise<NodeId> {
     const captured = captureOptions(options, callRules);
     return (await this.#requests.ask('Cannot ask for the id', { kind: 'self' }, captured)).nodeId;
   }
 
-  /** Reads have always found nothing there, and programs may go by that. */
+  /**
+   * Only warns, because reading a relative path has always returned nothing and programs may rely
+   * on that.
+   */
   #noteSlash(path: string): void {
     if (path.startsWith('/') || this.#warn === undefined) return;
     this.#warn(`Nothing is ever found at "${shown(path)}": a path begins with a slash`);
     this.#warn = undefined;
   }
 
-  /** What is at `path`; `null`: nothing. */
+  /** Returns the metadata of the file or directory at `path`, or `null` if it does not exist. */
   async stat(path: string, options: ReadOptions = {}): Promise<FileStat | null> {
     const action = `Cannot stat ${aText(path, 'path')}`;
     this.#noteSlash(path);
@@ -524,7 +560,8 @@ export class Client {
   }
 
   /**
-   * The names in the directory at `path`, in byte order, all as of one revision, read as they are wanted.
+   * Lists the names in the directory at `path`, in byte order and as of one revision. Pages are
+   * fetched on demand.
    *
    * @throws ERR_NO_ENTRY, ERR_NOT_DIRECTORY; ERR_COMPACTED as for `walk`.
    */
@@ -543,11 +580,12 @@ export class Client {
   }
 
   /**
-   * The files that match `glob`, in walk order (depth first, names in byte order), all as of one revision,
-   * read as they are wanted.
+   * Lists the files that match `glob`, as of one revision, depth first and with names in byte
+   * order. Pages are fetched on demand.
    *
-   * @throws ERR_BAD_GLOB; ERR_COMPACTED if the revision is lost: the caller paused for a minute, too much was
-   *   overwritten meanwhile, or the client moved to a node that has compacted it. `after` resumes at a later revision.
+   * @throws ERR_BAD_GLOB; ERR_COMPACTED if the revision is lost: the caller paused for a minute,
+   * too much was overwritten meanwhile, or the client moved to a node that has compacted it.
+   * `after` resumes at a later revision.
    */
   walk(glob: string, options: ListOptions = {}): Listing<WalkedFile> {
     const captured = captureOptions(options, listRules);
@@ -564,11 +602,11 @@ export class Client {
   }
 
   /**
-   * The first change at or after revision `from` to a file that matches `glob`; the past counts. Waits until
-   * there is one, over as many nodes as it takes.
+   * Returns the first change at or after revision `from` to a file that matches `glob`, including
+   * past changes. Waits until there is one, and fails over to other nodes if necessary.
    *
-   * @throws ERR_COMPACTED when `from` is forgotten (`oldestRevision` tells what is not); ERR_BAD_GLOB;
-   *   ERR_CANCELLED.
+   * @throws ERR_COMPACTED if `from` has been compacted (see `oldestRevision`); ERR_BAD_GLOB;
+   * ERR_CANCELLED.
    */
   async wait(glob: string, from: number, options: WaitOptions = {}): Promise<Event> {
     const action = `Cannot wait for ${aText(glob, 'glob')}`;
@@ -578,15 +616,15 @@ export class Client {
   }
 
   /**
-   * Every change at or after revision `from` to a file that matches `glob`: once each, in order, without a gap,
-   * over as many nodes as it takes. Default `from`: what comes after now, in which every write counts that
-   * this client is asked for after the watch.
+   * Yields every change at or after revision `from` to a file that matches `glob`, exactly once and
+   * in order, even across failovers. By default the watch starts after the current revision, and
+   * includes every write that this client makes after the call.
    *
-   * Ends when the loop is left or the signal is aborted. Up to 256 events wait here for a slow consumer; the
-   * rest wait in the node.
+   * Ends when you leave the loop or abort the signal. The client buffers up to 256 events for a
+   * slow consumer; the rest stay on the node.
    *
-   * @throws ERR_COMPACTED when what comes next is forgotten: read the state again and watch from there
-   *   (`oldestRevision`). ERR_BAD_GLOB.
+   * @throws ERR_BAD_GLOB; ERR_COMPACTED if the next event has been compacted. In that case, read
+   * the state again and watch from there (see `oldestRevision`).
    */
   watch(glob: string, options: WatchOptions = {}): AsyncIterableIterator<Event, undefined> {
     const action = `Cannot go on watching ${aText(glob, 'glob')}`;
@@ -594,10 +632,11 @@ export class Client {
   }
 
   /**
-   * The files that match `glob`: as they are now, and again after every change. It is one `Map`, kept up to
-   * date. Where changes were missed and are forgotten it is read again.
+   * Yields a map of the files that match `glob`, first with their current state and again after
+   * every change. The same `Map` is updated in place. If missed changes have been compacted, the
+   * files are read again.
    *
-   * Ends when the loop is left or the signal is aborted.
+   * Ends when you leave the loop or abort the signal.
    *
    * @throws ERR_BAD_GLOB.
    */
@@ -610,14 +649,15 @@ export class Client {
   }
 
   /**
-   * The instances of a service, kept up to date: `pick()` gives one that is healthy, also while the cluster does not
-   * answer. Resolves once they were read. With `tag` those that have it count alone.
+   * Returns a live view of a service's instances, once they have been read. `pick()` returns a
+   * healthy instance, even while the cluster is unreachable. With `tag`, only instances with that
+   * tag are included.
    *
    * @example
    * const web = await client.service('web');
-   * const answer = await fetch(`http://${web.pick()?.address}/`);
+   * const response = await fetch(`http://${web.pick()?.address}/`);
    *
-   * @throws ERR_ACCESS_DENIED without the right to read /service/NAME.
+   * @throws ERR_ACCESS_DENIED without permission to read /service/NAME.
    */
   async service(name: string, options: ServiceOptions = {}): Promise<Service> {
     const captured = captureOptions(options, serviceRules);
@@ -632,10 +672,10 @@ export class Client {
   }
 
   /**
-   * Registers an instance of a service, and keeps it registered until it is closed, or this client is. Resolves once
-   * the cluster has it.
+   * Registers an instance of a service, and keeps it registered until the registration or the
+   * client is closed. Resolves once the cluster has stored it.
    *
-   * @throws ERR_ACCESS_DENIED without the right to write /service/NAME; ERR_CANCELLED.
+   * @throws ERR_ACCESS_DENIED without permission to write /service/NAME; ERR_CANCELLED.
    */
   async register(
     service: string,
@@ -654,42 +694,42 @@ export class Client {
     return registered;
   }
 
-  /** As `admin.status`. */
+  /** An alias of `admin.status`. */
   async status(options: CallOptions = {}): Promise<NodeReport> {
     return this.admin.status(options);
   }
 
-  /** As `admin.health`. */
+  /** An alias of `admin.health`. */
   async health(options: CallOptions = {}): Promise<Health> {
     return this.admin.health(options);
   }
 
-  /** As `admin.logLevel`. */
+  /** An alias of `admin.logLevel`. */
   async logLevel(level: LogLevel | null, options: CallOptions = {}): Promise<LogLevel> {
     return this.admin.logLevel(level, options);
   }
 
-  /** As `admin.transferLeadership`. */
+  /** An alias of `admin.transferLeadership`. */
   async transferLeadership(to: NodeId | null, options: CallOptions = {}): Promise<Members> {
     return this.admin.transferLeadership(to, options);
   }
 
-  /** As `admin.home`. */
+  /** An alias of `admin.home`. */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     return this.admin.home(options);
   }
 
-  /** As `admin.members`. */
+  /** An alias of `admin.members`. */
   async members(options: CallOptions = {}): Promise<Members> {
     return this.admin.members(options);
   }
 
-  /** As `admin.join`. */
+  /** An alias of `admin.join`. */
   async join(node: Joiner, options: CallOptions = {}): Promise<Members> {
     return this.admin.join(node, options);
   }
 
-  /** As `admin.changeMembership`. */
+  /** An alias of `admin.changeMembership`. */
   async changeMembership(
     change: MemberChange,
     ifAt: LogPosition | null,
@@ -699,16 +739,16 @@ export class Client {
   }
 
   /**
-   * Ends everything that waits, with ERR_STOPPED, then the session and the leases that this client keeps, and
-   * the connection. It waits half a second at most until the cluster has ended the leases; they end by
-   * themselves otherwise. May be called twice.
+   * Closes the client. Pending requests fail with ERR_STOPPED, the session and the leases that the
+   * client keeps alive are revoked, and the connection is closed. Waits at most half a second for
+   * the revocations; otherwise the leases expire on their own. The call is idempotent.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
   }
 
-  /** `await using`: as `close`. */
+  /** Supports `await using`, which calls `close`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

@@ -7,11 +7,10 @@ import { Requests } from './requests.ts';
 import { SessionManager } from './session-manager.ts';
 import type { ClientOptions, ClientParts } from './types.ts';
 
-/** Beyond the node's own bound, so that the node's answer comes first. */
+/** Longer than the node's own timeout, so that the node's response arrives first. */
 const requestTimeoutMs = limits.requestTimeoutMs + 500;
 const connectTimeoutMs = 1500;
 
-/** What a client sends its requests with. */
 type Components = {
   readonly keepAlives: KeepAlives;
   readonly listeners: Listeners;
@@ -19,7 +18,9 @@ type Components = {
   readonly sessions: SessionManager;
 };
 
-/** Those of a client with these options. @throws TypeError, RangeError. */
+/**
+ * Creates the internal components of a client. @throws TypeError or RangeError for invalid options.
+ */
 export function componentsOf(parts: ClientParts, options: ClientOptions): Components {
   if (options.addresses.length === 0) throw new RangeError('A client needs an address');
   const timeoutMs = aTime(options.requestTimeoutMs ?? requestTimeoutMs, 'requestTimeoutMs');

@@ -7,16 +7,20 @@ import { type Connection, openConnection, type PendingRequest } from './connecti
 import { type DialOutcome, dialFirst } from './dial-first.ts';
 import type { Listeners } from './events.ts';
 
-/** How often the cluster is asked who its members are; without waiting requests a lost connection is replaced as soon. */
+/**
+ * The interval between member list refreshes. An idle client also replaces a lost connection within
+ * this time.
+ */
 const refreshMs = 10_000;
-/** How long one address has before the next is tried beside it. */
+/** How long to wait for one address before also dialling the next. */
 const headStartMs = 250;
 /**
- * An attempt lasts twice as long after each round in which every address was too slow, so often: many clients at once may
- * all be late else. A single address that never answers must not hold up the next round.
+ * The connect timeout doubles after each round in which every address was too slow, at most this
+ * many times. Otherwise many clients that connect at once might all time out. One unresponsive
+ * address alone must not delay the next round.
  */
 const doublingsMax = 2;
-/** How long a client that closes waits for the answers to its last requests. */
+/** How long a closing client waits for the responses to its final requests. */
 const lastAnswersMs = 500;
 
 type Parts = {
@@ -29,42 +33,45 @@ type Parts = {
 
 type Options = {
   readonly addresses: readonly string[];
-  /** Nodes that are used as long as one of them answers. */
+  /** Nodes to use whenever one of them is reachable. */
   readonly prefer: readonly string[];
-  /** Nothing is learnt of the members. */
+  /** Disables the discovery of other members. */
   readonly onlyThese: boolean;
   readonly clusterName: string | null;
-  /** Known before any node is; `null`: whichever is met first. */
+  /** The expected lineage, or `null` to accept that of the first node reached. */
   readonly lineage: Lineage | null;
   readonly secret: string;
-  /** Name and version of the program, for people. */
+  /** The program's name and version, for display. */
   readonly client: string;
-  /** For one attempt at one address. */
+  /** The timeout of one attempt at one address. */
   readonly connectTimeoutMs: number;
 };
 
 /**
- * Keeps one connection to one node of the cluster, from the first request on: finds the node, and the next
- * when that is lost; at leisure when nothing waits for it. A client without requests for hours must follow
- * the members all the same, or none of the addresses it knows is left. Requests that come while there is no
- * connection wait here, in order.
+ * Maintains one connection to one node, starting with the first request, and fails over when it is
+ * lost. An idle client reconnects after a delay. It must keep tracking the members, or all the
+ * addresses that it knows could become obsolete. Requests are queued in order while there is no
+ * connection.
  */
 export class ConnectionManager {
   readonly #parts: Parts;
   readonly #options: Options;
   readonly #book: AddressBook;
-  /** Waiting for a connection, or for room on it, in the order they came. */
+  /** Requests waiting for a connection or for capacity on it, in arrival order. */
   readonly #waiting = new Set<PendingRequest>();
   #connection: Connection | null = null;
-  /** They take no more requests and wait for the last answers. */
+  /** Connections that accept no new requests and wait for their last responses. */
   readonly #retired = new Set<Connection>();
   #dialling = false;
-  /** Before the next round of dialling. `leisurely`: a request that comes meanwhile need not wait for its end. */
+  /** The delay before the next round of dialling. A new request cuts a `leisurely` delay short. */
   #pause: { readonly timer: Timer; readonly leisurely: boolean } | null = null;
   #rounds = 0;
   #slowRounds = 0;
   #closed = false;
-  /** Whose revisions these are. Another cluster behind an old address must not be taken for ours. */
+  /**
+   * The cluster that this client's revisions belong to. Another cluster at an old address must not
+   * be mistaken for it.
+   */
   #cluster: Lineage | null;
   #lastFailure: ClusterError | null = null;
 
@@ -84,12 +91,12 @@ export class ConnectionManager {
     return this.#connection?.progressAtMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Why there is no connection, as far as is known. */
+  /** The last connection error, if any. */
   get lastFailure(): ClusterError | null {
     return this.#lastFailure;
   }
 
-  /** The cluster named its members. */
+  /** Updates the addresses from the cluster's member list. */
   learn(addresses: readonly string[]): void {
     if (!this.#options.onlyThese) this.#book.learn(addresses);
   }
@@ -98,7 +105,7 @@ export class ConnectionManager {
     if (!this.#options.onlyThese) this.#book.hear(addresses);
   }
 
-  /** Sends it now, or as soon as there is a connection with room. */
+  /** Sends the request now, or as soon as a connection has capacity. */
   submit(pending: PendingRequest): void {
     if (this.#closed) return pending.refused(closed());
     const connection = this.#connection;
@@ -109,7 +116,7 @@ export class ConnectionManager {
       return connection.send(pending);
     }
     if (this.#waiting.size >= limits.proposalsMax) {
-      // Not at once: a loop that asks again and again would leave no time for anything else.
+      // Reject after a delay, because a caller that retries in a loop would starve the event loop.
       const { clock, prng } = this.#parts;
       clock.after(pauseMs(0, prng), () => pending.refused(overloaded()));
       return;
@@ -118,19 +125,19 @@ export class ConnectionManager {
     this.#seek();
   }
 
-  /** The next connection should lead to `address`, if that answers. */
+  /** Tries `address` first for the next connection. */
   prefer(address: string): void {
     if (!this.#options.onlyThese) this.#book.prefer(address);
   }
 
-  /** It waits for a connection no more. */
+  /** Removes a request from the queue. */
   withdraw(pending: PendingRequest): void {
     this.#waiting.delete(pending);
   }
 
   /**
-   * Everything that waits ends now. Then `last` are sent, once, if there is a connection, which stays up for
-   * their answers, at most `lastAnswersMs`.
+   * Fails all pending requests. If there is a connection, sends the `last` requests once and waits
+   * for their responses, up to a timeout.
    */
   async close(last: readonly NativeRequest[]): Promise<void> {
     this.#closed = true;
@@ -144,7 +151,7 @@ export class ConnectionManager {
     connection.end(closed());
   }
 
-  /** Resolves when all are answered, the connection is lost, or the time is up. */
+  /** Resolves when all responses have arrived, the connection is lost, or the timeout expires. */
   #answersTo(requests: readonly NativeRequest[], connection: Connection): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#parts.clock.after(lastAnswersMs, resolve);
@@ -159,7 +166,10 @@ export class ConnectionManager {
     });
   }
 
-  /** Looks for a node, unless that is done already: now if anybody waits for one, else at leisure. */
+  /**
+   * Starts looking for a node if necessary: immediately if requests are waiting, otherwise after a
+   * delay.
+   */
   #seek(): void {
     if (this.#closed || this.#connection !== null || this.#dialling) return;
     if (this.#waiting.size === 0) {
@@ -213,7 +223,7 @@ export class ConnectionManager {
     });
   }
 
-  /** Back to a node that is preferred, once one answers again. */
+  /** Switches back to a preferred node once one is reachable again. */
   async #goNear(far: Connection): Promise<void> {
     const { near } = this.#book;
     if (near.length === 0 || near.includes(far.address)) return;
@@ -225,7 +235,7 @@ export class ConnectionManager {
     far.retire(new ClusterError('ERR_UNREACHABLE', `${outcome.address} is nearer`));
   }
 
-  /** The connection, if it leads into the cluster that was met before; else it is ended. */
+  /** Returns the connection if it leads to the expected cluster. Otherwise closes it and throws. */
   #checked(connection: Connection): Connection {
     const known = this.#cluster;
     const { address, welcome } = connection;
@@ -236,7 +246,7 @@ export class ConnectionManager {
       connection.end(why);
       throw why;
     }
-    // Two epochs of one number may have been begun at once, in two parts of a broken cluster.
+    // Two partitions of a broken cluster may each have started an epoch with the same number.
     const isSame = epoch === known.epoch && epochId === known.epochId;
     if (clusterId === known.clusterId && (isSame || epoch > known.epoch)) return connection;
     const why = new ClusterError(
@@ -279,11 +289,13 @@ export class ConnectionManager {
     this.#drain();
   }
 
-  /** Members come and go: an address learnt an hour ago may lead nowhere. */
+  /**
+   * Refreshes the member list periodically, because addresses become obsolete as members change.
+   */
   #refreshLater(connection: Connection): void {
     this.#parts.clock.after(refreshMs, () => {
       if (this.#connection !== connection) return;
-      // Not prompt: no caller waits for the answer.
+      // The request is not prompt, because no caller waits for the response.
       const question = pendingOnce({ kind: 'members', tag: 0 }, false, (reply) => {
         if (reply?.kind === 'members') this.learn([...reply.membership.addresses.values()]);
       });
@@ -327,7 +339,10 @@ export class ConnectionManager {
     }
   }
 
-  /** Every address failed. They are tried again after a pause, unless none of them will ever do. */
+  /**
+   * Handles a round in which every address failed. Retries after a backoff, unless all failures are
+   * permanent.
+   */
   #roundLost(failures: readonly Error[]): void {
     const bug = failures.find((failure) => !(failure instanceof ClusterError));
     if (bug !== undefined) throw bug;
@@ -356,7 +371,10 @@ export class ConnectionManager {
 
 const needsRoom = ({ prompt, isUrgent }: PendingRequest): boolean => prompt && isUrgent !== true;
 
-/** A request that is sent over one connection only; `over` gets its answer, or none. */
+/**
+ * Creates a request that is never retried. The callback receives the reply, or `null` if there is
+ * none.
+ */
 const pendingOnce = (
   request: NativeRequest,
   prompt: boolean,

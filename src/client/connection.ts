@@ -18,50 +18,56 @@ import { beatMs, Liveness } from './liveness.ts';
 type Welcome = Extract<ServerHello, { kind: 'welcome' }>;
 
 /**
- * A request and what comes back for it, from the first connection it is sent over to the last. A connection
- * calls `reply` until that returns `done`, or `lost` if it ends before; never both after that.
+ * A request and its callbacks, across all connections that it is sent over. A connection calls
+ * `reply` until that returns `done`, or `lost` if it closes first. It calls neither after that.
  */
 export type PendingRequest = {
-  /** Whether it is to be answered promptly: then silence while it is open speaks against the connection. */
+  /** True if a response is expected promptly, so that silence suggests a dead connection. */
   readonly prompt: boolean;
-  /** It is sent even when the connection is full, ahead of requests that wait for room. */
+  /** Sends the request even when the connection is full, ahead of queued requests. */
   readonly isUrgent?: boolean;
-  /** About how many bytes it takes to send. */
+  /** The approximate encoded size in bytes. */
   readonly size: number;
-  /** The request as it is to be sent now, over `connection` under `tag`. Asked for once a connection. */
+  /** Builds the request to send over `connection` with `tag`. Called once for each attempt. */
   readonly request: (tag: number, connection: Connection) => NativeRequest;
-  /** What came for it; `done`: nothing more will. */
+  /** Handles a reply. Returns `done` if no more replies will follow. */
   readonly reply: (reply: NativeReply) => 'more' | 'done';
-  /** The connection it was sent over is gone; `taken`: whether the node may have begun with it. */
+  /**
+   * Called when the connection is lost. `taken` says whether the node may have accepted the
+   * request.
+   */
   readonly lost: (why: ClusterError, taken: 'maybe' | 'no') => void;
-  /** No node is to be had, for a reason that will not pass. It waits for a connection no more. */
+  /** Called when the request is removed from the queue because no node can accept it. */
   readonly refused: (why: ClusterError) => void;
 };
 
-/** Requests of one message, at most; what is more goes into the next one. */
+/** The maximum number of requests in one message. */
 const requestsTogether = 512;
-/** Tag of pings, and of what a node sends unasked. A pong is not waited for: any message proves life. */
+/**
+ * The tag of pings and unsolicited messages. The client does not wait for a pong, since any message
+ * proves liveness.
+ */
 const pingTag = 0;
 
 /**
- * A node that stops answers what it took and then sends this under the tag that no request has: what is
- * unanswered by then it never took.
+ * A stopping node responds to the requests that it accepted and then sends this message with the
+ * ping tag. Requests without a response by then were never accepted.
  */
 const isGoodbye = (reply: NativeReply): reply is Extract<NativeReply, { kind: 'error' }> =>
   reply.tag === pingTag && reply.kind === 'error' && reply.code === 'ERR_STOPPED';
 
 type Handlers = {
-  /** More requests are taken again. */
+  /** The connection has capacity for more requests. */
   readonly room: () => void;
-  /** The node serves badly: others should be asked. */
+  /** The node is not serving well, so the client should switch to another. */
   readonly avoid: () => void;
-  /** The node names the members, unasked, since they changed. */
+  /** The node pushed a new member list. */
   readonly members: (addresses: readonly string[]) => void;
-  /** The connection ended; its requests are notified after that. */
+  /** The connection closed. Its requests are notified afterwards. */
   readonly over: (why: ClusterError) => void;
 };
 
-/** A connection to one node, past the handshake, with the requests that are open on it. */
+/** An established connection to one node, and the requests in flight on it. */
 export class Connection {
   readonly address: string;
   readonly welcome: Welcome;
@@ -69,14 +75,14 @@ export class Connection {
   readonly #clock: Clock;
   readonly #open = new Map<number, PendingRequest>();
   readonly #liveness = new Liveness();
-  /** Gathered in this turn, to leave together. */
+  /** Requests collected in this event loop iteration, to be sent as one message. */
   #outbox: NativeRequest[] = [];
   #outboxBytes = 0;
   #flushing = false;
   #lastTag = pingTag;
   #promptOpen = 0;
   #bytesOpen = 0;
-  /** The last request that was given up has had no answer since. */
+  /** A request timed out, and no successful response has arrived since. */
   #wasLate = false;
   #progressAtMs = Number.NEGATIVE_INFINITY;
   #beat: Timer | null = null;
@@ -97,14 +103,16 @@ export class Connection {
     else handlers.over(this.#over);
   }
 
-  /** Whether another prompt request may be sent now: what is open is bounded in number and bytes. */
+  /**
+   * True if another prompt request may be sent. Requests in flight are limited in number and bytes.
+   */
   get hasRoom(): boolean {
     return (
       this.#promptOpen < limits.requestsPerConnectionMax && this.#bytesOpen < limits.unsentBytesMax
     );
   }
 
-  /** Sends it with what else there is this turn. */
+  /** Sends the request in a batch with the others of this event loop iteration. */
   send(pending: PendingRequest): void {
     assert(this.#over === null, 'requests are sent over a connection that is up');
     assert(this.#retired === null, 'requests are sent over a connection that takes them');
@@ -116,35 +124,41 @@ export class Connection {
     this.#post(request, pending.size);
   }
 
-  /** Sends what has no reply of its own. */
+  /** Sends a request that has no reply. */
   notify(request: NativeRequest): void {
     if (this.#over === null) this.#post(request, 0);
   }
 
-  /** The answer to `tag` is not wanted any more; a watch is cancelled. */
+  /** Stops waiting for the response to `tag`. A watch is also cancelled on the node. */
   forget(tag: number): void {
     const hadRoom = this.hasRoom;
     const pending = this.#close(tag);
     if (pending !== null && !pending.prompt) this.notify({ kind: 'cancel', tag });
-    // Later: the signal that ended this one may end those that wait, too.
+    // Deferred, because the signal that cancelled this request may also cancel the queued ones.
     if (!hadRoom && this.hasRoom) this.#clock.soon(() => this.#handlers?.room());
   }
 
-  /** This node serves badly: new requests go to another one, and what is open here may end here. */
+  /**
+   * Sends new requests to another node. Requests in flight may still complete on this connection.
+   */
   avoid(): void {
     if (this.#over === null && this.#retired === null) this.#handlers?.avoid();
   }
 
-  /** A request got no answer in its time. `isLong`: who serves would have answered. */
+  /**
+   * Records that a request timed out. `isLong` means that a healthy node would have responded in
+   * that time.
+   */
   late(isLong: boolean): void {
-    // Of a node that is cut off, requests with a short time would never know.
+    // Two timeouts in a row also count. Otherwise requests with short timeouts would never detect a
+    // partitioned node.
     if (isLong || this.#wasLate) this.avoid();
     this.#wasLate = true;
   }
 
   /**
-   * Takes no more requests. Watches are lost at once; a request that was sent may still be answered, and
-   * what it did is known only then, so it keeps the connection up.
+   * Stops accepting requests. Watches are lost immediately. The connection stays open for the other
+   * requests in flight, because only their responses reveal their effect.
    */
   retire(why: ClusterError): void {
     if (this.#over !== null || this.#retired !== null) return;
@@ -155,14 +169,17 @@ export class Connection {
     for (const [, watch] of watches) watch.lost(why, 'no');
   }
 
-  /** Loses what is open, and stays up for the last requests of a client that closes. */
+  /**
+   * Reports all requests in flight as lost, but stays open for the final requests of a closing
+   * client.
+   */
   clear(why: ClusterError): void {
     const lost = [...this.#open];
     for (const [tag] of lost) this.#close(tag);
     for (const [, pending] of lost) pending.lost(why, 'maybe');
   }
 
-  /** Ends the connection; what is open on it is lost. May be called twice. */
+  /** Closes the connection and reports the requests in flight as lost. Idempotent. */
   end(why: ClusterError, taken: 'maybe' | 'no' = 'maybe'): void {
     if (this.#over !== null) return;
     this.#over = why;
@@ -171,12 +188,12 @@ export class Connection {
     const lost = [...this.#open.values()];
     this.#open.clear();
     this.#outbox = [];
-    // First the manager: a request that is lost looks for the next connection at once.
+    // Notify the manager first, because a lost request immediately asks for the next connection.
     this.#handlers?.over(why);
     for (const pending of lost) pending.lost(why, taken);
   }
 
-  /** When a slow message last made progress, in either direction; `-Infinity`: never. */
+  /** When a slow message last made progress in either direction, or `-Infinity` if none has. */
   get progressAtMs(): number {
     return this.#progressAtMs;
   }
@@ -187,14 +204,13 @@ export class Connection {
     this.#progressAtMs = this.#clock.now();
   }
 
-  /** A message came. */
   received(bytes: Uint8Array): void {
     if (this.#over !== null) return;
     this.#liveness.heard();
     try {
       for (const reply of decodeReplies(bytes)) {
         this.#handle(reply);
-        // It may have been that the node stops.
+        // The reply may have been the node's shutdown notice.
         if (this.#over !== null) return;
       }
     } catch (error) {
@@ -202,7 +218,8 @@ export class Connection {
       this.end(connectionLost(this.address, error.message));
       return;
     }
-    // There may have been room before, taken by what the first answers set off, and given back by the last.
+    // Always notify: requests triggered by the first replies may have used up capacity that the
+    // last replies freed.
     if (this.hasRoom && this.#over === null) this.#handlers?.room();
   }
 
@@ -214,7 +231,7 @@ export class Connection {
     if (reply.tag === pingTag && reply.kind === 'members') {
       return this.#handlers?.members([...reply.membership.addresses.values()]);
     }
-    // Without one it is a pong, or the answer to a request that was given up.
+    // A reply without a pending request is a pong, or the response to an abandoned request.
     if (this.#open.get(reply.tag)?.reply(reply) === 'done') this.#close(reply.tag);
   }
 
@@ -229,7 +246,7 @@ export class Connection {
     return pending;
   }
 
-  /** Tags count up, and begin again at 2^31. */
+  /** Tags increase and wrap around at 2^31. */
   #freeTag(): number {
     do this.#lastTag = this.#lastTag >= 0x7fff_ffff ? pingTag + 1 : this.#lastTag + 1;
     while (this.#open.has(this.#lastTag));
@@ -274,14 +291,15 @@ type OpenOptions = {
   readonly dial: Dial;
   readonly clock: Clock;
   readonly hello: ClientHello;
-  /** For connecting and the hellos together. */
+  /** The timeout for connecting and exchanging hellos together. */
   readonly timeoutMs: number;
 };
 
 /**
  * Connects to `address` and exchanges hellos.
  *
- * @throws ERR_UNREACHABLE in time, or what the node refused with (ERR_ACCESS_DENIED, ERR_WRONG_CLUSTER).
+ * @throws ERR_UNREACHABLE by the timeout at the latest, or the node's rejection (ERR_ACCESS_DENIED,
+ * ERR_WRONG_CLUSTER).
  */
 export async function openConnection(
   address: string,
@@ -323,7 +341,7 @@ const connectionLost = (address: string, reason: string): ClusterError =>
 const unreachable = (address: string, reason: string): ClusterError =>
   new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason}`);
 
-/** What its owner may have meant by a secret that was refused. */
+/** Returns a hint at a likely mistake in a rejected secret, or an empty string. */
 function hintAt(secret: string): string {
   const blank = 'it holds a blank: in a URI "+" is one, and "%2B" a plus';
   const oddity = oddityOf(secret) ?? (secret.includes(' ') ? blank : null);

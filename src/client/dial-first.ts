@@ -1,23 +1,23 @@
 import type { Clock } from '../io/interfaces/index.ts';
 
-/** The race's outcome: who answered first, or why none did, by address. */
+/** The first address that connected, or the error for each address. */
 export type DialOutcome<T> =
   | { readonly kind: 'won'; readonly address: string; readonly value: T }
   | { readonly kind: 'lost'; readonly failures: ReadonlyMap<string, Error> };
 
 type Parts<T> = {
   readonly clock: Clock;
-  /** Ends by itself after a bounded time, either way. */
+  /** Must settle within a bounded time. */
   readonly attempt: (address: string) => Promise<T>;
-  /** Gets a connection that came after the first one. */
+  /** Receives each connection that is established after the first one. */
   readonly discard: (late: T) => void;
   readonly failed: (address: string, error: Error) => void;
 };
 
 /**
- * Tries `addresses` in order, the next one as soon as one failed or was silent for `headStartMs`,
- * without giving up on those that are slow. So a stopped node, whose sockets are open and which never
- * answers, costs a head start and not a time-out.
+ * Dials `addresses` in order, starting the next as soon as one fails or has been silent for
+ * `headStartMs`. Slow attempts continue in parallel. A suspended node, which accepts connections
+ * but never responds, therefore costs `headStartMs` rather than a full timeout.
  */
 export function dialFirst<T>(
   addresses: readonly string[],

@@ -8,18 +8,21 @@ import { childOf, headOf, type QueueFile, type QueueReader } from './queue-searc
 import { put } from './transaction.ts';
 import type { CallOptions, EventOptions } from './types.ts';
 
-/** How a candidate stands. What its file holds is its value. */
+/**
+ * The options of `Client.campaign`. They are those of a lock, except that the candidate's value is
+ * the body.
+ */
 export type CampaignOptions = Omit<LockOptions, 'body'>;
 
 /** The current leader of an election. `body` is the same as `value`. */
 export type Leader = Added<BodyReader> & {
-  /** Its file. */
+  /** The path of the leader's file. */
   readonly path: string;
-  /** What it stood with, or proclaimed since. */
+  /** The value that the leader campaigned with, or last proclaimed. */
   readonly value: Uint8Array;
-  /** Its fencing token: above that of everybody who led before. */
+  /** The fencing token, which is higher than that of every previous leader. */
   readonly token: number;
-  /** The revision of its last proclamation. */
+  /** The revision at which the value was last written. */
   readonly revision: number;
 };
 
@@ -42,19 +45,22 @@ class ElectedLeader extends BodyReader implements Leader {
   }
 }
 
-/** A leadership, held until it is resigned or lost: a lock whose file names its holder. Writes under it need its guard. */
+/**
+ * The leadership of an election, held until it is resigned or lost. It is a lock whose file
+ * contains the leader's value. Include its `guard` in writes that only the leader may make.
+ */
 export type Leadership = Omit<Lock, 'release'> & {
   /**
-   * Publishes another value and goes on leading. Resolves with its revision.
+   * Publishes a new value without giving up leadership, and returns the revision of the write.
    *
-   * @throws ERR_LOCK_LOST when it leads no more; nothing was published.
+   * @throws ERR_LOCK_LOST if leadership has been lost. Nothing is published in that case.
    */
   readonly proclaim: (value: Uint8Array | string, options?: CallOptions) => Promise<number>;
-  /** Lets the next one in. As `Lock.release`. */
+  /** Gives up leadership, so that the next candidate is elected. See `Lock.release`. */
   readonly resign: () => Promise<void>;
 };
 
-/** The leadership at `folder`, with `value` for everybody to read. */
+/** Implements `Client.campaign`. */
 export async function campaign(
   client: QueueClient,
   folder: string,
@@ -77,7 +83,7 @@ export async function campaign(
   return Object.assign(entry, { proclaim, resign: () => entry.release() });
 }
 
-/** Who leads at `folder`; `null`: nobody. */
+/** Implements `Client.leader`. */
 export async function leader(
   client: QueueReader,
   folder: string,
@@ -90,8 +96,8 @@ const leaderIn = ([first]: readonly QueueFile[]): Leader | null =>
   first === undefined ? null : new ElectedLeader(first);
 
 /**
- * Who leads at `folder`, now and whenever that or its value changes; `null` while nobody does. Leaders that
- * came and went between two looks are left out; tokens rise. Candidates that come and go wake no observer.
+ * Implements `Client.observe`. The yielded tokens never decrease. While there is a leader, changes
+ * to other candidates do not wake observers.
  */
 export async function* observe(
   client: QueueClient,
@@ -107,7 +113,8 @@ export async function* observe(
       const now = leaderIn(files);
       if (seen === undefined || now?.revision !== seen?.revision) yield now;
       seen = now;
-      // In an empty folder anything may become the first; else only the first matters.
+      // In an empty directory any new file may become the leader. Otherwise only the leader's file
+      // matters.
       const glob = now?.path ?? childOf(folder, '*');
       const seenAt = now?.revision ?? 0;
       await changed(client, glob, { ...options, from }, ({ revision }) => revision > seenAt);

@@ -1,18 +1,24 @@
 import type { ClusterError } from '../base/index.ts';
 import type { Clock } from '../io/interfaces/index.ts';
 
-/** What a client tells of its connection, and with what. */
+/** The connection events of a client, and the argument that each passes to its listeners. */
 export type ClientEvents = {
-  /** host:port of the node that it uses from now on: the next after a lost one, or one that is nearer. */
+  /**
+   * The host:port of the node that the client now uses, after a failover or a switch to a preferred
+   * node.
+   */
   readonly connected: string;
-  /** Why it has no node. It looks for one; requests wait for it as long as they may. */
+  /**
+   * The reason why the connection was lost. The client reconnects, and requests wait until their
+   * timeouts.
+   */
   readonly disconnected: ClusterError;
 };
 
-/** Hears one kind of them. */
+/** A listener for one of the `ClientEvents`. */
 export type ClientListener<Name extends keyof ClientEvents> = (what: ClientEvents[Name]) => void;
 
-/** Who wants to hear of the connection. */
+/** The registered listeners for connection events. */
 export class Listeners {
   readonly #all: { readonly [Name in keyof ClientEvents]: Set<ClientListener<Name>> } = {
     connected: new Set(),
@@ -24,13 +30,16 @@ export class Listeners {
     this.#clock = clock;
   }
 
-  /** @throws TypeError for another event. */
+  /** @throws TypeError for an unknown event. */
   of<Name extends keyof ClientEvents>(name: Name): Set<ClientListener<Name>> {
     if (Object.hasOwn(this.#all, name)) return this.#all[name];
     throw new TypeError(`A client tells "connected" and "disconnected", not "${String(name)}"`);
   }
 
-  /** Later, so that what a listener throws harms nothing here. */
+  /**
+   * Calls the listeners asynchronously, so that an exception in one cannot corrupt the client's
+   * state.
+   */
   tell<Name extends keyof ClientEvents>(name: Name, what: ClientEvents[Name]): void {
     for (const listener of this.#all[name]) this.#clock.after(0, () => listener(what));
   }

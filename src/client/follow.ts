@@ -3,13 +3,13 @@ import type { Event, WalkedFile } from './bodies.ts';
 import { type ChangesClient, changes } from './changes.ts';
 import type { EventOptions } from './types.ts';
 
-/** A file as `Client.follow` keeps it. */
+/** A file in the map that `Client.follow` yields. */
 export type FollowedFile = Pick<
   WalkedFile | Event,
   'path' | 'body' | 'revision' | 'by' | 'text' | 'json' | 'buffer'
 >;
 
-/** As `Client.follow`. */
+/** Implements `Client.follow`. */
 export async function* follow(
   client: ChangesClient,
   glob: string,
@@ -26,7 +26,8 @@ export async function* follow(
       yield files;
     }
   } catch (error) {
-    // The program closed the client. Such a loop runs beside the program, where nobody waits for its error.
+    // End quietly when the client is closed. Such loops run in the background, where nothing would
+    // handle the error.
     if (!(error instanceof ClusterError) || error.code !== 'ERR_STOPPED') throw error;
   }
 }

@@ -1,3 +1,9 @@
+// The client library. It gets its sockets, clock and PRNG as dependencies, so it also runs in the
+// simulator. Start at `Client`; `connect/` is the public entry point. A `Call` retries one request,
+// `ConnectionManager` fails over between nodes, and `SessionManager` numbers writes so that each is
+// applied at most once (invariants S2, S3). Watches resume without gaps or duplicates (W1, W2). A
+// holder considers its lease lost before the cluster does (L3), and a lock is granted only after a
+// linearizable read (L4).
 export type { Admin } from './admin.ts';
 export { oldestRevision } from './answer-errors.ts';
 export { aTime } from './arguments.ts';

@@ -13,7 +13,7 @@ type Line = { active: number; readonly waiting: Set<() => void> };
 export class JoinLimiter {
   readonly #lines = new Map<string, Line>();
 
-  /** Runs `join` when its turn has come. @throws ERR_CANCELLED if `signal` aborts before that. */
+  /** Runs `join` once it is admitted. @throws ERR_CANCELLED if `signal` aborts before that. */
   async run<T>(
     folder: string,
     signal: AbortSignal | undefined,

@@ -5,25 +5,28 @@ import { pauseMs } from './back-off.ts';
 import { Call, type CallParts } from './call.ts';
 import type { Connection } from './connection.ts';
 
-/** A lease that is kept alive, a session among them. */
+/** A lease or session that is renewed automatically. */
 export type KeptLease = {
   readonly id: LeaseId;
   readonly lengthMs: number;
-  /** Until then it is there for certain, on the client's clock. */
+  /** The time until which the lease is guaranteed to exist, on the client's clock. */
   readonly goodUntilMs: number;
   readonly renewed: (goodUntilMs: number, sentAtMs: number) => void;
-  /** It is asked for also past its end, until the cluster answers. */
+  /** Keeps renewing the lease after its expiry time, until the cluster responds. */
   readonly isLasting?: boolean;
-  /** The cluster answered that it is not there, or did not answer for its whole length; or it is given up here. */
+  /**
+   * Called when the cluster reports that the lease is gone or does not respond for its whole
+   * length, or when the client gives it up.
+   */
   readonly end: (reason: string) => void;
 };
 
 type Kept = {
   readonly lease: KeptLease;
   goodUntilMs: number;
-  /** When it is asked for next. */
+  /** The time of the next renewal. */
   dueMs: number;
-  /** The request that it waits for; `null`: none is open, or all open ones are overdue. */
+  /** The pending renewal, or `null` if there is none or all pending ones are overdue. */
   renewal: Renewal | null;
 };
 
@@ -38,7 +41,7 @@ class Renewal extends Call<'keepAlive'> {
   }
 }
 
-/** An answer is waited for at least so long. */
+/** The minimum time to wait for a response. */
 const patienceMsMin = 100;
 /** A shorter delay does not show that the node is slow. */
 const slowMs = 250;
@@ -74,12 +77,11 @@ export class KeepAlives {
     if (this.#kept.size === 0) this.#cancelTimer();
   }
 
-  /** It was revoked. */
   revoked(id: LeaseId): void {
     this.#kept.get(id)?.lease.end('revoked');
   }
 
-  /** All are over for their holders. Returns those that the cluster is to end. */
+  /** Marks all leases as lost, and returns the ids to revoke in the cluster. */
   close(): LeaseId[] {
     this.#closed = true;
     this.#cancelTimer();
@@ -129,7 +131,7 @@ export class KeepAlives {
     const { clock, prng } = this.#parts;
     const nowMs = clock.now();
     const left = batch.map(({ goodUntilMs }) => goodUntilMs - nowMs).filter((ms) => ms > 0);
-    // Half of the time left, so that another node can be asked in the other half.
+    // Wait half of the remaining time, which leaves the other half to try another node.
     const patienceMs = Math.max(patienceMsMin, Math.min(this.#timeoutMs, ...left) / 2);
     const renewal = new Renewal(this.#parts, {
       action: 'Cannot keep leases alive',
@@ -170,10 +172,10 @@ export class KeepAlives {
 
   #answered(kept: Kept, sentAtMs: number, leftMs: number): void {
     const { id, lengthMs } = kept.lease;
-    // It may have been released meanwhile.
+    // The lease may have been released meanwhile.
     if (this.#kept.get(id) !== kept) return;
     if (leftMs === 0) return this.#drop(kept);
-    // L3: from when the sign was sent, since the leader counts from when it came.
+    // L3: count from when the keep-alive was sent, since the leader counts from when it arrived.
     kept.goodUntilMs = Math.max(kept.goodUntilMs, sentAtMs + Math.min(leftMs, lengthMs));
     kept.dueMs = Math.max(kept.dueMs, sentAtMs + lengthMs / 3);
     kept.renewal = null;
@@ -181,7 +183,10 @@ export class KeepAlives {
     kept.lease.renewed(kept.goodUntilMs, sentAtMs);
   }
 
-  /** It is gone, or has had no answer for its whole length: a cluster that is away for hours is not dialled without end. */
+  /**
+   * Drops a lease that is gone or was not renewed for its whole length, so that the client does not
+   * keep dialling during a long outage.
+   */
   #drop(kept: Kept): void {
     if (this.#kept.get(kept.lease.id) !== kept) return;
     this.forget(kept.lease.id);

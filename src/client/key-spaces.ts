@@ -5,17 +5,20 @@ import { keysRules } from './option-rules.ts';
 import { captureOptions } from './options.ts';
 import type { Requests } from './requests.ts';
 
-/** The spaces that one client takes keys of. */
+/** The key generators of one client. */
 export class KeySpaces {
   readonly #requests: Requests;
-  /** By options and space, so that who asks for them again and again takes no set each time. */
+  /**
+   * Cached by options and space, so that repeated calls of `Client.keys` do not each reserve a
+   * batch.
+   */
   readonly #keys = new Map<string, Keys>();
 
   constructor(requests: Requests) {
     this.#requests = requests;
   }
 
-  /** As `Client.keys`. */
+  /** Implements `Client.keys`. */
   of<Form extends KeyForm>(space: string, options: KeysOptions<Form>): Keys<KeyOf<Form>> {
     const { form = null, skip = null, start = null } = captureOptions(options, keysRules);
     const action = `Cannot take keys of ${aText(space, 'space')}`;
@@ -29,7 +32,8 @@ export class KeySpaces {
       keys = new Keys(this.#requests.parts.clock, (count, begin, bounds = {}) =>
         this.#requests.ask(action, { ...of, count, begin }, bounds),
       );
-      // Beyond what a cluster has: names that are none, and will be refused.
+      // Bounds the cache. A cluster cannot have more spaces, so some of these names must be
+      // invalid.
       if (this.#keys.size === limits.keySpacesMax) this.#keys.clear();
       this.#keys.set(name, keys);
     }

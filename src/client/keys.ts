@@ -1,4 +1,4 @@
-// Keys of one space, taken in sets and given one by one.
+// Unique keys of one space, reserved in batches and handed out one at a time.
 import { ClusterError, type KeyForm, type KeySet, keysIn, limits } from '../base/index.ts';
 import { offAbort, onAbort } from '../io/async/index.ts';
 import type { Clock } from '../io/interfaces/index.ts';
@@ -8,23 +8,23 @@ import { captureOptions } from './options.ts';
 import type { CallOptions, WaitOptions } from './types.ts';
 import { within } from './within.ts';
 
-/** What the keys of a form are. */
+/** The type of the keys of a form: a string for `uuid`, otherwise a number. */
 export type KeyOf<Form extends KeyForm> = Form extends 'uuid' ? string : number;
 
-/** The form of a space, and where a new one begins. */
+/** The form of a key space, and the settings for a new one. */
 export type KeysOptions<Form extends KeyForm = KeyForm> = {
-  /** Default: the one that the space has, and for a new one `uuid`. */
+  /** Defaults to the form of the existing space, or to `uuid` for a new one. */
   readonly form?: Form;
-  /** The first number of a new space of the form `short`. Default 1. */
+  /** The first number of a new `short` space. Defaults to 1. */
   readonly start?: number;
-  /** How many numbers of a `short` space are passed over after a restore. Default 10,000. */
+  /** How many numbers a `short` space skips after a restore. Defaults to 10,000. */
   readonly skip?: number;
 };
 
-/** What is kept ahead lasts so long: to elect a leader, or to find another node, takes less. */
+/** Prefetched keys should last this long, which is longer than an election or a failover. */
 const aheadMs = 10_000;
 const aheadMin = 100;
-/** After a refusal that nobody waited for, the next set is asked for ahead after this. */
+/** The delay before prefetching again after a failed request. */
 const quietMs = 1000;
 
 type Waiter<Key> = {
@@ -34,26 +34,26 @@ type Waiter<Key> = {
 };
 type Stock<Key> = { readonly keyAt: (place: number) => Key; readonly count: number; next: number };
 
-/** Takes so many keys; with `begin` the space goes on there. */
+/** Reserves `count` keys. If `begin` is given, the space continues from there. */
 type Ask = (count: number, begin: number | null, options?: CallOptions) => Promise<KeySet>;
 
 /**
- * The keys of one space, none of which anybody else gets. They rise in the order in which they are given here.
+ * A generator of unique keys in one space. Each generator returns its keys in increasing order.
  *
- * Those of the forms `uuid` and `number` are taken ahead, in sets as large as they are used fast; what is left when the
- * process ends is passed over. `short` ones are taken when they are asked for.
+ * Keys of the forms `uuid` and `number` are prefetched in batches that grow with the rate of use;
+ * keys that are unused when the process exits are skipped. `short` keys are reserved on demand.
  */
 export class Keys<Key extends string | number = string | number> {
   readonly #clock: Clock;
   readonly #ask: Ask;
   readonly #stocks: Stock<Key>[] = [];
-  /** Keys in all stocks. */
+  /** The number of unused keys in all batches. */
   #left = 0;
-  /** With fewer left the next set is asked for. */
+  /** The next batch is prefetched when fewer keys than this remain. */
   #low = 0;
   readonly #waiting: Waiter<Key>[] = [];
   #isAsking = false;
-  /** `null`: not known yet. */
+  /** `null` until the first response. */
   #form: KeyForm | null = null;
   #given = 0;
   #askedAtMs = 0;
@@ -66,10 +66,12 @@ export class Keys<Key extends string | number = string | number> {
   }
 
   /**
-   * The next key: at once where there are some, else when the cluster has given more.
+   * Returns the next key: immediately if one is prefetched, otherwise after a request to the
+   * cluster.
    *
-   * @throws ERR_BAD_ARGUMENT with the way out: another form, a wrong name, a space that is used up or held;
-   *   ERR_ACCESS_DENIED; ERR_OUTCOME_UNKNOWN and what may pass: ask again, nothing comes twice.
+   * @throws ERR_BAD_ARGUMENT, with advice, if the form differs, the name is invalid, or the space
+   * is exhausted or on hold; ERR_ACCESS_DENIED. After ERR_OUTCOME_UNKNOWN or a temporary error it
+   * is safe to retry, because no key is issued twice.
    */
   async next(options?: WaitOptions): Promise<Key> {
     const bounds = options === undefined ? undefined : captureOptions(options, callRules);
@@ -78,7 +80,11 @@ export class Keys<Key extends string | number = string | number> {
     return key as Key;
   }
 
-  /** The next `count` keys, 1,000,000 at most. @throws as `next`. */
+  /**
+   * Returns the next `count` keys, at most 1,000,000.
+   *
+   * @throws The same errors as `next`.
+   */
   async take(count: number, options: WaitOptions = {}): Promise<Key[]> {
     return within(
       this.#clock,
@@ -114,10 +120,11 @@ export class Keys<Key extends string | number = string | number> {
   }
 
   /**
-   * The space goes on at this number of a `short` one, or in this epoch of a `number` one; never below what it gave. For
-   * operators, above all in a cluster that began from a copy.
+   * Makes a `short` space continue at the number `at`, or a `number` space in the epoch `at`. A
+   * space never moves back below keys that it has issued. Intended for operators, mainly in a
+   * cluster that was started from a copy.
    *
-   * @throws as `next`.
+   * @throws The same errors as `next`.
    */
   async begin(at: number, options?: CallOptions): Promise<void> {
     await this.#ask(0, at, captureOptions(options, callRules));
@@ -135,7 +142,7 @@ export class Keys<Key extends string | number = string | number> {
     return key;
   }
 
-  /** Who came first is first. */
+  /** Serves the waiters in arrival order. */
   #serve(): void {
     let served = 0;
     for (const { count, resolve } of this.#waiting) {
@@ -143,7 +150,7 @@ export class Keys<Key extends string | number = string | number> {
       served++;
       resolve(Array.from({ length: count }, () => this.#give()));
     }
-    // All at once: a program may ask for a hundred thousand, and each `shift` would move the rest.
+    // Remove them in one step: there may be 100,000 waiters, and each `shift` would move the rest.
     this.#waiting.splice(0, served);
     if (this.#waiting.length > 0 && !this.#isAsking) this.#refill(this.#lacking());
   }
@@ -152,7 +159,7 @@ export class Keys<Key extends string | number = string | number> {
     return this.#waiting.reduce((sum, { count }) => sum + count, -this.#left);
   }
 
-  /** Asks for what is lacking and, where gaps do no harm, for what will be. */
+  /** Requests the missing keys and, for forms that tolerate gaps, prefetches more. */
   #refill(lacking: number): void {
     const nowMs = this.#clock.now();
     if (lacking === 0 && nowMs < this.#quietUntilMs) return;
@@ -176,7 +183,7 @@ export class Keys<Key extends string | number = string | number> {
     );
   }
 
-  /** Nothing with the first key: many processes need only one. */
+  /** Prefetches nothing with the first key, because many processes need only one. */
   #ahead(nowMs: number): number {
     const perMs = this.#given / Math.max(1, nowMs - this.#askedAtMs);
     this.#given = 0;

@@ -9,34 +9,41 @@ import type { CallOptions } from './types.ts';
 
 type LeaseParts = {
   readonly clock: Clock;
-  /** Ends it in the cluster, unless it has ended already. */
+  /** Revokes the lease in the cluster, unless it has already ended. */
   readonly release: (id: LeaseId, options: CallOptions) => Promise<void>;
-  /** Called once, when it is lost, released or over with its client. */
+  /** Called once, when the lease is lost or released, or its client closes. */
   readonly over?: (id: LeaseId) => void;
 };
 
-/** Timers stand still while the machine sleeps: so long after waking the signal of a lost lease comes at the latest. */
+/**
+ * Timers pause while the machine is suspended. Polling at this interval bounds the delay of the
+ * `lost` signal after a resume.
+ */
 const lookMs = 1000;
 
-/** A lease of the cluster. Files that are written with it are deleted when it ends, together. */
+/** A lease granted by the cluster. When it ends, all files attached to it are deleted together. */
 export type Lease = {
   readonly id: number;
-  /** How long it lasts beyond a keep-alive. */
+  /** How long the lease lasts after a keep-alive. */
   readonly lengthMs: number;
   /**
-   * Aborted when the holder can no longer be sure of the lease; its reason is ERR_NO_LEASE. A process that
-   * stood still hears of it late: ask `isLost` before doing what only a holder may.
+   * Aborted, with ERR_NO_LEASE as the reason, when the holder can no longer be sure that the lease
+   * exists. The signal is late in a process that was paused, so check `isLost` before doing work
+   * that requires the lease.
    */
   readonly lost: AbortSignal;
-  /** Whether the holder can no longer be sure of the lease, by the clock at this moment. */
+  /**
+   * True if the holder can no longer be sure that the lease exists. Reading it checks the clock.
+   */
   readonly isLost: boolean;
-  /** How long it is there for certain from now on, whatever happens; 0 when it is lost. */
+  /** Returns how many more milliseconds the lease is guaranteed to last, or 0 if it is lost. */
   readonly leftMs: () => number;
   /**
-   * Ends the lease, and its files with it. The holder takes it for lost at once; one that ended already is
-   * no error.
+   * Revokes the lease and deletes its files. The lease counts as lost immediately. Releasing a
+   * lease that has already ended is not an error.
    *
-   * @throws ERR_UNREACHABLE and the like. The client then keeps retrying in the background until it is closed.
+   * @throws ERR_UNREACHABLE or another temporary error. The client then keeps retrying in the
+   * background until it is closed.
    */
   readonly release: (options?: CallOptions) => Promise<void>;
 } & Added<Releasable>;
@@ -45,8 +52,8 @@ export type Lease = {
 export type Releasable = { readonly [Symbol.asyncDispose]: () => Promise<void> };
 
 /**
- * L3: for its holder it ends one length after the holder *sent* the last keep-alive that was answered;
- * the cluster counts from later, so it does not end there before.
+ * L3: the holder considers the lease lost one length after it *sent* the last acknowledged
+ * keep-alive. The cluster counts from a later time, so the lease never expires there first.
  */
 export class HeldLease implements Lease, KeptLease {
   readonly id: LeaseId;
@@ -109,7 +116,7 @@ export class HeldLease implements Lease, KeptLease {
     });
   }
 
-  /** The timer may be late. */
+  /** Checks the clock directly, because the timer may be late. */
   #check(): void {
     if (this.#abort.signal.aborted) return;
     if (this.#parts.clock.now() < this.#goodUntilMs) return;
@@ -124,10 +131,10 @@ export class HeldLease implements Lease, KeptLease {
   }
 }
 
-/** Bounds of a write, and the lease that its file goes with. */
+/** The options of a write, including the lease to attach its file to. */
 export type LeaseOptions = CallOptions & { readonly lease?: Lease | number };
 
-/** The id of `lease`. @throws ERR_NO_LEASE when its holder has lost it. */
+/** Returns the id of `lease`. @throws ERR_NO_LEASE if its holder has lost it. */
 export function heldLease(action: string, lease: Lease | number | undefined): LeaseId {
   if (lease === undefined) return noLease;
   if (typeof lease === 'object' && lease?.isLost) {

@@ -7,7 +7,7 @@ import { pageLimit } from './listing.ts';
 import type { Requests } from './requests.ts';
 import type { CallOptions, GrantOptions, LeaseReport } from './types.ts';
 
-/** The leases of one client, and what it asks of others'. Each method as `Client` tells it. */
+/** Implements the lease methods of `Client`, where they are documented. */
 export class Leases {
   readonly #requests: Requests;
   readonly #keepAlives: KeepAlives;
@@ -25,7 +25,7 @@ export class Leases {
     const action = `Cannot grant a lease of ${lengthMs} ms`;
     const call = this.#requests.call(action, request, options);
     const { lease: id, leftMs } = await call.start();
-    // L3: which copy granted it is not known; no copy did before the first was sent.
+    // L3: any attempt may have granted the lease, so count from when the first was sent.
     const goodUntilMs = call.sentAt.firstMs + Math.min(leftMs, lengthMs);
     return this.held(id, lengthMs, goodUntilMs, options.keep !== false);
   }
@@ -34,7 +34,7 @@ export class Leases {
     const parts = {
       clock: this.#requests.parts.clock,
       release: this.release,
-      // One that is not kept by itself may be kept by a registration.
+      // A lease that is not renewed automatically may still be renewed by a registration.
       ...(isKept && { over: () => this.#keepAlives.forget(id) }),
     };
     const lease = new HeldLease(parts, id, lengthMs, goodUntilMs);
@@ -64,7 +64,7 @@ export class Leases {
     );
   };
 
-  /** How long a lease lasts from now on at least; `null`: it is not there. */
+  /** Returns the minimum remaining time of a lease, or `null` if it does not exist. */
   async leftMs(
     action: string,
     lease: Lease | number,

@@ -2,7 +2,7 @@ import { comparePaths, type Path } from '../core/paths/index.ts';
 import type { Added } from './added.ts';
 import { bindMethods } from './bind-methods.ts';
 
-/** A part of a listing, from some offset on, as of revision `at`. */
+/** One page of a listing, as of revision `at`. */
 export type Page<T> = {
   readonly at: number;
   readonly ageMs: number | null;
@@ -14,23 +14,28 @@ export type Page<T> = {
 /** Where a page starts: after the item with this name or path, or, for an older node, at `offset`. */
 export type PagePosition = { readonly offset: number; readonly after: string | null };
 
-/** Items asked for at a time. The node may send fewer. */
+/** The number of items requested per page. The node may send fewer. */
 export const pageLimit = 1000;
 
-/** The items of a listing as they are wanted, all of one revision. */
+/**
+ * An async iterator over the items of a listing. All items are as of one revision, and pages are
+ * fetched on demand.
+ */
 export type Listing<T> = AsyncIterableIterator<T, undefined> & {
-  /** The revision that is listed: a watch from the next one on misses nothing. `null` before the first item. */
+  /**
+   * The revision of the listing, or `null` before the first page arrives. A watch from the next
+   * revision misses no change.
+   */
   readonly at: number | null;
-  /** As for a single read. */
+  /** The age of the state that was read; see `Reading.ageMs`. */
   readonly ageMs: number | null;
 } & Added<{
-    /** All items that are left. */
+    /** Returns all remaining items. */
     readonly toArray: () => Promise<T[]>;
   }>;
 
 /**
- * Every item of a listing, read page by page as they are wanted. All are of one revision, that of the first
- * page, however long it takes.
+ * Creates a listing that fetches pages on demand. Every page is read at the revision of the first.
  */
 export function listing<T>(
   fetch: (position: PagePosition, at: number | null) => Promise<Page<T>>,

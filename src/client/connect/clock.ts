@@ -6,8 +6,8 @@ import type { Clock } from '../../io/interfaces/index.ts';
 const steadyMs = () => performance.now();
 
 /**
- * The clock of this process, which also runs while the machine sleeps; its timers do not, nor do they keep the process alive.
- * Only on Linux does Node's own clock stand still.
+ * A clock that keeps counting while the machine is suspended, which Node's own clock does
+ * everywhere but on Linux. Its timers pause during a suspend and do not keep the process alive.
  */
 export const processClock: Clock = {
   now:

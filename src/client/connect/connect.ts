@@ -14,22 +14,22 @@ import {
   checkSecondArgument,
 } from './options.ts';
 
-/** How long `connect` looks for a node, unless told. */
+/** The default time that `connect` spends looking for a node. */
 const openTimeoutMs = 5000;
 
-/** The client's own options, and how its connections are encrypted. */
+/** The resolved client options and TLS settings. */
 type Resolved = {
   readonly client: ClientOptions;
   readonly tls: (() => TlsTexts) | null;
 };
 
 /**
- * Finds a node of a cluster and resolves with a client of it, over real sockets. The process stays alive until
- * the client is closed.
+ * Connects to a cluster and returns a client. The client keeps the process alive until it is
+ * closed.
  *
- * @throws ERR_UNREACHABLE when no node answers in time, or the boot cluster does not know the name;
- *   ERR_ACCESS_DENIED, ERR_WRONG_CLUSTER; ERR_BAD_ARGUMENT when a file for TLS cannot be used. A URI or an address that is
- *   none is a `TypeError`.
+ * @throws ERR_UNREACHABLE if no node responds in time, or the boot cluster does not know the
+ * cluster name; ERR_ACCESS_DENIED; ERR_WRONG_CLUSTER; ERR_BAD_ARGUMENT if a TLS file is unusable;
+ * `TypeError` for an invalid URI or address.
  *
  * @example
  * const client = await connect('doozer:?ca=10.0.0.1:8046&ca=10.0.0.2:8046');
@@ -58,7 +58,7 @@ export async function connect(where: string | ConnectOptions, extra?: unknown): 
   }
 }
 
-/** The client's own options, with addresses, name and secret as the URI and the boot cluster say. */
+/** Resolves the addresses, cluster name and secret from the URI and the boot cluster. */
 async function resolved(options: ConnectOptions, leftMs: () => number): Promise<Resolved> {
   const {
     addresses: given = [],
@@ -102,11 +102,11 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
     }
     throw error;
   };
-  // What the boot cluster's own URI names is nearer: files, and the secret.
+  // The TLS files and the secret in the boot cluster's own URI take precedence.
   const tlsOfBoot = typeof tlsOption === 'object' ? { ...tlsOption, ...bootFiles } : tlsOption;
   const boot = await connect({
     ...rest,
-    // Whatever the cluster is called that is looked for, the boot cluster is called otherwise.
+    // The expected name and lineage are those of the target cluster, not the boot cluster.
     clusterName: null,
     lineage: null,
     uri: bootUri,
@@ -124,7 +124,7 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
   }
 }
 
-/** What the option says, with the files of the URI where it names none. */
+/** Resolves the `tls` option. Files that it omits are taken from the URI. */
 function tlsOf(
   option: NonNullable<ConnectOptions['tls']>,
   ofUri: TlsFiles,
@@ -155,13 +155,16 @@ function uriOf(text: string) {
   return uri;
 }
 
-/** What the program is called, for those who look who is connected: its script with the folder, as many are an index.js. */
+/**
+ * Returns the program name shown in connection lists: the script and its directory, since many
+ * scripts are called index.js.
+ */
 const programOf = ([, script = '']: readonly string[]): string =>
   script.split(/[\\/]/).slice(-2).join('/') || 'doozer';
 
 /**
- * A client over real sockets. It keeps the process alive until it is closed: its timers do not, and between two
- * connections there is no socket that would.
+ * Creates a client over real sockets. An interval keeps the process alive until the client is
+ * closed, because the client's timers do not and there is no socket between two connections.
  */
 function openClient(options: ClientOptions, tls: Resolved['tls']): Client {
   const parts = {

@@ -9,18 +9,18 @@ import {
   systemReason,
 } from '../../io/tls/index.ts';
 
-/** Where nodes take clients that speak our own protocol. */
+/** The URL path of the native protocol. */
 const clientPath = '/client';
-/** How long the closing handshake may take. A stopped node never answers it. */
+/** The timeout of the closing handshake, which a suspended node never completes. */
 const closeMs = 250;
 
-/** Real sockets; with TLS when `tls` says how, asked for each connection. */
+/** Dials over WebSockets. If `tls` is given, it is called for each connection. */
 export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
   connect: (address, timeoutMs) =>
     new Promise<Socket>((opened, failed) => {
       const socket = new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${clientPath}`, {
         ...connectionOptions(tls?.() ?? null),
-        // Both ends must refuse it, or every message passes through zlib.
+        // Compression must be disabled at both ends, or every message passes through zlib.
         perMessageDeflate: false,
         maxPayload: limits.frameBytesMax,
         handshakeTimeout: Math.max(1, Math.ceil(timeoutMs)),
@@ -28,7 +28,7 @@ export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
       });
       socket.binaryType = 'nodebuffer';
       socket.on('error', failed);
-      // Its status line explains: TLS is wanted, or a certificate.
+      // The status message gives the reason, such as that TLS or a client certificate is required.
       socket.once('unexpected-response', (_request, { statusCode, statusMessage }) => {
         failed(new Error(statusMessage || `it answers with HTTP status ${statusCode}`));
         socket.terminate();
@@ -40,7 +40,8 @@ export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
         });
       });
     }).catch((error: Error) => {
-      // Thrown, too, for an address that a node gave and no URL can hold, and for certificates that are none.
+      // This also catches a discovered address that is not valid in a URL, and invalid
+      // certificates.
       throw unreachable(address, error);
     }),
 });
@@ -58,7 +59,7 @@ function socketOver(socket: WebSocket, stream: Duplex): Socket {
   let reason: string | null = null;
   let closed: ((reason: string) => void) | null = null;
   let over = false;
-  // A node may speak before anybody listens: the first frame can come with the handshake's answer.
+  // The first frame can arrive with the handshake response, before a listener is attached.
   let early: Buffer[] | null = [];
   let listener: ((bytes: Uint8Array) => void) | null = null;
   socket.on('message', (data: Buffer) => {
@@ -76,7 +77,7 @@ function socketOver(socket: WebSocket, stream: Duplex): Socket {
   });
   return {
     send: (bytes) => {
-      // A frame for a connection that is going is dropped: `onClose` tells.
+      // A frame for a closing connection is dropped; `onClose` reports the closure.
       if (socket.readyState === WebSocket.OPEN) socket.send(bytes, { binary: true });
     },
     onMessage: (handler) => {

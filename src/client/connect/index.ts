@@ -1,4 +1,6 @@
-// `await using` needs these types, which a program may not have asked for.
+// The entry point of the `doozer` package: everything exported here is public API. Start at
+// `connect`, which resolves a URI and creates a `Client` with real sockets and the process clock.
+// `await using` needs these types, which a program's own `lib` setting may omit.
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export type {

@@ -6,22 +6,25 @@ import {
   type OptionRules,
 } from '../index.ts';
 
-/** Where a cluster is: a URI, or its parts. */
+/** The options of `connect`. Specify the cluster with `uri`, `addresses` or both. */
 export type ConnectOptions = Omit<ClientOptions, 'addresses'> & {
-  /** `doozer:?ca=HOST:PORT&cn=NAME&sk=SECRET`; `doozers:?...` with TLS. */
+  /** `doozer:?ca=HOST:PORT&cn=NAME&sk=SECRET`, or `doozers:?...` for TLS. */
   readonly uri?: string;
-  /** host:port of nodes, beside those of the URI. */
+  /** Node addresses as host:port, in addition to those in the URI. */
   readonly addresses?: readonly string[];
-  /** A cluster in which the `cn` of the URI is looked up. Without it `cn` has no meaning, as ever. */
+  /**
+   * The URI of a boot cluster in which to look up the `cn` of `uri`. Without it, `cn` is ignored.
+   */
   readonly bootUri?: string;
   /**
-   * TLS, with the public CAs (`true`), with files, or with the texts that a function returns for each connection. Files beat those of the
-   * URI. With a URI it must begin with `doozers:`; with addresses alone this is what turns TLS on.
+   * Enables TLS with the public CAs (`true`), with PEM files, or with a function that returns PEM
+   * strings for each connection. These files override those in the URI. A URI must then begin with
+   * `doozers:`; with `addresses` alone, this option turns TLS on.
    */
   readonly tls?: boolean | TlsFiles | (() => TlsTexts);
-  /** How long to look for a node before giving up. Default 5,000 ms. */
+  /** How long to look for a node before giving up. Defaults to 5,000 ms. */
   readonly openTimeoutMs?: number;
-  /** Stops looking. Without meaning once the client is there. */
+  /** Cancels the connection attempt. It has no effect once `connect` has resolved. */
   readonly signal?: AbortSignal;
 };
 
@@ -69,7 +72,10 @@ export function checkSecondArgument(extra: unknown): void {
   );
 }
 
-/** Returns the files of the `tls` option, with those of the URI where it names none. @throws TypeError. */
+/**
+ * Returns the files of the `tls` option. Files that it omits are taken from the URI. @throws
+ * TypeError.
+ */
 export function captureTlsFiles(option: TlsFiles, ofUri: TlsFiles): TlsFiles {
   return captureOptions({ ...ofUri, ...option }, fileRules);
 }

@@ -1,36 +1,40 @@
 import { trimmed } from '../../base/index.ts';
 
-/** Where a node listens by default. */
+/** The default port of a node. */
 export const defaultPort = 8046;
-/** Where its web view begins to look for a port. */
+/** The first port that the web view tries. */
 export const defaultWebPort = 8000;
 
 /**
- * `text` as host:port with `otherPort` filled in where none stands, or `null` when nobody can connect to it.
- * An IPv6 host stands in brackets; without a port it may stand bare. It has no zone: that means something on one machine.
+ * Returns `text` as host:port, or `null` if it is not a valid address to connect to. `otherPort` is
+ * the default port. An IPv6 host needs brackets if a port follows. Zones are rejected, because a
+ * zone is meaningful on one machine only.
  */
 export function parseAddress(text: string, otherPort: number = defaultPort): string | null {
   const { host, port } = split(trimmed(text), otherPort);
   return port > 0 && isHost(host) ? `${host}:${port}` : null;
 }
 
-/** The same to listen on: port 0 takes any free one, no host means all of them, and an IPv6 host may have a zone. */
+/**
+ * Like `parseAddress`, for a listen address: port 0 picks a free port, an empty host means all
+ * interfaces, and an IPv6 host may have a zone.
+ */
 export function parseListenAddress(text: string, otherPort: number = defaultPort): string | null {
   const { host, port } = split(trimmed(text), otherPort);
   if (host === '') return text.includes(':') && port >= 0 ? `0.0.0.0:${port}` : null;
   return port >= 0 && isHost(host.replace(/%[^%\]]+\]$/, ']')) ? `${host}:${port}` : null;
 }
 
-/** The same under which other machines reach a node: a wildcard leads nowhere. */
+/** Like `parseAddress`, for an address advertised to other machines. Rejects wildcard hosts. */
 export function parseSharedAddress(text: string): string | null {
   const address = parseAddress(text);
   return address !== null && /^(0[.]0[.]0[.]0|\[::\]):/.test(address) ? null : address;
 }
 
-/** It stands in paths (`/ctl/ns/NAME`) and in the name of the data folder. */
+/** A cluster name appears in paths (`/ctl/ns/NAME`) and in the name of the data directory. */
 export const isClusterName = (text: string): boolean => /^[A-Za-z0-9.\-_:@+=~,]{1,255}$/.test(text);
 
-/** Port -1: none, or not one of 0 to 65,535. */
+/** Returns port -1 if the text is malformed or the port is outside 0 to 65,535. */
 function split(text: string, otherPort: number): { readonly host: string; readonly port: number } {
   const isBare = !text.startsWith('[') && text.split(':').length > 2;
   const [, host = '', port] = /^(\[.*\]|[^:]*)(?::([0-9]{1,5}))?$/.exec(
@@ -40,14 +44,20 @@ function split(text: string, otherPort: number): { readonly host: string; readon
   return { host, port: number <= 65_535 ? number : -1 };
 }
 
-/** As browsers say where a page is from, such as `https://app.example`. They never send a wildcard. */
+/**
+ * Returns true for an origin as browsers send it, such as `https://app.example`. Browsers never
+ * send a wildcard.
+ */
 export const isOrigin = (text: string): boolean =>
   URL.canParse(text) && new URL(text).origin === text && !text.includes('*');
 
-/** A name without a port, in small letters. */
+/** Returns true for a lowercase host name without a port. */
 export const isHostName = (text: string): boolean => /^[a-z0-9_-]+(\.[a-z0-9_-]+)*$/.test(text);
 
-/** Whether a URL can lead there. It takes a mere number, where the host was forgotten, for an address: not so here. */
+/**
+ * Returns true if `host` is valid in a URL. A bare number is rejected: URL parsers read it as an IP
+ * address, but it is probably a port without a host.
+ */
 const isHost = (host: string): boolean =>
   /^(\[[^%]+\]|[^\s/\\?#@%[\]]+)$/.test(host) &&
   // URL parsers silently drop some control characters.

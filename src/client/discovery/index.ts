@@ -1,3 +1,5 @@
+// Finds a cluster: parses addresses and `doozer:` URIs (`parseAddress`, `parseUri`), and looks
+// cluster names up in a boot cluster (`locate`). Error messages never include a URI's secret.
 export {
   defaultPort,
   defaultWebPort,

@@ -4,10 +4,11 @@ import type { CallOptions, Client } from '../index.ts';
 import { parseAddress } from './address.ts';
 
 /**
- * The addresses under which the cluster called `name` is announced in the boot cluster that `boot` is
- * connected to, all as of one revision. `signal` ends it, with ERR_CANCELLED.
+ * Returns the addresses that the cluster `name` has announced in the boot cluster, as of one
+ * revision.
  *
- * @throws ERR_UNREACHABLE  no such cluster is announced; and whatever reading throws.
+ * @throws ERR_UNREACHABLE if no such cluster is announced; ERR_CANCELLED if the signal is aborted;
+ * any read error.
  */
 export async function locate(
   boot: Client,

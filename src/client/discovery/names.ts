@@ -1,38 +1,40 @@
-// What a boot cluster holds about a cluster: /ctl/ns, /ctl/kept and /ctl/boot.
+// Reads a boot cluster's records of a cluster: /ctl/ns, /ctl/kept and /ctl/boot.
 import { textOf } from '../../base/index.ts';
 import { bootFile, keptFolderOf, nameServiceFolderOf } from '../../core/paths/index.ts';
 import type { CallOptions, Client } from '../index.ts';
 import { parseAddress } from './address.ts';
 
-/** What is asked of a boot cluster. */
+/** The client methods that are used on a boot cluster. */
 export type BootClient = Pick<Client, 'rev' | 'walk' | 'get' | 'transact' | 'grant'>;
 
-/** One file about one node. */
+/** The record of one node. */
 export type NameEntry = {
   readonly path: string;
-  /** The node: the name of the file. */
+  /** The node id, which is the file's name. */
   readonly id: string;
-  /** host:port; `null`: the body is none. */
+  /** host:port, or `null` if the body is not a valid address. */
   readonly address: string | null;
-  /** Written by a node that holds data; `null`: not yet. */
+  /** Written by a node that has data; `null` until then. */
   readonly clusterId: string | null;
-  /** The revision that made the file. */
+  /** The revision that created the file. */
   readonly created: number;
-  /** It goes with a lease, so it goes by itself. */
+  /** True if the file is attached to a lease, and so expires automatically. */
   readonly isLeased: boolean;
 };
 
-/** All of it, as of one revision. */
+/** All records of a cluster, as of one revision. */
 export type Names = {
-  /** Nodes that vote and are there. */
+  /** The running voters. */
   readonly announced: readonly NameEntry[];
-  /** Nodes whose folders hold the cluster's data, there or not. */
+  /**
+   * The nodes whose data directories contain the cluster's data, whether they are running or not.
+   */
   readonly kept: readonly NameEntry[];
-  /** Who is founding the cluster, or has founded it and is still there. */
+  /** The node that is bootstrapping the cluster, or that did so and is still running. */
   readonly founder: { readonly id: string; readonly isLeased: boolean } | null;
 };
 
-/** Reads what the boot cluster holds of the cluster `name`; the newest state. @throws as reading does */
+/** Reads the current records of the cluster `name`. @throws Any read error. */
 export async function readNames(
   client: BootClient,
   name: string,

@@ -2,22 +2,31 @@ import { trimmed } from '../../base/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { parseAddress } from './address.ts';
 
-/** What a `doozer:` URI says. */
+/** A parsed `doozer:` URI. */
 export type ClusterUri = {
   readonly kind: 'uri';
-  /** `cn`: looked up in a boot cluster, if there is one; else without meaning. */
+  /** The `cn` parameter: the name to look up in a boot cluster. It is ignored without one. */
   readonly clusterName: string | null;
-  /** `ca`, each with its port; may be empty when there is a cluster name. */
+  /** The `ca` parameters, as host:port. May be empty if there is a cluster name. */
   readonly addresses: readonly string[];
-  /** `prefer`, each with its port: nodes to use as long as one of them answers, such as replicas that are near. */
+  /**
+   * The `prefer` parameters, as host:port: nodes to use whenever one of them is reachable, such as
+   * nearby replicas.
+   */
   readonly prefer: readonly string[];
-  /** `sk`. Never to be printed. */
+  /** The `sk` parameter. Never print it. */
   readonly secret: string | null;
-  /** `null`: `doozer:`, plain TCP. Else `doozers:`, TLS, with the files of `tlsca`, `tlscert` and `tlskey`. */
+  /**
+   * For `doozers:`, the files named by `tlsca`, `tlscert` and `tlskey`. `null` for `doozer:`, which
+   * uses plain TCP.
+   */
   readonly tls: TlsFiles | null;
 };
 
-/** `reason` is for people. It never repeats the URI, which may hold a secret. */
+/**
+ * The result of parsing an invalid URI. `reason` is for display, and never includes the URI, which
+ * may contain a secret.
+ */
 export type InvalidUri = { readonly kind: 'invalid'; readonly reason: string };
 
 const prefix = 'doozer:?';
@@ -27,12 +36,13 @@ const tlsKeys = { tlsca: 'caFile', tlscert: 'certFile', tlskey: 'keyFile' } as c
 const isTlsKey = (key: string): key is keyof typeof tlsKeys => Object.hasOwn(tlsKeys, key);
 
 /**
- * Reads `doozer:?ca=HOST:PORT&ca=...&cn=NAME&sk=SECRET`, and `doozers:?...`, which means TLS and may name files:
- * `tlsca=FILE&tlscert=FILE&tlskey=FILE`.
+ * Parses `doozer:?ca=HOST:PORT&ca=...&cn=NAME&sk=SECRET`. The scheme `doozers:` enables TLS and
+ * also accepts `tlsca=FILE&tlscert=FILE&tlskey=FILE`.
  *
- * `HOST:PORT` alone, or several with commas, will do. `prefer=HOST:PORT` names nodes to be used rather than others. What
- * follows the prefix is read like an HTTP query: `&` or `;` between pairs, percent and plus decoding. `un`, which doozer's
- * documents name and its program never read, and unknown keys are ignored.
+ * A bare `HOST:PORT`, or a comma-separated list of them, is also accepted. `prefer=HOST:PORT` names
+ * a preferred node. The parameters are parsed like an HTTP query: pairs are separated by `&` or
+ * `;`, and percent escapes and plus signs are decoded. Unknown keys are ignored, as is `un`, which
+ * the original doozer documented but never read.
  */
 export function parseUri(given: string): ClusterUri | InvalidUri {
   const text = cleanUri(given);
@@ -55,7 +65,7 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
     if (key === 'ca' || key === 'prefer') {
       const address = parseAddress(value);
       if (address === null) {
-        // A slip in front of "sk=" makes the secret a part of it.
+        // After a mistyped separator before "sk=", the value contains the secret.
         const shown = value.replace(/[?/]?sk=.*$/s, '...');
         return invalid(`"${shown}" is no address: use HOST or HOST:PORT`);
       }
@@ -79,7 +89,10 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
   return { kind: 'uri', clusterName, addresses, prefer, secret, tls: isTls ? files : null };
 }
 
-/** `uri`, which is valid, leading to `address` alone; what else it says, such as a secret, stays. */
+/**
+ * Returns the given valid URI with `address` as its only node. Other parameters, such as the
+ * secret, are kept.
+ */
 export function uriAt(given: string, address: string): string {
   const uri = cleanUri(given);
   const query = uri.indexOf('?') + 1;
@@ -91,8 +104,9 @@ export function uriAt(given: string, address: string): string {
 }
 
 /**
- * Without what is left around it when it comes from a file; two bytes that are no UTF-8 are the mark of UTF-16. An
- * address alone, or several with commas, become a URI.
+ * Strips the whitespace and byte order mark that a URI read from a file may have (a UTF-16 mark
+ * decodes to two replacement characters). Converts a bare address, or a comma-separated list, to a
+ * URI.
  */
 export function cleanUri(given: string): string {
   const text = trimmed(given).replace(/^\ufffd\ufffd(?=doozer)/, '');
@@ -103,7 +117,7 @@ export function cleanUri(given: string): string {
 
 const invalid = (reason: string): InvalidUri => ({ kind: 'invalid', reason });
 
-/** A key and its value, decoded; a key without `=` has an empty value. */
+/** Decodes a key and its value. A key without `=` has an empty value. */
 function parsePair(part: string): readonly [string, string] | null {
   const equals = part.indexOf('=');
   const key = decode(equals < 0 ? part : part.slice(0, equals));
