@@ -17,21 +17,20 @@ import { isCorrupt } from './seal.ts';
 import { epochsOf } from './stored-epochs.ts';
 import { nameInData } from './stored-name.ts';
 
-/** A cluster in a store. */
 export type StoredCluster = {
   /** Empty if its claims are gone and no readable data contains the name. */
   readonly clusterName: string;
   readonly clusterId: string;
-  /** In order. Those that were only claimed are among them. */
+  /** In order, including epochs that were claimed but never started. */
   readonly epochs: readonly StoredEpoch[];
 };
 
-/** An epoch's data: from when to when, through which index. `null`: nothing is stored of it. */
+/** The time range, last index and size of an epoch's stored data. */
 export type Extent = {
   readonly firstMs: number;
   readonly lastMs: number;
   readonly lastIndex: number;
-  /** When the newest object was stored, by the store's clock. */
+  /** When the latest object was stored, by the store's clock. */
   readonly storedMs: number;
   readonly bytes: number;
 };
@@ -56,9 +55,10 @@ export async function storedClusters(
 }
 
 /**
- * The cluster called `wanted`, or with that id; without a name the only one. `null`: there is none.
+ * Finds a cluster by name or id. A `null` name selects the only cluster. Returns `null` if there is
+ * no match.
  *
- * @throws ERR_BAD_ARGUMENT when several are meant.
+ * @throws ERR_BAD_ARGUMENT if several clusters match.
  */
 export async function findCluster(
   vault: Vault,
@@ -70,7 +70,7 @@ export async function findCluster(
   const named = all.filter(({ clusterName }) => wanted === null || clusterName === wanted);
   if (byId !== undefined || named.length < 2) return byId ?? named[0] ?? null;
   const extents = await Promise.all(named.map((cluster) => newestExtent(vault, cluster)));
-  // One that ended before anything was copied is in nobody's way.
+  // Ignore clusters that ended before anything was copied.
   const stored = named.flatMap((cluster, i) => {
     const extent = extents[i];
     return extent ? [{ ...cluster, lastMs: extent.lastMs }] : [];
@@ -114,9 +114,10 @@ async function newestExtent(vault: Vault, { epochs }: StoredCluster): Promise<Ex
 }
 
 /**
- * The cluster that `findCluster` finds, and its state as it is `wanted`.
+ * Finds a cluster as `findCluster` does and restores the requested state.
  *
- * @throws what `checkReadable`, `findCluster` and `restore` do; ERR_BAD_ARGUMENT when nothing is stored of it.
+ * @throws the errors of `checkReadable`, `findCluster` and `restore`; ERR_BAD_ARGUMENT if the store
+ * has no data of the cluster.
  */
 export async function restoreCluster(
   parts: RestoreParts,
@@ -144,7 +145,10 @@ async function unknown(vault: Vault, name: string | null): Promise<ClusterError>
   return new ClusterError('ERR_BAD_ARGUMENT', `${store.name} holds ${what}; ${there}`);
 }
 
-/** The epoch in which `wanted` was, among those that count; `null`: nothing is stored of any. */
+/**
+ * Returns the started epoch that contains the restore target, or `null` if no started epoch has
+ * data.
+ */
 export async function epochWith(
   vault: Vault,
   { epochs }: StoredCluster,
@@ -154,18 +158,21 @@ export async function epochWith(
   let earliest: StoredEpoch | null = null;
   for (const epoch of begun) {
     const firstMs = await firstMsOf(vault, epoch);
-    // It may have begun and died before anything of it was stored.
+    // The epoch may have ended before it stored anything.
     if (firstMs === null) continue;
     earliest = epoch;
     if (wanted.kind === 'revision' && wanted.revision < (await firstRevisionOf(vault, epoch)))
       continue;
     if (wanted.kind !== 'time' || firstMs <= wanted.wallMs) return epoch;
   }
-  // The restore says from when on there is something.
+  // The target predates all data. The restore then reports the earliest available state.
   return earliest;
 }
 
-/** Without reading through all that is stored: a busy cluster has tens of thousands of objects. */
+/**
+ * Returns the time of an epoch's earliest data. Avoids a full listing, because a busy cluster has
+ * tens of thousands of objects.
+ */
 async function firstMsOf({ store }: Vault, { claim }: StoredEpoch): Promise<number | null> {
   const log = await firstOf(store.list(`${logFolder(claim.lineage)}/`));
   const [full] = await fullsOf(store, claim.lineage);
@@ -174,13 +181,13 @@ async function firstMsOf({ store }: Vault, { claim }: StoredEpoch): Promise<numb
 }
 
 async function firstRevisionOf(vault: Vault, { claim }: StoredEpoch): Promise<number> {
-  // It begins a jump beyond all that its claim knew of.
+  // An epoch starts one jump beyond the highest revision in its claim.
   if (claim.revision > 0) return claim.revision + limits.epochJump;
-  // It was not begun from this store, and a full copy was the first of it.
+  // The epoch was not started from this store, so its data begins with a full copy.
   return revisionOf(vault, await fullsOf(vault.store, claim.lineage), true);
 }
 
-/** Of the first full copy that can be read; 0: there is none. */
+/** Returns the revision of the first readable full copy, or 0 if there is none. */
 export async function revisionOf(
   vault: Vault,
   fulls: readonly FullObject[],
@@ -204,7 +211,7 @@ export async function extentOf({ store }: Vault, { claim }: StoredEpoch): Promis
   const ends = [...logs.map((log) => ({ ...log, index: log.last })), ...fulls];
   const [first] = ends;
   if (first === undefined) return null;
-  // A busy day has more of them than a call takes arguments.
+  // Use a loop, because a busy day has more objects than a call accepts as arguments.
   const extent = { firstMs: first.wallMs, lastMs: 0, lastIndex: 0, storedMs: 0, bytes: 0 };
   for (const { wallMs, index, storedMs, bytes } of ends) {
     extent.firstMs = Math.min(extent.firstMs, wallMs);
@@ -216,5 +223,5 @@ export async function extentOf({ store }: Vault, { claim }: StoredEpoch): Promis
   return extent;
 }
 
-/** For people. */
+/** Formats an epoch for display. */
 export const epochName = ({ claim }: StoredEpoch): string => epochText(claim.lineage);

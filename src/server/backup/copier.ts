@@ -1,4 +1,5 @@
-// Copies what is committed into a store, beside a node that it cannot slow down.
+// Copies committed entries to the backup store. It runs beside a node and never slows the node
+// down.
 import {
   backoffMs,
   ClusterError,
@@ -29,13 +30,16 @@ export type CopierParts = Vault & {
   readonly node: NodeLog;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** What a clock on the wall shows, in ms since 1970. */
+  /** Returns the wall time in ms since 1970. */
   readonly wallMs: () => number;
-  /** The most that is lost when everything is lost at once, as long as an upload takes less than half of it. */
+  /**
+   * The most data that a total loss of the cluster can cost, provided that an upload takes less
+   * than half this time.
+   */
   readonly everyMs: number;
-  /** Where its node is, for people. */
+  /** The node's address, for display. */
   readonly address: string;
-  /** Called with each change. */
+  /** Called with each new report. */
   readonly told: (report: CopyReport) => void;
 };
 
@@ -43,10 +47,10 @@ const overdue =
   'the store has not confirmed recent writes in time; check the store and the network';
 
 /**
- * One of several, a copier beside each node. That beside the leader copies; another one steps in when nobody does. Two at
- * once store the same.
+ * Each node has a copier. The leader's copier uploads, and another takes over if none is active.
+ * Concurrent uploads are harmless because they store the same data.
  *
- * What the store does not take is forgotten, and asked of the node again: nothing waits in memory.
+ * Nothing is queued in memory: after a failed upload the entries are requested from the node again.
  */
 export class Copier {
   readonly #parts: CopierParts;
@@ -57,17 +61,17 @@ export class Copier {
   #running: Promise<void> | null = null;
   #isStopped = false;
   readonly #over = new AbortController();
-  /** Ends what is waited for: there is something to do at once. */
+  /** Aborted to interrupt any wait when there is urgent work. */
   #hurry = new AbortController();
-  /** Ends only the pause between two rounds. */
+  /** Aborted to interrupt only the pause between rounds. */
   #wake = new AbortController();
-  /** The epoch that this one copies; `null`: none yet. */
+  /** The epoch being copied, or `null` before the first round. */
   #lineage: Lineage | null = null;
   #past: Past = { epoch: 0 };
-  /** Where the store stands; `null`: it has to be read. */
+  /** The end of the stored log, or `null` if it must be read from the store. */
   #end: StoredEnd | null = null;
   #isCopying = false;
-  /** Where the newest increment that is known begins: earlier ones are not looked at again. */
+  /** The first index of the latest known increment. Listings start there. */
   #knownFrom = 0;
   #othersAtMs = 0;
   #checkAtMs = 0;
@@ -78,7 +82,7 @@ export class Copier {
   #uploadedAtMs = 0;
   #digestIndex = 0;
   #failures = 0;
-  /** Since then it is not known what is missing in the store. */
+  /** When the current run of failures started. Since then the backlog is unknown. */
   #failingSinceMs: number | null = null;
   #trouble: string | null = null;
   #successor: CopyReport['successor'] = null;
@@ -94,7 +98,7 @@ export class Copier {
       check: () => this.#checkTakeover(),
       peerCheckedAtMs: () => (this.#isCopying ? Number.NEGATIVE_INFINITY : this.#peers.checkedAtMs),
       checked: (hasFailed) => {
-        // A round finds the same error, and reports it.
+        // The next round hits the same error and reports it.
         if (hasFailed) this.#checkStoreNow();
         if (this.#isCopying) parts.told(this.report());
       },
@@ -109,7 +113,7 @@ export class Copier {
     ]).then(() => {});
   }
 
-  /** The copier of another member reported. */
+  /** Handles a report from another member's copier. */
   peerReported(progress: BackupProgress): void {
     if (this.#lineage === null || !sameLineage(this.#lineage, progress.lineage)) return;
     this.#peers.reported(progress);
@@ -123,7 +127,10 @@ export class Copier {
     this.#wake.abort();
   }
 
-  /** Resolves when all that the node knows as committed is stored. It takes no writes any more. */
+  /**
+   * Resolves when all of the node's committed entries are stored. Call it after the node has
+   * stopped accepting writes.
+   */
   flush(): Promise<void> {
     return new Promise((resolve) => {
       this.#flushed = resolve;
@@ -214,7 +221,7 @@ export class Copier {
     }
   }
 
-  /** @returns when the next one is due. */
+  /** Runs one round. @returns the delay until the next one, in ms. */
   async #round(): Promise<number> {
     try {
       const pauseMs = await (this.#isCopying ? this.#copy() : this.#standBy());
@@ -225,9 +232,10 @@ export class Copier {
     } catch (error) {
       if (this.#hurry.signal.aborted) return 0;
       if (!(error instanceof ClusterError)) throw error;
-      // Nothing is taken from here any more.
+      // A superseded cluster cannot upload, so there is nothing to flush.
       if (this.#successor !== null) this.#endFlush();
-      // Whether the last object arrived is not known, nor whether the store is the same.
+      // Reread the store: the last upload may or may not have arrived, and the store may have been
+      // replaced.
       this.#end = null;
       this.#checkAtMs = 0;
       if (this.#trouble !== error.message) {
@@ -239,11 +247,11 @@ export class Copier {
     }
   }
 
-  // --- who copies -------------------------------------------------------------------------------
+  // --- choosing the active copier ---
 
   async #standBy(): Promise<number> {
     const answer = await this.#node.look(this.#hurry.signal);
-    // It may just have been started: what it takes in then is to be copied soon.
+    // The node may have just started. Poll again soon so that its first writes are copied in time.
     if (answer === null) return this.#parts.everyMs / 2;
     await this.#enter(answer);
     if (!answer.leads) {
@@ -258,7 +266,10 @@ export class Copier {
     return 0;
   }
 
-  /** Finds out what others have stored. A listing costs as much as an upload, so their reports are preferred. */
+  /**
+   * Finds out what other copiers have stored. Prefers their reports, because a listing costs as
+   * much as an upload.
+   */
   async #lookAtStore(lineage: Lineage): Promise<void> {
     await this.#peers.verify(this.#parts.store);
     if (this.#followPeers() || this.#backlog.isEmpty) return;
@@ -275,12 +286,15 @@ export class Copier {
     return active.length > 0;
   }
 
-  /** Beside a node that does not lead, a copier is needed only while nobody else is at work. */
+  /**
+   * Returns true if this copier should stay active. On a follower that is so only while no other
+   * copier is making progress.
+   */
   async #isNeeded({ lineage, leads }: NodeAnswer): Promise<boolean> {
     const { clock, everyMs, store } = this.#parts;
     if (leads || this.#flushed !== null || clock.now() < this.#othersAtMs) return true;
     this.#othersAtMs = clock.now() + limits.backupTakeoverMs;
-    // By then others have stored more than this one, if there are any.
+    // After one interval, any other active copier has stored more than this one.
     await this.#pause(everyMs);
     await this.#peers.verify(store);
     const leader = this.#peers.active.find((peer) => peer.leads);
@@ -292,19 +306,22 @@ export class Copier {
     return newest === null || newest.last <= index;
   }
 
-  /** `committed`: stored entries beyond it are not verified yet, and may belong to a forked history. */
+  /**
+   * Records the end of the stored log. Stored entries beyond `committed` are not verified yet and
+   * may belong to a forked history.
+   */
   #standAt(end: StoredEnd, committed: number = end.place.index): void {
     this.#end = end;
     this.#storedIndex = Math.min(end.place.index, committed);
     this.#backlog.endsAt(end.place.index);
   }
 
-  // --- epochs -----------------------------------------------------------------------------------
+  // --- epochs ---
 
   async #checkTakeover(): Promise<boolean> {
     const lineage = this.#lineage;
     if (lineage === null || this.#successor !== null) return false;
-    // `#enter` reports the successor.
+    // `#enterEpoch` reports the successor.
     if ((await successorOf(this.#parts, lineage, this.#past)) !== null) this.#checkStoreNow();
     return true;
   }
@@ -314,25 +331,29 @@ export class Copier {
     if (this.#trouble === null) this.#wake.abort();
   }
 
-  /** The store is to know of the epoch in which the node is. */
+  /**
+   * Registers the node's epoch in the store. @throws ERR_STORE_REFUSED if the cluster has a
+   * successor.
+   */
   async #enter({ clusterName, leads, lineage }: NodeAnswer): Promise<void> {
     this.#leads = leads;
     const nowMs = this.#parts.clock.now();
     const isKnown = this.#lineage !== null && sameLineage(this.#lineage, lineage);
     if (isKnown && nowMs < this.#checkAtMs) return;
-    // Now and then: a folder may not be mounted any more.
+    // Recheck periodically, because a directory may have been unmounted.
     await checkStore(this.#parts);
-    // Another store may have taken its place, which knows nothing of this cluster yet.
+    // The store may have been replaced by one that has no record of this cluster.
     if (!isKnown || (await stateOf(this.#parts, lineage)) !== 'begun') {
       const { address } = this.#parts;
-      // Only a restore has to leave room: this epoch is there already, and its objects say how far it has come.
+      // Only a restore needs to record how far earlier epochs got. This epoch already exists, and
+      // its objects show its progress.
       await enterEpoch(this.#parts, {
         clusterName,
         lineage,
         index: logIndex(0),
         revision: 0,
         address,
-        // It runs: somebody has decided so.
+        // The epoch is already running, so no other copier may abandon the claim.
         isForced: true,
       });
       if (!isKnown && this.#lineage !== null) this.#backlog.clear();
@@ -351,7 +372,7 @@ export class Copier {
     throw new ClusterError('ERR_STORE_REFUSED', this.#successor.why);
   }
 
-  // --- copying ----------------------------------------------------------------------------------
+  // --- copying ---
 
   async #copy(): Promise<number> {
     const { clock, everyMs } = this.#parts;
@@ -365,7 +386,7 @@ export class Copier {
       return 0;
     }
     await this.#enter(answer);
-    // It is another store.
+    // The store was replaced.
     if (this.#end === null) return 0;
     const gatheredMs = clock.now();
     if (answer.outcome === 'diverged') throw forkError(this.#parts, end.place, answer);
@@ -373,7 +394,8 @@ export class Copier {
       await this.#takeState(answer.lineage);
       return 0;
     }
-    // It is behind, or all folders were put back: a node does not judge what it does not have.
+    // The node is behind, or all data directories were rolled back. It cannot check entries that it
+    // does not have, so compare them here.
     if (answer.committed.index < end.place.index) await this.#compare(answer, end);
     this.#backlog.committed(answer.committed.index);
     const mayDefer = !isFlushing && gatheredMs - this.#uploadedAtMs < limits.backupCheckpointsMs;
@@ -399,13 +421,16 @@ export class Copier {
     return Math.max(0, gatheredMs + everyMs / 2 - clock.now());
   }
 
-  /** The store was put back to what it was earlier: what follows would stand behind a gap. */
+  /**
+   * Returns true if the last stored object has disappeared, as after a rollback of the store.
+   * Further uploads would leave a gap.
+   */
   async #isGone({ name }: StoredEnd): Promise<boolean> {
     const { store } = this.#parts;
     return name !== null && (await store.read(name, { from: 0, bytes: 1 })) === null;
   }
 
-  /** Reads where the store stands, and whether the node's log goes on from there. */
+  /** Reads the end of the stored log and checks that the node's log continues it. */
   async #resume(): Promise<StoredEnd | null> {
     const { signal } = this.#hurry;
     const about = await this.#node.look(signal);
@@ -418,7 +443,7 @@ export class Copier {
   }
 
   async #compare(about: NodeAnswer, end: StoredEnd): Promise<void> {
-    // Then a node that is about to end has nothing to copy, and no time for a whole listing.
+    // A stopping node that is behind the store has nothing to copy, and no time for a full listing.
     if (about.committed.index < end.place.index && this.#flushed !== null) return;
     await checkNoFork(this.#parts, this.#node, about, end, this.#hurry.signal);
   }
@@ -433,7 +458,10 @@ export class Copier {
     this.#digestIndex = Math.max(this.#digestIndex, ...digests.map((digest) => digest.index));
   }
 
-  /** The log that would follow is gone. What happened in between cannot be restored; all from here on can. */
+  /**
+   * Stores a full copy because the node has compacted the next entries. States in the gap cannot be
+   * restored, but all later ones can.
+   */
   async #takeState(lineage: Lineage): Promise<void> {
     const { wallMs, logger } = this.#parts;
     const state = await this.#node.state(this.#hurry.signal);

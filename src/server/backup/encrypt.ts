@@ -17,8 +17,9 @@ export async function* unencryptedObjects(
 }
 
 /**
- * Replaces an unencrypted object with its encrypted form. The replacement is atomic and has the same content, so it is
- * safe beside readers that have the key. `skipped`: the object was removed or encrypted in the meantime.
+ * Replaces an unencrypted object with its encrypted form. The replacement is atomic and has the
+ * same content, so it is safe for concurrent readers that have the key. Returns `skipped` if the
+ * object was removed or encrypted in the meantime.
  */
 export async function encryptObject(
   store: ObjectStore,

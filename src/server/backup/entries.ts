@@ -3,26 +3,28 @@ import { noBytes, sameBytes } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import { decodeEntry, decodeEnvelope, type Increment } from '../../protocol/index.ts';
 
-/** Tells an entry from another one that stands at the same place in a history that forked. */
+/** Hashes an entry, to distinguish it from one at the same position in a forked history. */
 export const hashOf = (entry: Uint8Array): Uint8Array =>
   createHash('sha256').update(entry).digest().subarray(0, 16);
 
-/** Where a copy stands: its last entry. `hash`: empty where it is not known. */
+/** An entry's position and hash. The hash is empty if it is unknown. */
 export type Place = Position & { readonly hash: Uint8Array };
 
-/** The place of the entry `bytes`. */
 export function placeOf(bytes: Uint8Array): Place {
   const { index, term } = decodeEntry(bytes);
   return { index, term, hash: hashOf(bytes) };
 }
 
-/** The same entry, as far as both are known. */
+/** Returns true if both identify the same entry. Hashes are compared only if both are known. */
 export const isSame = (a: Place, b: Place): boolean =>
   a.index === b.index &&
   a.term === b.term &&
   (a.hash.length === 0 || b.hash.length === 0 || sameBytes(a.hash, b.hash));
 
-/** What `increment` holds at `index`, or right before its first entry; `null`: nothing. */
+/**
+ * Identifies the entry at `index` in an increment, or the one just before its first entry. Returns
+ * `null` for any other index.
+ */
 export function placeIn({ before, beforeHash, entries }: Increment, index: number): Place | null {
   if (index === before.index) return { ...before, hash: beforeHash };
   const bytes = entries[index - before.index - 1];
@@ -38,5 +40,5 @@ export function isCheckpoint(bytes: Uint8Array): boolean {
 export const bytesOf = (entries: readonly Uint8Array[]): number =>
   entries.reduce((sum, { length }) => sum + length, 0);
 
-/** Where it is not known. */
+/** Marks an unknown hash. */
 export const noHash = noBytes;

@@ -1,4 +1,5 @@
-// Who may write under the name of a cluster: each epoch is claimed by one, and counts once it has begun.
+// Epoch claims decide which nodes may write under a cluster's name. Each epoch has one claimant and
+// takes effect once it has started.
 import {
   ClusterError,
   type ClusterId,
@@ -18,7 +19,7 @@ import { claimName, outcomeName } from './names.ts';
 import { seal } from './seal.ts';
 import type { CopyReport } from './types.ts';
 
-/** Claims the epoch. @returns whose it is now. */
+/** Tries to claim an epoch. @returns the winning claim, which may be another node's. */
 export async function claimEpoch(vault: Vault, claim: EpochClaim): Promise<EpochClaim> {
   const { clusterId, epoch } = claim.lineage;
   const name = claimName(clusterId, epoch);
@@ -28,7 +29,10 @@ export async function claimEpoch(vault: Vault, claim: EpochClaim): Promise<Epoch
   return (await readObject(vault, name, decodeEpochClaim)) ?? claim;
 }
 
-/** Says that the epoch has begun, or that whoever claimed it is given up. @returns which of the two holds. */
+/**
+ * Records that the epoch has started or is abandoned. The first decision wins. @returns the
+ * recorded outcome.
+ */
 export async function settleEpoch(
   vault: Vault,
   lineage: Lineage,
@@ -42,7 +46,10 @@ export async function settleEpoch(
   return settled === 'claimed' ? (hasBegun ? 'begun' : 'given up') : settled;
 }
 
-/** A running cluster is in `claim.lineage`: the store is to know, if nobody else has that epoch there. */
+/**
+ * Registers the epoch of a running cluster. @throws ERR_STORE_REFUSED if another claim owns that
+ * epoch or it was abandoned.
+ */
 export async function enterEpoch(vault: Vault, claim: EpochClaim): Promise<void> {
   const { lineage, clusterName } = claim;
   const owner = await claimEpoch(vault, claim);
@@ -59,11 +66,14 @@ export async function enterEpoch(vault: Vault, claim: EpochClaim): Promise<void>
   );
 }
 
-/** With which the nodes of a folder go on, whatever epochs the store knows. */
+/**
+ * Returns the command that continues from a data directory, in an epoch later than all in the
+ * store.
+ */
 export const nextEpochCommand = ({ key, store }: Vault): string =>
   `\`${lineForShell(['doozerd', 'new-epoch', '-backup', store.name, ...keyOption(key), 'DIR'])}\``;
 
-/** That makes the cluster of the store go on from there. */
+/** Returns the command that replaces the cluster with its backup. */
 export const restoreCommand = ({ key, store }: Vault, clusterName: string): string => {
   const from = ['-from', store.name, ...keyOption(key), '-c', clusterName];
   return lineForShell(['doozerd', 'restore', 'DIR', ...from, '-replace']);
@@ -71,12 +81,16 @@ export const restoreCommand = ({ key, store }: Vault, clusterName: string): stri
 
 const keyOption = (key: Vault['key']): string[] => (key === null ? [] : ['-backup-key', 'FILE']);
 
-/** Epochs through this one are over for good, and are not read again: a claim has to be answered in time. */
+/**
+ * Epochs up to this one are settled and are not read again, so that a new claim can be answered in
+ * time.
+ */
 export type Past = { epoch: number };
 
 /**
- * Who goes on as this cluster after `past`, the last of them; `null`: nobody. Asked by a member that lives: it gives up
- * claims that nobody decided on, since whoever made them took the cluster for dead.
+ * Returns the claim of the latest started epoch after `past`, or `null` if there is none. The
+ * caller is a running member, so this also abandons undecided, unforced claims: their authors
+ * wrongly assumed that the cluster was dead.
  */
 export async function successorOf(
   vault: Vault,
@@ -85,13 +99,13 @@ export async function successorOf(
 ): Promise<EpochClaim | null> {
   let epoch = past.epoch + 1;
   let successor: EpochClaim | null = null;
-  // After a start there may be thousands that were given up: the more there are, the more are read together.
+  // After a restart there may be thousands of abandoned epochs to read, so the batch size doubles.
   for (let together = 1; ; together = Math.min(2 * together, readTogetherMax)) {
     const wanted = Array.from({ length: together }, (_, i) => epoch + i);
     for (const found of await Promise.all(wanted.map((each) => epochAt(vault, clusterId, each)))) {
       if (found === null) return successor;
       const { claim } = found;
-      // What comes after a successor is not this cluster's to judge.
+      // Claims after a successor are for that successor to decide.
       const isOpen = successor === null && found.state === 'claimed' && !claim.isForced;
       const state = isOpen ? await settleEpoch(vault, claim.lineage, false) : found.state;
       if (state === 'begun') successor = claim;
@@ -106,7 +120,7 @@ async function epochAt(vault: Vault, clusterId: ClusterId, epoch: number) {
   return claim && { claim, state: await stateOf(vault, claim.lineage) };
 }
 
-/** As `successorOf`, for people. */
+/** Like `findSuccessor`, with an explanation for the operator. */
 export async function replacedBy(
   vault: Vault,
   clusterName: string,

@@ -30,7 +30,8 @@ export function forkError(
   stored: Position,
   { clusterName, committed }: NodeAnswer,
 ): ClusterError {
-  // With the store the command refuses a folder that ends before it, as one that was put back may.
+  // Suggest `new-epoch` without `-backup`, which would reject a rolled-back directory that ends
+  // before the stored log.
   const command = restoreCommand(vault, clusterName);
   return new ClusterError(
     'ERR_BACKUP_CORRUPT',

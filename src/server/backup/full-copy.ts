@@ -1,4 +1,4 @@
-// A state in a store: pieces, and then the object that makes them a full copy.
+// A full copy is a snapshot stored in chunks, followed by an end object that completes it.
 import { ClusterError, joined, type Lineage } from '../../base/index.ts';
 import {
   digestText,
@@ -22,7 +22,7 @@ export type FullOrigin = {
   readonly isRestored: boolean;
 };
 
-/** Stores `state`, which is of `lineage`. @returns its name. */
+/** Stores `state` as a full copy in the epoch `lineage`. @returns the copy's name. */
 export async function storeFull(
   { store, key, progress }: Vault & Progress,
   lineage: Lineage,
@@ -55,14 +55,17 @@ export async function storeFull(
   return full;
 }
 
-/** What a full copy says of itself. @throws ERR_BACKUP_CORRUPT */
+/** Reads a full copy's metadata. @throws ERR_BACKUP_CORRUPT */
 export async function readFullCopy(vault: Vault, full: string): Promise<FullCopy> {
   const copy = await readObject(vault, endName(full), decodeFullCopy);
   if (copy === null) throw corrupt(endName(full), 'it is missing');
   return copy;
 }
 
-/** @throws ERR_BACKUP_CORRUPT unless it is the state that was stored. */
+/**
+ * Reads a full copy's state. @throws ERR_BACKUP_CORRUPT if it does not match the recorded digest
+ * and index.
+ */
 export async function readFullState(
   vault: Vault & Progress,
   full: string,
@@ -74,7 +77,7 @@ export async function readFullState(
     vault.progress?.(`downloading piece ${piece + 1} of ${pieces} of the full copy`);
     const bytes = await next;
     if (piece + 1 < pieces) next = pieceOf(vault, full, piece + 1);
-    // It is waited for in the next round; until then its failure is nobody's.
+    // The next iteration awaits the promise. Avoid an unhandled rejection until then.
     next.catch(() => {});
     wrong(full, () => decoder.push(bytes));
   }
@@ -83,7 +86,7 @@ export async function readFullState(
   throw corrupt(full, 'its pieces make another state');
 }
 
-/** What the tree says of bytes that are no state, said of the full copy. */
+/** Reports a snapshot decoding error as corruption of the full copy. */
 function wrong<T>(full: string, read: () => T): T {
   try {
     return read();

@@ -1,3 +1,12 @@
+// Continuous backup and point-in-time restore. The log is stored as increments and the state as
+// periodic full copies; `names.ts` describes the layout of the backup store.
+//
+// `Copier` uploads committed entries. `runMaintenance` merges, verifies and prunes the stored data.
+// `restoreCluster` rebuilds a state, and `startNextEpoch` lets a restored cluster replace a lost
+// one.
+//
+// Pruning never removes the latest verified full copy or the one that the retained log starts from
+// (invariant B1). Each increment continues the stored log without a gap or an overlap (B2).
 export { clustersIn, clustersWithData, logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
 export {
   checkNoData,

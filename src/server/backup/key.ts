@@ -1,20 +1,20 @@
 import { createHash } from 'node:crypto';
 import { ClusterError, decodeText, trimmed, utf8 } from '../../base/index.ts';
 
-/** What objects are encrypted with. */
+/** The key that encrypts backup objects. */
 export type BackupKey = {
   readonly bytes: Uint8Array;
-  /** Tells it from others, and nothing of it. */
+  /** Identifies the key without revealing it. */
   readonly fingerprint: string;
 };
 
 const bytesMin = 32;
 
 /**
- * The key in a key file: at least 32 bytes. Of a text what an editor adds does not count: a mark at the beginning, blanks
- * and line ends around it.
+ * Parses a key file, which must contain at least 32 bytes. In a text file, a byte order mark and
+ * surrounding whitespace are ignored, because editors add them.
  *
- * @throws ERR_BAD_ARGUMENT for one that is too short.
+ * @throws ERR_BAD_ARGUMENT if the key is too short.
  */
 export function keyOf(file: Uint8Array, path: string): BackupKey {
   const text = decodeText(file);

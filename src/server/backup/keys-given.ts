@@ -1,4 +1,4 @@
-// What a store knows of the keys that a cluster gave.
+// Reads from a backup store which unique keys a cluster has issued.
 import { type Lineage, sameLineage } from '../../base/index.ts';
 import { type KeysKnown, onlyKeys, type TreeState } from '../../core/tree/index.ts';
 import { unlessArchived } from './archived.ts';
@@ -10,10 +10,11 @@ import { isCorrupt } from './seal.ts';
 import { isNewest } from './stored-end.ts';
 
 /**
- * What each epoch knew in the end of the keys that were given. `null`: nobody can say, since in this store two may begin the
- * same epoch, or since a part of it is damaged.
+ * Returns the keys that each epoch had issued by its end. Returns `null` if that cannot be
+ * determined, because the store cannot prevent two nodes from starting the same epoch or because
+ * part of it is damaged.
  *
- * @param known  a state that was read, and may be the newest of its epoch.
+ * @param known an already restored state, which is reused if it is the latest of its epoch.
  */
 export async function keysGiven(
   parts: RestoreParts,

@@ -1,22 +1,26 @@
-// The marker that `doozer backup init` writes. Without it nodes neither copy nor create a cluster, because an unmounted
-// folder or a mistyped name also looks like an empty store. Data can be read without it, since it may have expired.
+// The marker that `doozer backup init` writes. Without it, nodes neither copy nor bootstrap a
+// cluster, because an unmounted directory or a mistyped name also looks like an empty store. Data
+// can be read without the marker, since it may have expired.
 import { ClusterError, lineForShell, parseRecord, textOf, utf8 } from '../../base/index.ts';
 import { clustersWithData, type Vault } from './catalogue.ts';
 import { markerName } from './names.ts';
 import { encryptionOf } from './stored-key.ts';
 
 export type Marker = {
-  /** Of everything in the store. */
+  /** The format version of all objects in the store. */
   readonly format: number;
-  /** Of the key that encrypts it; `null`: it is not encrypted. */
+  /** The fingerprint of the encryption key, or `null` if the store is not encrypted. */
   readonly keyFingerprint: string | null;
-  /** Of two that claim one name, one loses. Without that only a person may begin an epoch. */
+  /**
+   * True if only one of two concurrent claims for a name succeeds. Otherwise only an operator may
+   * start an epoch.
+   */
   readonly holdsClaims: boolean;
 };
 
 const format = 1;
 
-/** Marks the store. @returns what stands there: it may have been marked before. */
+/** Writes the marker unless one exists. @returns the store's marker. */
 export async function initStore(vault: Vault, holdsClaims: boolean): Promise<Marker> {
   const { store, key } = vault;
   const about = 'a backup of doozer clusters; keep this file, and the key file elsewhere';
@@ -67,7 +71,10 @@ const initCommand = ({ store, key }: Vault): string =>
     store.name,
   ]);
 
-/** @throws ERR_STORE_REFUSED for a store that was not marked, is of another key, or of a later release. */
+/**
+ * Reads and validates the marker. @throws ERR_STORE_REFUSED if it is missing, names another key, or
+ * was written by a later release.
+ */
 export async function checkStore(vault: Vault): Promise<Marker> {
   const { store, key } = vault;
   const bytes = await store.read(markerName);

@@ -1,4 +1,5 @@
-// Thousands of small increments made into a few large ones: listings are short then, and restores quick.
+// Merges thousands of small increments into a few large ones, which keeps listings short and
+// restores fast.
 import { type Lineage, limits } from '../../base/index.ts';
 import {
   type ClockPair,
@@ -13,7 +14,10 @@ import { bytesOf, hashOf, isSame, type Place, placeIn, placeOf } from './entries
 import { logName } from './names.ts';
 import { isCorrupt, seal } from './seal.ts';
 
-/** Those that `finals` hold together. Both are in the order of their first entries. */
+/**
+ * Returns the increments in `logs` that `finals` cover completely. Both lists are ordered by first
+ * index.
+ */
 export function heldBy(finals: readonly LogObject[], logs: readonly LogObject[]): LogObject[] {
   const spans: { first: number; last: number }[] = [];
   for (const { first, last } of finals) {
@@ -29,7 +33,7 @@ export function heldBy(finals: readonly LogObject[], logs: readonly LogObject[])
   });
 }
 
-/** What is still to be merged. */
+/** Returns the increments that no final increment covers yet. */
 export function unmerged(logs: readonly LogObject[]): LogObject[] {
   const held = new Set(
     heldBy(
@@ -41,7 +45,8 @@ export function unmerged(logs: readonly LogObject[]): LogObject[] {
 }
 
 /**
- * Merges what follows each other. One that is damaged, or continues another history, stays as it is: a restore says so.
+ * Merges consecutive increments. A damaged increment, or one from a forked history, is left in
+ * place for a restore to report.
  */
 export async function merge(
   vault: Vault,
@@ -50,7 +55,7 @@ export async function merge(
 ): Promise<void> {
   let merged = null as Merged | null;
   const put = async () => {
-    // One alone may find others in an hour.
+    // Leave a single increment for the next run, when others may follow it.
     if (merged === null || merged.parts < 2) return;
     const { range, increment } = merged;
     const body = encodeIncrement(increment);
@@ -70,7 +75,7 @@ export async function merge(
   await put();
 }
 
-/** Of those that hold an entry the one that reaches furthest. */
+/** Yields a chain of increments, choosing for each next entry the one that reaches furthest. */
 function* chainOf(logs: readonly LogObject[]): Generator<LogObject, void> {
   let next = 0;
   let best: LogObject | null = null;
@@ -80,14 +85,14 @@ function* chainOf(logs: readonly LogObject[]): Generator<LogObject, void> {
       next = best.last + 1;
       best = null;
     }
-    // Behind a gap, and at the beginning.
+    // Start a new chain at the beginning and after a gap.
     if (best === null && log.first > next) next = log.first;
     if (log.last >= next && log.last > (best?.last ?? 0)) best = log;
   }
   if (best !== null) yield best;
 }
 
-/** `null`: it is damaged. */
+/** Reads an increment. Returns `null` if it is damaged. */
 export async function readSound(vault: Vault, { name }: LogObject): Promise<Increment | null> {
   try {
     return await readObject(vault, name, decodeIncrement);
@@ -97,7 +102,7 @@ export async function readSound(vault: Vault, { name }: LogObject): Promise<Incr
   }
 }
 
-/** Increments that follow each other, as one. */
+/** Accumulates consecutive increments into one. */
 class Merged {
   parts = 0;
   readonly #first: LogObject;
@@ -115,7 +120,7 @@ class Merged {
     this.#place = this.#before;
   }
 
-  /** Whether it goes on from here, and there is room for it. */
+  /** Returns true if the increment continues this one and fits within the size limit. */
   takes(increment: Increment): boolean {
     const there = placeIn(increment, this.#place.index);
     const bytes = this.#bytes + bytesOf(increment.entries);
@@ -134,7 +139,10 @@ class Merged {
     this.parts++;
   }
 
-  /** A pair is needed only where those before it tell another time: each entry keeps the one it had. */
+  /**
+   * Adds a clock pair only if the earlier pairs give a different wall time, so that each entry
+   * keeps its timestamp.
+   */
   #note(time: number, clocks: readonly ClockPair[]): void {
     const wallMs = wallMsAt(clocks, time);
     const last = this.#clocks.at(-1);

@@ -1,14 +1,17 @@
 /*
- * Where things are in a store. It cannot change: stores outlive releases.
+ * The layout of a backup store. It must not change, because stores outlive releases.
  *
- *   doozer-backup                                      `doozer backup init` was here
- *   CLUSTER/epochs/EPOCH/claim, outcome                who began it, and whether it counts
- *   CLUSTER/EPOCH-ID/log/FIRST-LAST-TIME-SUM[-final]   entries; `final`: they are not merged with others any more
- *   CLUSTER/EPOCH-ID/full/INDEX-TIME-DIGEST/PIECE, end  a state
- *   CLUSTER/EPOCH-ID/verified/TIME                     a test restore succeeded, and the full copy was still current
+ * - `doozer-backup`: the marker that `doozer backup init` writes.
+ * - `CLUSTER/epochs/EPOCH/claim` and `outcome`: the node that claimed the epoch, and whether the
+ *   epoch started.
+ * - `CLUSTER/EPOCH-ID/log/FIRST-LAST-TIME-SUM[-final]`: an increment. A final one is not merged any
+ *   further.
+ * - `CLUSTER/EPOCH-ID/full/INDEX-TIME-DIGEST/CHUNK` and `end`: a full copy.
+ * - `CLUSTER/EPOCH-ID/verified/TIME`: a test restore succeeded while the full copy was still
+ *   current.
  *
- * Numbers have leading zeros, so that names stand in the order of the log. TIME: when the last entry was committed, in
- * ms since 1970.
+ * Numbers are zero-padded so that names sort in log order. TIME is when the last entry was
+ * committed, in ms since 1970.
  */
 import type { ClusterId, Lineage } from '../../base/index.ts';
 
@@ -35,7 +38,7 @@ export const verifiedFolder = (lineage: Lineage): string => `${dataFolder(lineag
 export const verifiedName = (lineage: Lineage, wallMs: number): string =>
   `${verifiedFolder(lineage)}/${padded(wallMs, timeDigits)}`;
 
-/** Sorts after every name in the data folder of `lineage`, and before the next folder. */
+/** Sorts after every name under the data prefix of `lineage`, and before the next prefix. */
 export const namesAfterData = (lineage: Lineage): string => `${dataFolder(lineage)}0`;
 
 /** Returns the epoch that an increment or a full copy of `clusterId` belongs to. */
@@ -45,7 +48,10 @@ export function parseDataName(clusterId: ClusterId, name: string): Lineage | nul
   return { clusterId, epoch: Number(epoch), epochId: id === 'first' ? '' : id };
 }
 
-/** Entries from `first` to `last`. `isFinal`: it was merged, or is large enough. */
+/**
+ * The parsed name of an increment with entries `first` to `last`. It is final if it was merged or
+ * is already large enough.
+ */
 export type LogName = {
   readonly first: number;
   readonly last: number;
@@ -63,7 +69,10 @@ export function logName(
   return `${logFolder(lineage)}/${range}-${padded(wallMs, timeDigits)}-${digits}${isFinal ? '-final' : ''}`;
 }
 
-/** Names of increments that end before `index` begins stand before this one, but for merged ones. */
+/**
+ * Returns the name after which to list increments that start at `index` or later. A merged
+ * increment that starts earlier may also contain `index`.
+ */
 export const logNamesFrom = (lineage: Lineage, index: number): string =>
   `${logFolder(lineage)}/${padded(index, indexDigits)}`;
 
@@ -76,7 +85,7 @@ export function parseLogName(name: string): LogName | null {
   return { first: Number(first), last: Number(last), wallMs: Number(wallMs), isFinal };
 }
 
-/** A full copy of the state at `index`. */
+/** The parsed name of a full copy of the state at `index`. */
 export type FullName = { readonly index: number; readonly wallMs: number };
 
 export const fullName = (lineage: Lineage, { index, wallMs }: FullName, digest: string): string =>
@@ -85,7 +94,7 @@ export const pieceName = (full: string, piece: number): string =>
   `${full}/${padded(piece, pieceDigits)}`;
 export const endName = (full: string): string => `${full}/end`;
 
-/** `isEnd`: the object that makes it whole. */
+/** `isEnd` marks the object that completes the full copy. */
 export function parseFullName(
   name: string,
 ): (FullName & { readonly full: string; readonly isEnd: boolean }) | null {
@@ -95,7 +104,7 @@ export function parseFullName(
   return { full, index: Number(index), wallMs: Number(wallMs), isEnd: last === 'end' };
 }
 
-/** The epoch whose claim or outcome it is. */
+/** Returns the epoch number in the name of a claim or an outcome. */
 export function parseEpochName(name: string): number | null {
   const [, epoch] = /\/epochs\/(\d{8})\/(?:claim|outcome)$/.exec(name) ?? [];
   return epoch === undefined ? null : Number(epoch);

@@ -6,13 +6,13 @@ import { wallMsAt } from './clocks.ts';
 import { bytesOf, type Place, placeOf } from './entries.ts';
 import type { LogAnswer, NodeLog } from './types.ts';
 
-/** What a node tells while it is in a cluster. */
+/** A log response from a node that belongs to a cluster. */
 export type NodeAnswer = LogAnswer & { readonly lineage: Lineage };
 
-/** Beyond every log: who asks for what follows is only told how things are. */
+/** A position beyond every log. Reading from it returns the node's status and no entries. */
 const nowhere: Position = { index: anyIndex, term: noTerm };
 
-/** The node beside which a copier works, as far as it is known. */
+/** A copier's view of its node. Remembers the node's epoch and recent clock pairs. */
 export class NodeView {
   readonly #node: NodeLog;
   #lineage: Lineage | null = null;
@@ -22,12 +22,15 @@ export class NodeView {
     this.#node = node;
   }
 
-  /** How it is; `null`: it is in no cluster. */
+  /** Returns the node's status, or `null` if it is not in a cluster. */
   look(signal: AbortSignal): Promise<NodeAnswer | null> {
     return this.#ask(nowhere, 0, signal);
   }
 
-  /** Entries after `place`, of which there may be none; `null`: the node is in another epoch than when it was last looked at. */
+  /**
+   * Reads the entries after a position, if there are any. Returns `null` if the node's epoch
+   * changed since the last request.
+   */
   async after(place: Position, waitMs: number, signal: AbortSignal): Promise<NodeAnswer | null> {
     const before = this.#lineage;
     const answer = await this.#ask(place, waitMs, signal);
@@ -35,7 +38,7 @@ export class NodeView {
     return isSame ? answer : null;
   }
 
-  /** `answer` with what else is committed by now, up to what one object holds. */
+  /** Extends `response` with further committed entries, up to the size limit of an increment. */
   async gathered(answer: NodeAnswer, signal: AbortSignal): Promise<NodeAnswer> {
     const entries = [...answer.entries];
     const digests = new Map(answer.digests.map((digest) => [digest.index, digest]));
@@ -54,20 +57,20 @@ export class NodeView {
     return { ...answer, entries, committed, digests: [...digests.values()] };
   }
 
-  /** That of its newest snapshot. */
+  /** Downloads the node's latest snapshot. */
   async state(signal: AbortSignal): Promise<TreeState> {
     const decoder = snapshotDecoder();
     for await (const piece of (await this.#node.state({ signal })).pieces) decoder.push(piece);
     return decoder.finish();
   }
 
-  /** What a clock on the wall showed at `time` of the cluster; `null`: not known. */
+  /** Converts a cluster time to wall time. Returns `null` if no clock pair is known. */
   wallMsAt(time: number): number | null {
     const wallMs = wallMsAt(this.clocksFrom(time), time);
     return wallMs === null ? null : Math.round(wallMs);
   }
 
-  /** The pairs that say when entries from `time` on were committed. Earlier ones are forgotten. */
+  /** Returns the clock pairs needed to date entries from `time` on, and discards earlier ones. */
   clocksFrom(time: number): readonly ClockPair[] {
     const from = this.#clocks.findLastIndex(({ clusterMs }) => clusterMs <= time);
     if (from > 0) this.#clocks.splice(0, from);

@@ -6,7 +6,7 @@ type Peer = {
   leads: boolean;
   storedIndex: number;
   lastObject: string;
-  /** When its latest successful check for a takeover began. */
+  /** When its latest successful check for a takeover started. */
   checkedAtMs: number;
   /** Its last object was found in this node's store. The same path can be a different directory on each machine. */
   sharesStore: boolean;
@@ -22,7 +22,7 @@ export class PeerCopiers {
     this.#clock = clock;
   }
 
-  /** Those that copy into this node's store and have reached it recently. */
+  /** The peers that copy into this node's store and have reached it recently. */
   get active(): Readonly<Peer>[] {
     const sinceMs = this.#clock.now() - limits.backupLookMs;
     return [...this.#peers.values()].filter(
@@ -30,7 +30,7 @@ export class PeerCopiers {
     );
   }
 
-  /** When one of them last checked for a takeover. */
+  /** When an active peer last checked for a takeover. */
   get checkedAtMs(): number {
     return Math.max(...this.active.map(({ checkedAtMs }) => checkedAtMs));
   }

@@ -1,4 +1,5 @@
-// Full copies made by restoring: each proves all before it, back to the last one.
+// Verification by test restore. The result is stored as a full copy, which verifies all increments
+// since the previous one.
 import { ClusterError, type Lineage, limits, noBytes } from '../../base/index.ts';
 import { apply, type TreeState } from '../../core/tree/index.ts';
 import type { StoredObject } from '../../io/interfaces/index.ts';
@@ -34,7 +35,7 @@ export function proofDueMs({ logs, fulls }: Holdings, verifiedMs: number | null)
   return Math.min(byAge, beyond?.storedMs ?? byAge);
 }
 
-/** The newest full copy that was made by restoring. */
+/** Returns the latest full copy that was created by a test restore. */
 export async function provedFull(
   vault: Vault,
   fulls: readonly FullObject[],
@@ -82,7 +83,10 @@ export async function prove(
   return { index: place.index, damage };
 }
 
-/** What is stored cannot be followed to its end: the state of the node begins anew. */
+/**
+ * Stores a full copy of the node's current state, as a new base when the stored log cannot be
+ * restored to its end.
+ */
 export async function beginAnew(
   vault: Vault,
   node: NodeView,
@@ -93,7 +97,7 @@ export async function beginAnew(
   if (about === null) return;
   let state = await node.state(signal);
   let entryHash: Uint8Array = noHash;
-  // The snapshot may be older than what is damaged.
+  // Replay the log too, because the snapshot may predate the damage.
   while (state.appliedIndex < about.committed.index) {
     const { appliedIndex: index, appliedTerm: term } = state;
     const { entries = [] } = (await node.after({ index, term }, 0, signal)) ?? {};

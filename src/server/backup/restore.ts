@@ -1,4 +1,4 @@
-// A state made of what is stored: a full copy, and the entries after it.
+// Rebuilds a state from a full copy and the increments that follow it.
 import {
   ClusterError,
   type Lineage,
@@ -23,7 +23,7 @@ import { hashOf, isSame, noHash, type Place, placeIn } from './entries.ts';
 import { type Progress, readFullCopy, readFullState } from './full-copy.ts';
 import { corrupt, isCorrupt } from './seal.ts';
 
-/** Which state is wanted: the newest, that of a moment, or that after a revision. */
+/** The state to restore: the latest, the one at a time, or the one at a revision. */
 export type Wanted =
   | { readonly kind: 'newest' }
   | { readonly kind: 'time'; readonly wallMs: number }
@@ -31,33 +31,38 @@ export type Wanted =
 
 export type Restored = {
   readonly state: TreeState;
-  /** When its last entry was committed. */
+  /** When the state's last entry was committed. */
   readonly wallMs: number;
   readonly place: Place;
-  /** Through here the state is what a majority of the voters had. */
+  /** The state is verified against the digests of a majority of voters up to this index. */
   readonly provenIndex: number;
-  /** What was wrong on the way, and was gone around. */
+  /** Damage that the restore worked around. */
   readonly damage: readonly string[];
-  /** Why the wanted time may also mean another state; `null` if it is unambiguous. */
+  /** Explains why the requested time may also mean another state. `null` if it is unambiguous. */
   readonly clockWarning: string | null;
 };
 
 export type RestoreParts = Vault &
   Progress & {
-    /** Lets others run in between. */
+    /** Used to yield to the event loop. */
     readonly clock: Clock;
   };
 
-/** Entries that are taken in before others may run. */
+/** Number of entries applied before yielding. */
 const entriesTogether = 2000;
-/** Increments read ahead: a store answers late, and digests come a little after their entries. */
+/**
+ * Number of increments to prefetch. This hides the store's latency, and digests arrive slightly
+ * after their entries.
+ */
 const readAhead = 4;
 
 /**
- * The state of an epoch as it is `wanted`. Every object, every joint between them and the digests are checked.
+ * Restores the requested state of an epoch. Verifies every object, the continuity between objects,
+ * and the digests.
  *
- * @throws ERR_BACKUP_CORRUPT for the first thing that is wrong and cannot be gone around, with the last revision before
- *   it; ERR_BAD_ARGUMENT when the store does not reach back so far; ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED.
+ * @throws ERR_BACKUP_CORRUPT for the first damage that cannot be worked around, with the last
+ * revision before it; ERR_BAD_ARGUMENT if the backup does not go back far enough;
+ * ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED.
  */
 export async function restore(
   parts: RestoreParts,
@@ -118,7 +123,10 @@ const origin: Start = {
   wallMs: 0,
 };
 
-/** `null`: it is later than what is wanted, or damaged: an earlier one and the log may do. */
+/**
+ * Loads a full copy as the starting point. Returns `null` if it is later than the target or
+ * damaged, in which case an earlier copy and the log may suffice.
+ */
 async function startAt(
   parts: RestoreParts,
   { full, wallMs }: FullObject,
@@ -153,17 +161,17 @@ const wantedText = (wanted: Wanted): string =>
 /** The latest time that a `Date` can hold. */
 const wallMsMax = 8.64e15;
 
-/** In UTC, with the seconds' fractions that may matter. */
+/** Formats a time in UTC, with milliseconds. */
 export const textOfMs = (wallMs: number): string =>
-  // oxlint-disable-next-line no-restricted-globals -- It only writes a given time down.
+  // oxlint-disable-next-line no-restricted-globals -- Formats a given time without reading the clock.
   new Date(Math.min(wallMs, wallMsMax)).toISOString();
 
-/** Follows the log from a state on. */
+/** Replays the stored log from a starting state. */
 class Chain {
   readonly #parts: RestoreParts;
   readonly #lineage: Lineage;
   #logs: readonly LogObject[];
-  /** The entry for which they were listed once more. */
+  /** The entry for which the increments were last listed again. */
   #listedFor = 0;
   readonly #damage: string[];
   readonly #last: number;
@@ -172,13 +180,19 @@ class Chain {
   #wallMs: number;
   #provenIndex: number;
   #provenRevision: Revision;
-  /** What a majority held at indexes still to come. */
+  /** The majority's digests for indexes that have not been applied yet. */
   readonly #expected = new Map<number, { readonly version: number; readonly digest: string }>();
   readonly #ahead = new Map<string, Promise<Increment>>();
-  /** The state of the wanted moment, unless what follows it only seems later: a clock may have run ahead. */
+  /**
+   * The candidate state for the requested time. It is dropped if the next entries only seem later
+   * because a clock ran ahead.
+   */
   #earlier: Restored | null = null;
   #steps: ClockSteps<Restored> | null = null;
-  /** Those before it end before the place: a day of a busy cluster has a hundred thousand. */
+  /**
+   * Offset of the first increment that may still be needed. Avoids rescanning, as a busy day has
+   * 100,000 increments.
+   */
   #from = 0;
 
   constructor(
@@ -201,7 +215,8 @@ class Chain {
   }
 
   async run(wanted: Wanted): Promise<Restored> {
-    // Of older days only a full copy is left, without the log that followed it.
+    // The starting state may already be the target. For older days only a full copy is retained,
+    // without the log after it.
     let found = isThere(this.#state.revision, wanted) ? this.#found() : null;
     const { index } = this.#place;
     if (wanted.kind === 'time') {
@@ -227,7 +242,7 @@ class Chain {
     return { ...found, provenIndex: Math.min(this.#provenIndex, found.place.index) };
   }
 
-  /** What comes after a state proves it, up to the next index at which a majority was asked. */
+  /** Verifies the restored state by replaying further, up to the next digest of a majority. */
   async #proveFound({ place }: Restored): Promise<void> {
     while (this.#place.index < this.#last && this.#provenIndex < place.index) {
       const increment = await this.#nextSound();
@@ -242,7 +257,10 @@ class Chain {
     return { state, place, wallMs, provenIndex, damage, clockWarning: null };
   }
 
-  /** The increment that holds the next entry and reaches furthest; another one of them where that one is damaged. */
+  /**
+   * Reads the increment that contains the next entry and reaches furthest. Falls back to another if
+   * that one is damaged.
+   */
   async #next(): Promise<Increment> {
     const next = this.#place.index + 1;
     while ((this.#logs[this.#from]?.last ?? next) < next) this.#from++;
@@ -260,7 +278,7 @@ class Chain {
       }
     }
     if (this.#listedFor !== next) {
-      // What was merged since the listing is in a larger one now.
+      // List again, because the increment may have been merged into a larger one in the meantime.
       this.#listedFor = next;
       this.#logs = await logsOf(this.#parts.store, this.#lineage);
       this.#from = 0;
@@ -270,7 +288,7 @@ class Chain {
     throw new ClusterError('ERR_BACKUP_CORRUPT', `${what}; ${this.#wayOut()}`);
   }
 
-  /** `null`: it is damaged. */
+  /** Like `#next`, but returns `null` on damage. */
   #nextSound(): Promise<Increment | null> {
     return this.#next().catch((error: unknown) => {
       if (isCorrupt(error)) return null;
@@ -278,7 +296,7 @@ class Chain {
     });
   }
 
-  /** Increments that hold `index`, the one that reaches furthest first. */
+  /** Returns the increments that contain `index`, furthest-reaching first. */
   #with(index: number): LogObject[] {
     const found: LogObject[] = [];
     for (let at = this.#from; at < this.#logs.length; at++) {
@@ -310,7 +328,7 @@ class Chain {
     if (known !== undefined) return known;
     const read = this.#readNow(name);
     this.#ahead.set(name, read);
-    // It is waited for later, if at all.
+    // The promise is awaited later, if at all.
     read.catch(() => {});
     return read;
   }
@@ -324,7 +342,10 @@ class Chain {
     return increment;
   }
 
-  /** The ones that follow are wanted next: their digests may be of entries that are taken in now. */
+  /**
+   * Prefetches the following increments. They may contain the digests for the entries that are
+   * applied now.
+   */
   #readAhead({ before, entries }: Increment): void {
     let at = before.index + entries.length;
     const wanted = new Set<string>();
@@ -338,10 +359,13 @@ class Chain {
     for (const name of wanted) void this.#read(name);
   }
 
-  /** @throws ERR_BACKUP_CORRUPT when it goes on from another history. */
+  /**
+   * Checks that the increment continues the replayed log. @throws ERR_BACKUP_CORRUPT if it belongs
+   * to another history.
+   */
   #joined(name: string, increment: Increment): Increment {
     const next = this.#place.index + 1;
-    // Its name says otherwise; without this check the same object would be read again forever.
+    // The object contradicts its name. Without this check it would be read again forever.
     if (increment.before.index + increment.entries.length < next) {
       throw corrupt(name, `it does not hold entry ${next}`);
     }
@@ -354,7 +378,10 @@ class Chain {
     );
   }
 
-  /** Takes entries in, until the state is the one that is wanted; `null`: it is not yet. */
+  /**
+   * Applies an increment's entries until the target is reached. Returns `null` if it is not reached
+   * yet.
+   */
   async #take(increment: Increment, wanted: Wanted): Promise<Restored | null> {
     const { before, clocks, entries } = increment;
     for (let at = this.#place.index - before.index; at < entries.length; at++) {
@@ -362,7 +389,7 @@ class Chain {
       const entry = decodeEntry(bytes);
       const shownMs = wallMsAt(clocks, entry.time);
       if (shownMs !== null) this.#steps?.observe(entry.time, shownMs, () => this.#found());
-      // Never falls: clocks of machines differ a little.
+      // Keep the time monotonic, because the clocks of different machines differ slightly.
       const wallMs = Math.max(this.#wallMs, shownMs ?? 0);
       if (wanted.kind === 'time' && wallMs > wanted.wallMs) {
         this.#earlier ??= this.#found();
@@ -402,12 +429,13 @@ class Chain {
 }
 
 /**
- * Whether what was committed at `time` of the cluster came after `wallMs`, whatever a clock on the wall showed: as much
- * went by since that state, or more, since the cluster's time stands still while nobody leads.
+ * Returns true if an entry at cluster time `time` was certainly committed after `wallMs`, whatever
+ * the wall clock showed. At least as much real time as cluster time has passed since the given
+ * state, because cluster time stops while there is no leader.
  */
 const isAfter = ({ state, place, wallMs: fromMs }: Restored, time: number, wallMs: number) =>
   place.index === 0 || fromMs + time - state.clusterTime > wallMs;
 
-/** A revision within a transaction means its end. */
+/** A revision inside a transaction selects the end of that transaction. */
 const isThere = (revision: Revision, wanted: Wanted): boolean =>
   wanted.kind === 'revision' && revision >= wanted.revision;

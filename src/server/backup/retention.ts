@@ -1,32 +1,38 @@
-// What of a store nobody needs any more.
+// Decides which objects of a backup store can be pruned.
 import { assert, limits } from '../../base/index.ts';
 import type { FullObject, LogObject } from './catalogue.ts';
 import { heldBy } from './merge.ts';
 
-/** Any moment of the last `everyMs`, and of the last `dailyMs` the state at the end of each day (in UTC). */
+/**
+ * Retains every state of the last `everyMs`, and the state at the end of each UTC day of the last
+ * `dailyMs`.
+ */
 export type KeepRule = { readonly everyMs: number; readonly dailyMs: number };
 
-/** All that a store has of an epoch, in order. */
+/** All stored objects of an epoch, in order. */
 export type Holdings = {
   readonly logs: readonly LogObject[];
-  /** With those that are not whole. */
+  /** Includes incomplete full copies. */
   readonly fulls: readonly FullObject[];
 };
 
-/** By the store's clock. */
+/** Times by the store's clock. */
 export type When = {
   readonly nowMs: number;
-  /** When the next epoch had begun; `null`: this is the newest. */
+  /** When the next epoch started, or `null` for the latest epoch. */
   readonly endMs: number | null;
 };
 
 const dayMs = 86_400_000;
 
-/** Whole copies that are old enough to take the place of others. */
+/** Returns the complete full copies that are old enough to replace others. */
 const settledFulls = ({ fulls }: Holdings, thenMs: number): FullObject[] =>
   fulls.filter(({ isWhole, storedMs }) => isWhole && storedMs <= thenMs);
 
-/** The full copy with which all begins that is kept moment by moment; `null`: there is none, or no such moment. */
+/**
+ * Returns the full copy from which the point-in-time window starts, or `null` if there is none or
+ * the epoch ended before that window.
+ */
 export function firstKept(
   held: Holdings,
   { everyMs }: KeepRule,
@@ -38,7 +44,10 @@ export function firstKept(
   return settledFulls(held, thenMs).findLast(({ wallMs }) => wallMs <= fromMs) ?? null;
 }
 
-/** Names that may go. `proved`: a full copy that stays, whatever its age. */
+/**
+ * Returns the names of the objects that can be deleted. The full copy `verified` is retained
+ * regardless of its age.
+ */
 export function superfluous(
   held: Holdings,
   keep: KeepRule,
@@ -47,7 +56,7 @@ export function superfluous(
 ): string[] {
   const { logs, fulls } = held;
   const { nowMs, endMs } = when;
-  // Somebody may just be reading what became superfluous since then.
+  // Allow a grace period, because a running restore may still be reading recently expired objects.
   const thenMs = nowMs - limits.backupGraceMs;
   const settled = settledFulls(held, thenMs);
 
@@ -58,7 +67,10 @@ export function superfluous(
     if (full !== undefined && at - dayMs < untilMs) kept.add(full.full);
   }
 
-  /** Entries through here are of no moment that is kept, but for those in full copies. */
+  /**
+   * Entries up to `through` are outside the point-in-time window. Only full copies of that period
+   * are retained.
+   */
   const isOver = untilMs <= thenMs - keep.everyMs;
   const base = firstKept(held, keep, when);
   const through = isOver ? Number.POSITIVE_INFINITY : (base?.index ?? 0);
@@ -77,7 +89,9 @@ export function superfluous(
   return [...oldFulls.flatMap(({ names }) => names), ...logs.filter(isOld).map(({ name }) => name)];
 }
 
-/** Those that have held their parts for long enough. */
+/**
+ * Returns the final increments that were stored by `thenMs`, whose parts can therefore be deleted.
+ */
 export const mergedBefore = (logs: readonly LogObject[], thenMs: number): LogObject[] =>
   finalsOf(logs).filter(({ storedMs }) => storedMs <= thenMs);
 

@@ -1,12 +1,15 @@
 /*
- * The form of every object that holds data. It is whole, it is the one of its name, and without the key it tells nothing:
+ * The envelope of every data object. It detects corruption, binds the object to its name, and
+ * optionally encrypts it.
  *
- *    0  "dzr-copy", u8 version, u8 1 if encrypted, 6 zeros
- *   16  not encrypted: SHA-256 of the head, the name and what follows
- *       encrypted: 16 bytes of salt, 16 bytes of tag (AES-256-GCM; head and name are authenticated, too)
- *   48  the body, compressed
+ * - Offset 0: "dzr-copy", u8 version, u8 1 if encrypted, 6 zero bytes.
+ * - Offset 16, unencrypted: SHA-256 of the header, the name and the body.
+ * - Offset 16, encrypted: 16 bytes of salt and 16 bytes of tag (AES-256-GCM, which also
+ *   authenticates the header and name).
+ * - Offset 48: the compressed body.
  *
- * Equal bodies under one name are equal objects: two who store the same do no harm.
+ * Sealing is deterministic, so two copiers that store the same body under one name write identical
+ * objects.
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
@@ -18,16 +21,17 @@ const version = 1;
 export const headBytes = 16;
 const bodyAt = 48;
 
-/** The object `name` with `body` in it. */
+/** Compresses `body` and wraps it in the envelope for the object `name`. */
 export function seal(name: string, body: Uint8Array, key: BackupKey | null): Uint8Array {
-  // The first level: a copier has a second for what took one to write.
+  // Use the fastest level, because a copier must keep up with the write rate.
   const packed = gzipSync(body, { level: 1 });
   const head = new Uint8Array(headBytes);
   head.set(magic);
   head[8] = version;
   if (key === null) return joined([head, sumOf(head, name, packed), packed]);
   head[9] = 1;
-  // Made from what it protects: no salt, and so no key and nonce, serves two bodies.
+  // Derive the salt from the name and body, so that no key and nonce are used for two different
+  // bodies.
   const salt = createHmac('sha256', key.bytes).update(name).update('\0').update(packed).digest();
   const { secret, nonce } = derived(key, salt.subarray(0, 16));
   const cipher = createCipheriv('aes-256-gcm', secret, nonce, { authTagLength: 16 });
@@ -36,7 +40,10 @@ export function seal(name: string, body: Uint8Array, key: BackupKey | null): Uin
   return joined([head, salt.subarray(0, 16), cipher.getAuthTag(), hidden]);
 }
 
-/** What was sealed. @throws ERR_BACKUP_CORRUPT, also for what the store as a whole would tell: see `checkStore`. */
+/**
+ * Verifies an object and returns its body. @throws ERR_BACKUP_CORRUPT, also for a wrong key or
+ * format, which `checkStore` reports more precisely.
+ */
 export function unseal(
   name: string,
   bytes: Uint8Array,
@@ -90,7 +97,7 @@ function unpacked(name: string, packed: Uint8Array, bodyBytesMax: number): Uint8
   }
 }
 
-/** What is wrong with the object `name`. */
+/** Creates the error for a corrupt object. */
 export const corrupt = (name: string, what: string): ClusterError =>
   new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" in the backup: ${what}`);
 

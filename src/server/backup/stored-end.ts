@@ -1,4 +1,4 @@
-// Where the stored log of an epoch ends.
+// Finds the end of an epoch's stored log.
 import { type Lineage, type LogIndex, noTerm } from '../../base/index.ts';
 import { decodeIncrement } from '../../protocol/index.ts';
 import {
@@ -18,17 +18,20 @@ import { corrupt, isCorrupt } from './seal.ts';
 export type StoredEnd = {
   /** The last stored entry. */
   readonly place: Place;
-  /** The one before it, after which a node can show it. */
+  /**
+   * The entry before the last. Reading a node's log from here returns the last entry for
+   * comparison.
+   */
   readonly before: Place;
   readonly wallMs: number;
-  /** The object that ends with it; `null`: nothing is stored. */
+  /** The object that ends with the last entry, or `null` if nothing is stored. */
   readonly name: string | null;
 };
 
 const nothing: Place = { index: 0 as LogIndex, term: noTerm, hash: noHash };
 const origin: StoredEnd = { place: nothing, before: nothing, wallMs: 0, name: null };
 
-/** The increment that reaches furthest, of those that begin at `from` or later. */
+/** Returns the furthest-reaching increment among those that start at `from` or later. */
 export async function newestLog(
   { store }: Vault,
   lineage: Lineage,
@@ -41,7 +44,10 @@ export async function newestLog(
   return newest;
 }
 
-/** Nothing is stored of what follows `place`. An increment that begins long before it may go on beyond it. */
+/**
+ * Returns true if no increment goes beyond `index`. Lists all of them, because one that starts much
+ * earlier may still end later.
+ */
 export const isNewest = async (
   vault: Vault,
   lineage: Lineage,
@@ -49,8 +55,9 @@ export const isNewest = async (
 ): Promise<boolean> => ((await newestLog(vault, lineage))?.last ?? 0) <= index;
 
 /**
- * `near`: an entry close to which it may be. It is looked for from there backwards: a day has a hundred thousand objects.
- * What is damaged does not count, and is copied once more. Nor does what comes after `through`.
+ * Finds the last stored entry, ignoring entries after `through`. Damaged objects are ignored too,
+ * so their entries are copied again. The search goes backwards from the estimate `near`, because
+ * one day can have 100,000 objects.
  */
 export async function storedEnd(
   vault: Vault,
@@ -64,7 +71,7 @@ export async function storedEnd(
   }
   if (logs.length === 0) logs = await logsOf(vault.store, lineage);
   const fulls = await fullsOf(vault.store, lineage);
-  // What no state and no beginning stands before cannot be restored.
+  // A log that starts neither at index 1 nor at a full copy cannot be restored.
   const first = await firstOf(vault.store.list(`${logFolder(lineage)}/`));
   if (fulls.length === 0 && (first === null || parseLogName(first.name)?.first !== 1))
     return origin;

@@ -17,7 +17,7 @@ import { readFullCopy } from './full-copy.ts';
 import { claimName, epochsFolder, logFolder, parseEpochName } from './names.ts';
 import { isCorrupt } from './seal.ts';
 
-/** What the claim and the outcome of an epoch say. `claim` is `null` if it is missing or archived. */
+/** The contents of an epoch's claim and outcome. `claim` is `null` if it is missing or archived. */
 type Recorded = {
   readonly epoch: number;
   readonly claim: EpochClaim | null;
@@ -68,7 +68,7 @@ async function recordsOf(
   };
   const all = [...stored].sort(([a], [b]) => a - b);
   const records: Recorded[] = [];
-  // There may be thousands that were given up.
+  // Read in batches, because there may be thousands of abandoned epochs.
   for (let i = 0; i < all.length; i += readTogetherMax) {
     records.push(...(await Promise.all(all.slice(i, i + readTogetherMax).map(read))));
   }

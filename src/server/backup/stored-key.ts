@@ -8,10 +8,13 @@ import { isCorrupt, isEncrypted, isUnencrypted, unseal } from './seal.ts';
 /** More than one of each kind, so that a damaged object does not make the right key look wrong. */
 const samplesPerKind = 2;
 
-/** `locked`: encrypted, and the vault has no key or another one. `unknown`: no sample is readable. */
+/**
+ * `locked` means encrypted with a key other than the given one, if any. `unknown` means that no
+ * sample is readable.
+ */
 export type Encryption = 'opens' | 'locked' | 'unencrypted' | 'unknown';
 
-/** Samples the newest objects of each cluster. */
+/** Samples the latest objects of each cluster. */
 export async function encryptionOf(
   vault: Vault,
   clusters: readonly ClusterId[],

@@ -1,4 +1,4 @@
-// The next epoch of a cluster that is gone, begun from its backup.
+// Starts the next epoch of a lost cluster from its backup.
 import { ClusterError, epochText, type Lineage, type LogIndex, limits } from '../../base/index.ts';
 import type { KeysKnown, TreeState } from '../../core/tree/index.ts';
 import type { EpochClaim } from '../../protocol/index.ts';
@@ -10,27 +10,31 @@ import { storeFull } from './full-copy.ts';
 import { keysGiven } from './keys-given.ts';
 import type { Restored, RestoreParts } from './restore.ts';
 
-/** Who wants to go on as the cluster. */
+/** The node that wants to continue the cluster. */
 export type Heir = {
   readonly epochId: string;
   readonly address: string;
-  /** Ends the claim of somebody else who has not begun yet. */
+  /** Overrides another node's claim that has not started yet, and does not wait for objections. */
   readonly isForced: boolean;
-  /** What a clock on the wall shows, by which moments are asked for; without it the store's counts. */
+  /**
+   * The wall time at which the new epoch starts, as used by restores by time. Defaults to the
+   * store's clock.
+   */
   readonly wallMs?: number;
 };
 
-/** An epoch that nobody else begins, and what is known of the keys that were given before it. */
+/** An exclusively claimed epoch, and the unique keys known to have been issued before it. */
 export type Succession = {
   readonly claim: EpochClaim;
-  /** `null`: not enough. */
+  /** `null` if the information is incomplete. */
   readonly keys: readonly KeysKnown[] | null;
 };
 
 /**
- * Claims the epoch after all that the store knows: one that reads a single name finds out who goes on.
+ * Claims the epoch after the last one in the store. Epochs are consecutive, so reading a single
+ * object reveals a successor.
  *
- * @throws ERR_BAD_ARGUMENT while somebody else restores, or when that one was quicker.
+ * @throws ERR_BAD_ARGUMENT if another node is restoring the cluster or claimed the epoch first.
  */
 async function claimNextEpoch(
   parts: RestoreParts,
@@ -57,7 +61,10 @@ async function claimNextEpoch(
   throw elsewhere(owner);
 }
 
-/** What any epoch came to, as far as the store knows: the next one begins a jump beyond, whatever state it goes on from. */
+/**
+ * Returns the highest index and revision of any epoch in the store. The next epoch starts one jump
+ * beyond them, whichever state it restores.
+ */
 export async function heightOf(
   vault: Vault,
   epochs: readonly StoredEpoch[],
@@ -68,13 +75,13 @@ export async function heightOf(
   for (const epoch of epochs.toReversed()) {
     const { claim, state } = epoch;
     if (state === 'given up') {
-      // Nothing was written in it, and there may be thousands.
+      // An abandoned epoch has no writes, and there may be thousands, so skip the listings.
       index = Math.max(index, claim.index);
       revision = Math.max(revision, claim.revision);
       continue;
     }
     index = Math.max(index, claim.index, (await extentOf(vault, epoch))?.lastIndex ?? 0);
-    // What was written since its newest full copy takes less than a jump.
+    // The revisions written since the latest full copy amount to less than one jump.
     const fulls = (await fullsOf(vault.store, claim.lineage)).toReversed();
     const stored = await revisionOf(vault, fulls, hasLater);
     revision = Math.max(revision, claim.revision, stored);
@@ -84,8 +91,8 @@ export async function heightOf(
 }
 
 /**
- * One that was claimed and never begun is in the way until it is given up. `isGone`: whoever claimed it is not there any
- * more, as another process at the same address is not.
+ * Abandons an undecided claim, which would block the next epoch. A recent claim is respected unless
+ * `isGone` says that its author is dead, as when this process now has its address.
  */
 async function endClaim(vault: Vault, last: StoredEpoch, isGone: boolean): Promise<void> {
   if (last.state !== 'claimed') return;
@@ -102,10 +109,12 @@ const elsewhere = ({ clusterName, lineage, address }: EpochClaim): ClusterError 
   );
 
 /**
- * Begins the cluster's next epoch with the state that `firstState` makes for it. It counts from then on, and nothing was
- * written in it yet. If members live after all, they have their say first.
+ * Starts the cluster's next epoch with the state that `firstState` creates. On return the epoch is
+ * in effect and has no writes yet. Unless forced, this first waits for objections from members that
+ * are still running.
  *
- * @throws ERR_BAD_ARGUMENT when somebody else restores it, or it lives.
+ * @throws ERR_BAD_ARGUMENT if another node is restoring the cluster, or the cluster is still
+ * running.
  */
 export async function beginNextEpoch(
   parts: RestoreParts,
@@ -119,10 +128,11 @@ export async function beginNextEpoch(
   const { lineage } = succession.claim;
   if (!heir.isForced)
     await new Promise<void>((resolve) => clock.after(limits.backupWordMs, resolve));
-  // Of a claim that was given up nothing large stays in the store.
+  // Do not upload a full copy for an abandoned claim.
   if ((await stateOf(vault, lineage)) !== 'given up') {
     const state = firstState(succession);
-    // What came after the restored moment is still that of the epoch before.
+    // Date the new epoch from now, so that times after the restored state still select the previous
+    // epoch.
     const startMs = Math.max(wallMs, heir.wallMs ?? (await vault.store.nowMs()));
     const origin = { wallMs: startMs, entryHash: noHash, isRestored: false };
     await storeFull(vault, lineage, state, origin);

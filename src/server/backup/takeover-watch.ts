@@ -4,9 +4,9 @@ import type { Clock } from '../../io/interfaces/index.ts';
 
 export type TakeoverWatchParts = {
   readonly clock: Clock;
-  /** Objects to an open claim of the next epoch. Returns false if there is nothing to check yet, or any more. */
+  /** Objects to an open claim of the next epoch. Returns false if there is no epoch to defend. */
   readonly check: () => Promise<boolean>;
-  /** When the latest check by another member began, if this one may rely on it. */
+  /** When the latest check by another member started, if this copier may rely on it. */
   readonly peerCheckedAtMs: () => number;
   /** Called after each check. */
   readonly checked: (hasFailed: boolean) => void;
@@ -16,12 +16,13 @@ export type TakeoverWatchParts = {
 const peerSlackMs = 400;
 
 /**
- * A node that takes the cluster for dead claims its next epoch and waits `backupWordMs` for an objection, so the store is
- * checked every `backupCheckMs`. One member is enough for that; the others check as soon as its report is overdue.
+ * A node that believes the cluster is dead claims its next epoch and waits `backupWordMs` for an
+ * objection, so the store is checked every `backupCheckMs`. One member is enough for that. The
+ * others check as soon as its report is overdue.
  */
 export class TakeoverWatch {
   readonly #parts: TakeoverWatchParts;
-  /** When the latest check began; `null` if it failed or there was none. */
+  /** When the latest check started, or `null` if it failed or there was none. */
   checkedAtMs: number | null = null;
 
   constructor(parts: TakeoverWatchParts) {

@@ -15,10 +15,10 @@ import {
 import { isCorrupt } from './seal.ts';
 
 /**
- * Removes what nobody needs any more of an epoch. Its newest full copy that was made by restoring stays, unless
- * `isProved`: a later epoch has one.
+ * Deletes the expired objects of an epoch. Its latest verified full copy is retained, unless
+ * `isProved` says that a later epoch has one.
  *
- * @throws ERR_STORE_REFUSED without the right to do so.
+ * @throws ERR_STORE_REFUSED without permission to delete.
  */
 export async function tidy(
   vault: Vault,
@@ -39,10 +39,10 @@ export async function tidy(
   const merged = settled(held, when.nowMs);
   const isDue = merged.length + superfluous(held, keep, when, proved?.full ?? null).length > 0;
   if (!isDue) return { ...end, removed: 0 };
-  // Whoever has no right to do so finds out before anything is read for it.
+  // Test the permission to delete before reading anything.
   await vault.store.remove([`${markerName}-none`]);
   for (const { final, parts } of merged) {
-    // Of a damaged one the parts stay, and are merged again.
+    // If the merged increment is damaged, delete it and keep its parts to be merged again.
     const isSound = (await readSound(vault, final)) !== null;
     await remove(isSound ? parts.map(({ name }) => name) : [final.name]);
   }
@@ -57,7 +57,7 @@ export async function tidy(
       await remove(names);
       return { ...end, removed: gone.size };
     }
-    // The one before it takes its place.
+    // The base copy is unreadable. Delete it, so that the previous one becomes the base.
     await remove(first.names);
   }
 }
@@ -72,7 +72,7 @@ async function isReadable(vault: Vault, { full }: FullObject): Promise<boolean> 
   }
 }
 
-/** Merged increments, and those of which they were made, as far as these may go. */
+/** Returns each merged increment that is old enough, with the parts that it replaces. */
 function settled(
   { logs }: Holdings,
   nowMs: number,

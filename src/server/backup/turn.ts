@@ -1,4 +1,5 @@
-// Looks after a store once: merges increments, makes a full copy, removes what is old.
+// One maintenance run on a backup store: prunes old objects, merges increments, and verifies the
+// backup with a test restore.
 import { ClusterError, type Lineage, limits, sameLineage } from '../../base/index.ts';
 import type { Clock, Logger, StoredObject } from '../../io/interfaces/index.ts';
 import { allFullsOf, logsOf, type StoredEpoch, type Vault } from './catalogue.ts';
@@ -14,11 +15,11 @@ import { tidy } from './tidy.ts';
 import type { NodeLog, ProofReport } from './types.ts';
 
 export type Turn = {
-  /** `false`: it only looks. */
+  /** False to only read the verification status. */
   readonly mayWork: boolean;
-  /** Others have an hour more to do the work. */
+  /** If true, this node waits an extra hour so that another node does the work. */
   readonly isCopying: boolean;
-  /** What was known before. */
+  /** The previous verification report. */
   readonly proof: ProofReport;
 };
 
@@ -26,24 +27,27 @@ export type TurnParts = Vault & {
   readonly node: NodeLog;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** What a clock on the wall shows, in ms since 1970. */
+  /** Returns the wall time in ms since 1970. */
   readonly wallMs: () => number;
   readonly keep: KeepRule;
 };
 
-/** @returns what is known of proofs now; `null`: there was nothing to look at, or it is out of reach. */
+/**
+ * @returns the updated verification report, or `null` if there was nothing to maintain or the store
+ * or node was unreachable.
+ */
 export async function takeTurn(parts: TurnParts, turn: Turn): Promise<ProofReport | null> {
   const one = new TurnTaken(parts);
   return one.attempt(() =>
     one.take(turn).catch((error: unknown) => {
       if (!isCorrupt(error)) throw error;
-      // Not even what the store holds can be read.
+      // Even the store's metadata is unreadable.
       return { ...turn.proof, trouble: error.message };
     }),
   );
 }
 
-/** What there is of a cluster. */
+/** The stored objects of a cluster at the start of a run. */
 type Seen = {
   readonly nowMs: number;
   readonly lineage: Lineage;
@@ -55,7 +59,7 @@ type Seen = {
 class TurnTaken {
   readonly #parts: TurnParts;
   readonly #node: NodeView;
-  /** Whoever wants this to end ends the process. */
+  /** Never aborted. A run is cancelled by killing its process. */
   readonly #never = new AbortController().signal;
 
   constructor(parts: TurnParts) {
@@ -63,7 +67,9 @@ class TurnTaken {
     this.#node = new NodeView(parts.node);
   }
 
-  /** @returns what `run` does; `null`: it failed, and what comes after it is done all the same. */
+  /**
+   * Runs one step. On failure it logs the error and returns `null`, so that later steps still run.
+   */
   async attempt<T>(run: () => Promise<T>): Promise<T | null> {
     try {
       return await run();
@@ -81,7 +87,7 @@ class TurnTaken {
     const { held, nowMs } = seen;
     const patienceMs = isCopying ? limits.backupUpkeepMs : 0;
     const isDue = (sinceMs: number | null) => sinceMs !== null && sinceMs + patienceMs <= nowMs;
-    // Room comes first: the store may be full.
+    // Prune first, because the store may be full.
     await this.attempt(() => this.#tidy(seen).catch(this.#notAllowed));
     const small = unmerged(held.logs);
     if (isDue((small[0]?.storedMs ?? nowMs) + limits.backupUpkeepMs)) {
@@ -103,7 +109,8 @@ class TurnTaken {
     await checkStore(this.#parts);
     const epochs = await epochsOf(this.#parts, lineage.clusterId);
     const newest = epochs.findLast(({ state }) => state === 'begun');
-    // The copier has not entered its epoch yet, or the cluster has a successor, to whom all of it belongs now.
+    // The copier has not registered its epoch yet, or the cluster has a successor that now owns the
+    // data.
     if (newest === undefined || !sameLineage(newest.claim.lineage, lineage)) return null;
     const nowMs = await this.#parts.store.nowMs();
     const verifications = await verificationsOf(this.#parts, lineage);
@@ -115,7 +122,10 @@ class TurnTaken {
     return { logs: await logsOf(store, lineage), fulls: await allFullsOf(store, lineage) };
   }
 
-  /** Makes a full copy of what is stored; where that cannot be restored, of the node's state. */
+  /**
+   * Verifies the backup with a test restore. If that fails, stores a full copy of the node's state
+   * instead.
+   */
   async #prove({ lineage, nowMs }: Seen): Promise<Partial<ProofReport>> {
     const { clock, logger, wallMs } = this.#parts;
     const beganMs = clock.now();
@@ -134,7 +144,10 @@ class TurnTaken {
     }
   }
 
-  /** What the store says of it, too: another node may have done it. */
+  /**
+   * Builds the report from the store's records too, because another node may have verified the
+   * backup.
+   */
   async #judged({ held, nowMs, verifications }: Seen, known: ProofReport): Promise<ProofReport> {
     const { fulls, logs } = held;
     const proofs = [await provedFull(this.#parts, fulls), verifications.at(-1)];
@@ -148,7 +161,7 @@ class TurnTaken {
     return { ...about, failedMs: null, trouble };
   }
 
-  /** A backup that nobody can delete is what some want. */
+  /** Ignores a denied deletion. Some operators deliberately make their backup undeletable. */
   readonly #notAllowed = (error: unknown): void => {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_STORE_REFUSED') throw error;
     this.#parts.logger.debug({ why: error.message }, 'what is old stays in the backup');
@@ -160,14 +173,14 @@ class TurnTaken {
     let isProved = false;
     let removed = 0;
     for (const { claim, state, storedMs } of epochs.toReversed()) {
-      // What it had is gone since.
+      // Its objects were pruned long ago.
       if (state === 'given up' && nowMs - storedMs > 2 * limits.backupGraceMs) continue;
       const isNewest = sameLineage(claim.lineage, lineage);
       const its = isNewest ? held : await this.#holdings(claim.lineage);
-      // A clock that runs ahead is to remove nothing.
+      // Use the earlier of the two clocks, so that one that runs ahead deletes nothing.
       const when = {
         nowMs: Math.min(nowMs, wallMs()),
-        // Nothing is ever restored from one that was given up.
+        // An abandoned epoch is never restored.
         endMs: state === 'given up' ? 0 : endMs,
       };
       const done = await tidy(this.#parts, its, keep, when, isProved);

@@ -2,7 +2,7 @@ import type { Lineage } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import type { BackupProgress, ClockPair, Increment } from '../../protocol/index.ts';
 
-/** What a node tells of its log; see the client library's `entries`. */
+/** A node's response to a log read. See `entries` in the client library. */
 export type LogAnswer = {
   readonly outcome: 'entries' | 'compacted' | 'diverged';
   readonly entries: readonly Uint8Array[];
@@ -10,35 +10,40 @@ export type LogAnswer = {
   readonly digests: Increment['digests'];
   readonly clock: ClockPair | null;
   readonly clusterName: string;
-  /** `null`: the node is in no cluster yet. */
+  /** `null` if the node is not in a cluster yet. */
   readonly lineage: Lineage | null;
   readonly leads: boolean;
 };
 
-/** The node beside which a copier works. Both throw as the client library does. */
+/** A copier's access to its node. Both functions throw the client library's errors. */
 export type NodeLog = {
   readonly entries: (
     after: Position & { readonly epochId: string },
     options: { readonly waitMs: number; readonly signal: AbortSignal },
   ) => Promise<LogAnswer>;
-  /** Its newest snapshot, in pieces. */
+  /** Streams the node's latest snapshot. */
   readonly state: (options: {
     readonly signal: AbortSignal;
   }) => Promise<{ readonly pieces: AsyncIterable<Uint8Array> }>;
 };
 
-/** How copying is. */
+/** The state of the upload. */
 export type CopyReport = {
-  /** `standby`: another one copies. `stopped`: the cluster has a successor. */
+  /**
+   * `standby` means that another copier is active, and `stopped` that the cluster has a successor.
+   */
   readonly state: 'starting' | 'standby' | 'copying' | 'failing' | 'stopped';
   /** The last entry that is known to be stored, and when it was committed. */
   readonly index: number;
   readonly wallMs: number | null;
-  /** For how long something committed has not been stored; 0: all is. */
+  /** How long the oldest committed entry has been waiting to be stored, or 0 if all are stored. */
   readonly behindMs: number;
-  /** What is in the way, and what to do. */
+  /** The current error, with advice. */
   readonly trouble: string | null;
-  /** A successor of this cluster has begun, at this address. `why`: what that means, and what to do. */
+  /**
+   * Set if a successor of this cluster has started at `address`. `why` explains that and gives
+   * advice.
+   */
   readonly successor: {
     readonly epoch: number;
     readonly address: string;
@@ -48,21 +53,23 @@ export type CopyReport = {
   readonly progress: BackupProgress | null;
 };
 
-/** A copier that has just been started, or cannot ask, does not know whether the cluster has a successor. */
+/**
+ * Returns false if the copier has just started or cannot reach the store, and so does not know
+ * whether there is a successor.
+ */
 export const knowsSuccessor = ({ state, successor }: CopyReport): boolean =>
   successor !== null || state === 'copying' || state === 'standby';
 
-/** Whether what is stored can be restored: the newest state is, now and then. */
+/** The result of the periodic test restore of the latest state. */
 export type ProofReport = {
-  /** When it last could, by the store's clock; `null`: it was not tried yet. */
+  /** When it last succeeded, by the store's clock, or `null` if it never has. */
   readonly atMs: number | null;
-  /** How long it took; `null`: a copier beside another node did it. */
+  /** Its duration, or `null` if another node's copier ran it. */
   readonly tookMs: number | null;
-  /** When it last failed; `null`: it has not since then. */
+  /** When it last failed, or `null` if it has not failed since the last success. */
   readonly failedMs: number | null;
-  /** Why it failed, or that it is too long ago. */
+  /** The reason for the failure, or a notice that verification is overdue. */
   readonly trouble: string | null;
 };
 
-/** How a copier is. */
 export type CopierReport = CopyReport & { readonly proof: ProofReport };

@@ -7,19 +7,24 @@ import type { ProofReport } from './types.ts';
 
 export type UpkeepParts = {
   readonly clock: Clock;
-  /** Where its node is: nodes take their turns by it. */
+  /** The node's address, which determines its time slot. */
   readonly address: string;
-  /** Whether the copier beside it is the one that copies: the others do the work then, if there are any. */
+  /**
+   * Returns true if this node's copier is the active one. It then leaves maintenance to other
+   * nodes, if there are any.
+   */
   readonly isCopying: () => boolean;
-  /** Takes a turn, and ends with the signal. `null`: it could not. */
+  /**
+   * Performs one maintenance run, until the signal aborts. Resolves to `null` if the run failed.
+   */
   readonly turn: (turn: Turn, signal: AbortSignal) => Promise<ProofReport | null>;
 };
 
 export const noProof: ProofReport = { atMs: null, tookMs: null, failedMs: null, trouble: null };
 
 /**
- * When a store is looked after. Each node has a turn every hour, at another time than the others, and mostly finds all
- * done. Two that do the same at once store the same.
+ * Schedules backup maintenance. Each node runs it hourly at its own offset, and usually finds
+ * nothing to do. Concurrent runs are harmless because they store the same objects.
  */
 export class Upkeep {
   readonly #parts: UpkeepParts;
@@ -38,7 +43,7 @@ export class Upkeep {
     void this.#run();
   }
 
-  /** The machine is needed for the last writes. */
+  /** Cancels maintenance, to free the machine for copying the last writes. */
   stop(): void {
     this.#stop.abort();
   }
@@ -46,7 +51,8 @@ export class Upkeep {
   async #run(): Promise<void> {
     const { clock, address } = this.#parts;
     const { signal } = this.#stop;
-    // A node that starts has other things to do, and those that start together are not to work together.
+    // Delay the first run, because a starting node is busy and nodes that start together should not
+    // run together.
     await pause(clock, limits.backupFirstLookMs, signal);
     await this.#turn(false);
     await pause(clock, turnOf(address) * limits.backupUpkeepMs, signal);
@@ -62,11 +68,12 @@ export class Upkeep {
     if (signal.aborted) return;
     const proof = await turn({ mayWork, isCopying: isCopying(), proof: this.#proof }, signal);
     if (proof !== null) this.#proof = proof;
-    // It may have been killed for its memory: to look takes little, and tells for how long nothing was proved.
+    // The run may have been killed for using too much memory. A read-only run needs little and
+    // still detects overdue verification.
     else if (mayWork) await this.#turn(false);
   }
 }
 
-/** When a node's turn is, from 0 to 1. */
+/** Returns the node's offset within the maintenance interval, from 0 to 1. */
 const turnOf = (address: string): number =>
   createHash('sha256').update(address).digest().readUInt32BE() / 2 ** 32;

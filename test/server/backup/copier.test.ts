@@ -4,7 +4,7 @@ import { digestText } from '../../../src/core/tree/index.ts';
 import { initStore, keyOf, restore, storedClusters } from '../../../src/server/backup/index.ts';
 import { logsIn, stage } from './stage.ts';
 
-test('what is committed is in the store a second later, and comes back as it was at any revision', async () => {
+test('stores committed entries within a second and restores any revision', async () => {
   const { clock, living, copier, restored } = await stage();
   const prng = prngOf(7);
   copier();
@@ -21,7 +21,7 @@ test('what is committed is in the store a second later, and comes back as it was
   }
 });
 
-test('an object that is flipped, cut, missing or another one is noticed; all before it comes back, and nothing beyond', async () => {
+test('detects a corrupt, truncated, missing or swapped object, and restores only up to it', async () => {
   const { living, store, copier, restored, busy } = await stage();
   copier();
   await busy(60);
@@ -61,7 +61,7 @@ test('an object that is flipped, cut, missing or another one is noticed; all bef
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('a state that a majority of the voters did not have is not made', async () => {
+test("rejects a restored state that differs from the majority's digest", async () => {
   const { clock, living, copier, restored, busy } = await stage();
   const node = living.node();
   const wrong = async (...asked) => {
@@ -77,7 +77,7 @@ test('a state that a majority of the voters did not have is not made', async () 
   await expect(restored()).rejects.toThrow(/index 128 .* revision \d+ is right/);
 });
 
-test('while the store is out of reach nothing piles up, and afterwards it catches up', async () => {
+test('reports an unreachable store and catches up afterwards', async () => {
   const { clock, living, store, copier, restored, busy } = await stage();
   const { told } = copier();
   await busy(5);
@@ -94,7 +94,7 @@ test('while the store is out of reach nothing piles up, and afterwards it catche
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('where the log that would follow is gone a state is taken, and what lies between is told as missing', async () => {
+test('stores a full copy if the log was compacted, and reports the gap as missing', async () => {
   const { clock, living, store, copier, restored, busy } = await stage();
   copier();
   await busy(5);
@@ -109,7 +109,7 @@ test('where the log that would follow is gone a state is taken, and what lies be
   await expect(restored({ kind: 'revision', revision: revision - 1 })).rejects.toThrow('missing');
 });
 
-test('another copier steps in when nobody copies, and back when somebody does', async () => {
+test("a follower's copier takes over while no other is active, and then returns to standby", async () => {
   const { clock, living, copier, restored, busy } = await stage();
   const beside = copier({ ...living.node({ leads: false }) });
   const leading = copier();
@@ -125,7 +125,7 @@ test('another copier steps in when nobody copies, and back when somebody does', 
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('before its node ends, a copier stores all that is committed, whoever copies', async () => {
+test('a flush stores all committed entries, even on a standby copier', async () => {
   const { clock, living, copier, restored, busy } = await stage();
   const { one } = copier(living.node({ leads: false }));
   await busy(2);
@@ -135,7 +135,7 @@ test('before its node ends, a copier stores all that is committed, whoever copie
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('while the newest objects are damaged, what they held is copied once more', async () => {
+test('copies the entries of damaged trailing objects again', async () => {
   const { living, store, copier, busy, restored } = await stage();
   const first = copier();
   await busy(5);
@@ -147,12 +147,13 @@ test('while the newest objects are damaged, what they held is copied once more',
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('a history that forked is not copied on, and the way out is told', async () => {
+test('stops at a forked history and explains how to recover', async () => {
   const { clock, living, copier, busy } = await stage();
   const first = copier();
   await busy(5);
   await first.one.stop();
-  // All folders are put back to an older copy, and other entries take the places of those that are stored.
+  // Simulate a rollback of all data directories, after which different entries reuse the stored
+  // indexes.
   living.entries.length -= 3;
   living.states.length -= 3;
   for (let i = 0; i < 5; i++) living.set('/other', String(i));
@@ -163,7 +164,7 @@ test('a history that forked is not copied on, and the way out is told', async ()
   );
 });
 
-test('that is told also while the cluster has less than the store', async () => {
+test('detects a fork while the cluster is still behind the store', async () => {
   const { clock, living, copier, busy } = await stage();
   const first = copier();
   await busy(10);
@@ -172,14 +173,14 @@ test('that is told also while the cluster has less than the store', async () => 
   living.states.length -= 20;
   const { told } = copier();
   await clock.advance(2000);
-  // It may only be behind.
+  // So far the node may only be lagging.
   expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
   for (let i = 0; i < 5; i++) living.set('/other', String(i));
   await clock.advance(2000);
   expect(told.at(-1).trouble).toContain('different ways');
 });
 
-test('a new store that takes the place of the old one gets all, and knows the cluster', async () => {
+test('fills a replaced store and registers the cluster in it', async () => {
   const { clock, living, store, vault, copier, busy, restored } = await stage();
   const { told } = copier();
   await busy(5);
@@ -192,7 +193,7 @@ test('a new store that takes the place of the old one gets all, and knows the cl
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('a store that was put back to what it was earlier gets what it lacks', async () => {
+test('fills the gap in a store that was rolled back', async () => {
   const { clock, living, store, copier, busy, restored } = await stage();
   copier();
   await busy(5);
@@ -205,7 +206,7 @@ test('a store that was put back to what it was earlier gets what it lacks', asyn
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('without the key an encrypted object tells nothing, and another key is named as such', async () => {
+test('encrypts objects and reports a missing or wrong key', async () => {
   const key = keyOf(utf8('\ufeff  a key of more than thirty-two characters\r\n'), 'key');
   expect(key).toEqual(keyOf(utf8('a key of more than thirty-two characters'), 'key'));
   const { living, store, vault, copier, restored, busy, clock } = await stage({ key });
@@ -222,7 +223,7 @@ test('without the key an encrypted object tells nothing, and another key is name
   expect(() => keyOf(utf8('short'), 'k')).toThrow('openssl');
 });
 
-test('what a node takes in right after its start is copied as soon as anything else', async () => {
+test('copies writes made right after startup within the usual interval', async () => {
   const { clock, living, copier, restored } = await stage();
   const [unaware, node] = [living.node({ lineage: null }), living.node()];
   copier({
@@ -234,7 +235,7 @@ test('what a node takes in right after its start is copied as soon as anything e
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('of a log that is gone up to its end, the state is all there is to copy', async () => {
+test('stores only a full copy if the whole log was compacted', async () => {
   const { clock, living, copier } = await stage();
   living.compacted = living.index;
   const { told } = copier(living.node({ leads: false }));

@@ -5,7 +5,7 @@ import { findCluster, restoreCluster, storedClusters } from '../../../src/server
 import { Living } from './living.ts';
 import { firstFrom, fullsIn, hourMs, logsIn, stage } from './stage.ts';
 
-test('a cluster that lives ends the claim of who took it for dead; one that somebody forced takes its place', async () => {
+test('a running cluster rejects an unforced claim but yields to a forced one', async () => {
   const { clock, vault, copier, beginEpoch, busy } = await stage();
   const { one, told } = copier();
   await busy(3);
@@ -24,13 +24,13 @@ test('a cluster that lives ends the claim of who took it for dead; one that some
   await replace(true, 'E3');
   await clock.advance(1000);
   expect(told.at(-1)).toMatchObject({ successor: { epoch: 3, address: 'b:1' } });
-  // Its node may end at once: there is nothing more to copy.
+  // The node can stop at once, because there is nothing more to copy.
   const flushed = one.flush();
   await clock.advance(0);
   await flushed;
 });
 
-/** So many epochs after the first were claimed, and given up. */
+/** Claims and abandons `count` epochs after the first. */
 async function giveUpEpochs(vault, { clusterId }, count) {
   const place = { index: 0, revision: 0, address: 'b:1', isForced: false };
   for (let epoch = 2; epoch < 2 + count; epoch++) {
@@ -40,7 +40,7 @@ async function giveUpEpochs(vault, { clusterId }, count) {
   }
 }
 
-test('however many claims a cluster has ended, it ends the next one in time', async () => {
+test('rejects a claim in time regardless of how many were abandoned before', async () => {
   const { clock, living, store, vault, copier, beginEpoch, busy } = await stage();
   const { told } = copier();
   await busy(1);
@@ -58,7 +58,7 @@ test('however many claims a cluster has ended, it ends the next one in time', as
   expect(fullsIn(store)).toEqual([]);
 });
 
-test('a claim is ended in time by a copier that has just started among thousands, and by one that copies seldom', async () => {
+test('rejects a claim in time right after a start with many abandoned epochs, and with a long interval', async () => {
   const { clock, living, store, vault, copier, copied, beginEpoch } = await stage();
   await copied(1);
   await giveUpEpochs(vault, living.lineage, 1000);
@@ -78,7 +78,7 @@ test('a claim is ended in time by a copier that has just started among thousands
   }
 });
 
-test('who was killed while it restored a cluster takes up its own claim at once, and nobody else does', async () => {
+test('only a node at the same address can immediately take over the claim of a killed restore', async () => {
   const { clock, vault, copied, beginEpoch } = await stage();
   await copied(3);
   const begin = async (epochId, address) =>
@@ -95,7 +95,7 @@ test('who was killed while it restored a cluster takes up its own claim at once,
   expect(epochs.map(({ state }) => state)).toEqual(['begun', 'given up', 'begun']);
 });
 
-test('an epoch begins beyond all that were, whatever state it goes on from', async () => {
+test('a new epoch starts beyond all earlier ones, whichever state it restores', async () => {
   const { clock, living, vault, copied, beginEpoch } = await stage();
   await copied(3);
   const claims = [];
@@ -114,7 +114,7 @@ test('an epoch begins beyond all that were, whatever state it goes on from', asy
   expect(claims[1]).toMatchObject({ revision: 5_000_000_000, index: living.index });
 });
 
-test('what came after the moment to which a cluster was restored can still be restored', async () => {
+test('states after the rollback point can still be restored', async () => {
   const { clock, living, vault, copied, beginEpoch, restored } = await stage();
   await copied(10);
   const early = await restored({ kind: 'revision', revision: 9 });
@@ -141,12 +141,12 @@ test('what came after the moment to which a cluster was restored can still be re
   expect(await revisionAt({ kind: 'newest' })).toBe(next.revision);
 });
 
-test('a clock that ran ahead for a while spoils no moment after it was set right', async () => {
+test('a clock that temporarily ran ahead does not affect times after its correction', async () => {
   const { clock, living, store, copier, upkeep, restored, busy } = await stage();
   copier();
   const moments = [];
   const goOn = async () => {
-    // The copier hears of another clock a little late.
+    // The copier notices a clock change with a short delay.
     await busy(1);
     for (let i = 0; i < 5; i++) {
       await busy(1);
@@ -158,7 +158,7 @@ test('a clock that ran ahead for a while spoils no moment after it was set right
   await busy(20);
   living.wallFrom -= hourMs;
   await goOn();
-  // While nobody leads, the cluster's time stands still.
+  // Cluster time stops while there is no leader.
   living.wallFrom += 60_000;
   await goOn();
   await clock.advance(1000);
@@ -177,13 +177,13 @@ test('a clock that ran ahead for a while spoils no moment after it was set right
   }
 });
 
-test('a revision is found in its epoch also where epochs were begun without the store', async () => {
+test('finds the epoch of a revision even if epochs were started without the store', async () => {
   const { clock, vault, copier } = await stage();
   const revisions = [];
   for (const epoch of [1, 2, 3]) {
     const living = new Living(clock, 'C', epoch);
     for (let i = 0; i < 5; i++) living.set(`/${i}`);
-    // As a new epoch's does, the log begins with a state.
+    // Like any new epoch, the log starts with a snapshot.
     if (epoch > 1) {
       living.compacted = living.index;
       living.states.splice(-1, 1, { ...living.state, revision: epoch * limits.epochJump });

@@ -1,4 +1,4 @@
-// Which keys an epoch gives that begins with a state from the backup.
+// The unique keys that an epoch issues after it starts from a restored state.
 import { expect, test } from 'vitest';
 import { textOf } from '../../../src/base/index.ts';
 import { heldSpaces, newestVersion } from '../../../src/core/tree/index.ts';
@@ -13,7 +13,7 @@ const take = (space, form, asked = {}) => ({
   ...{ start: null, skip: null, begin: null, ...asked },
 });
 
-/** A cluster that gave keys, and is gone; `early`: as it was when it had given few. */
+/** Sets up a lost cluster that issued keys. `early` is its state after the first few. */
 async function keyStage() {
   const { clock, living, store, vault, copier, beginEpoch, busy } = await stage();
   living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
@@ -30,7 +30,7 @@ async function keyStage() {
   await busy(2);
   await one.stop();
   let epoch = 1;
-  /** Restores, and has the next epoch begin with `state`. */
+  /** Starts the next epoch from `state`. */
   const begin = async (state) => {
     const heir = { epochId: `E${++epoch}`, isForced: true };
     const done = beginEpoch(await findCluster(vault, 'prod'), heir, { state }, firstFrom(state));
@@ -46,17 +46,17 @@ const spaces = ({ files }) =>
     return epoch ?? next;
   });
 
-test('also from an older moment, each space goes on behind all that the store knows', async () => {
+test('each key space continues after all keys in the store, even when an older state is restored', async () => {
   const { begin, early, living } = await keyStage();
   const second = await begin(early);
   expect(spaces(second)).toEqual([2, 121, 18]);
   expect(heldSpaces(second)).toEqual([]);
-  // Of the second epoch nothing but its beginning was stored.
+  // Only the first state of the second epoch was stored.
   expect(spaces(await begin(living.state))).toEqual([3, 221, 25]);
   expect(spaces(await begin(early))).toEqual([4, 321, 32]);
 });
 
-test('what was given later counts also where one increment holds it all', async () => {
+test('counts later keys even if one merged increment contains the whole log', async () => {
   const { begin, early, living, store, vault } = await keyStage();
   const small = await logsOf(store, living.lineage);
   await merge(vault, living.lineage, small);
@@ -64,14 +64,14 @@ test('what was given later counts also where one increment holds it all', async 
   expect(spaces(await begin(early))).toEqual([2, 121, 18]);
 });
 
-test('while a part of the store is damaged nobody knows what was given, and nothing is given that counts', async () => {
+test('holds the key spaces if damage makes the issued keys unknown', async () => {
   const { begin, early, store } = await keyStage();
   const { bytes } = store.objects.get(logsIn(store).at(-1));
   bytes[40] ^= 1;
   expect(heldSpaces(await begin(early))).toEqual(['invoices', 'tickets']);
 });
 
-test('a skip that was raised after the restored moment counts', async () => {
+test('uses a skip that was raised after the restored state', async () => {
   const { clock, living, vault, copier, beginEpoch, busy } = await stage();
   living.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
   living.write(take('invoices', 'short', { skip: 100 }));

@@ -40,7 +40,7 @@ async function backedUp(options = {}) {
       throw new ClusterError('ERR_STORE_REFUSED', 'cold storage', { cause: { isArchived: true } });
     };
   };
-  /** As `doozerd restore -replace`. */
+  /** Does what `doozerd restore -replace` does. */
   const replace = async (epochId, found = undefined) => {
     const from = found ?? (await newest());
     let keys = null;
@@ -52,7 +52,7 @@ async function backedUp(options = {}) {
     const state = await settled(staged.beginEpoch(cluster, { epochId }, from, first));
     return { state, keys };
   };
-  /** What an empty node decides; `null`: it creates an empty cluster. */
+  /** Returns an empty node's decision. `null` means that it bootstraps an empty cluster. */
   const look = (clusterName = 'prod') => {
     const world = { clock, backup: { vault: async () => vault } };
     const life = { address: 'a:1', logger: silentLogger, options: { clusterName }, world };
@@ -129,7 +129,7 @@ describe('after objects expired', () => {
     expect(digestText((await newest()).state)).toBe(digestText(living.state));
   });
 
-  test('only the key of the data reads the store and marks it again', async () => {
+  test("only the data's own key can read the store and write a new marker", async () => {
     const { store, vault, expire, newest } = await backedUp({ key: keyWith('A') });
     expire(/^doozer-backup$|\/epochs\//);
     for (const [key, message] of [
@@ -161,7 +161,7 @@ describe('in cold storage', () => {
     expect(keys).toHaveLength(1);
   });
 
-  test('the latest epoch blocks it, since revisions could repeat', async () => {
+  test('an archived latest epoch blocks a replacement, because revisions could repeat', async () => {
     const { archive, newest, replace, look } = await backedUp();
     const first = await newest();
     await replace('E2');

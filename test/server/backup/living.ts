@@ -1,4 +1,4 @@
-// A cluster as its log shows it, with the state after each entry: what a backup is compared with.
+// A fake cluster: a log with the state after each entry, against which a backup is compared.
 import { clusterId, soleMembership, utf8 } from '../../../src/base/index.ts';
 import {
   apply,
@@ -15,14 +15,14 @@ const idleMs = 50;
 
 export class Living {
   readonly entries = [];
-  /** By index; the first is the one before all entries. */
+  /** Indexed by log index. Element 0 is the empty state. */
   readonly states = [emptyTree()];
   readonly lineage;
   term = 1;
   leads = true;
-  /** Entries through here are gone from the log. */
+  /** Entries up to this index are compacted. */
   compacted = 0;
-  /** What a clock on the wall shows while the cluster's shows 0. */
+  /** The wall time at cluster time 0. */
   wallFrom = Date.UTC(2026, 11, 1);
   readonly #clock;
   #n = 0;
@@ -65,12 +65,12 @@ export class Living {
     });
   }
 
-  /** The state after the entry that brought `revision`. */
+  /** Returns the state after the entry that produced `revision`. */
   at(revision) {
     return this.states.find((state) => state.revision >= revision);
   }
 
-  /** The feed of a node that has all of it. */
+  /** Returns the log feed of an up-to-date node. */
   node(more = {}) {
     return {
       entries: async (after, { waitMs, signal }) => {

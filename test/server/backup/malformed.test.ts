@@ -39,7 +39,7 @@ test.each([
   });
 });
 
-test('a full copy whose state is at another index than it says is skipped', async () => {
+test('skips a full copy whose state does not match its recorded index', async () => {
   const { copied, living, restored, store, vault } = await stage();
   await copied(6);
   const origin = { wallMs: living.wallFrom + 9000, entryHash: noBytes, isRestored: false };

@@ -1,4 +1,5 @@
-// The requests that the copiers of three members send to the store, and what they still guarantee with so few.
+// The cost of the store requests that three copiers send, and the guarantees that hold despite
+// minimising them.
 import { expect, test } from 'vitest';
 import { findCluster, initStore } from '../../../src/server/backup/index.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
@@ -72,7 +73,7 @@ test('the checkpoints of a long lease add little, and do not delay a write', asy
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('a long interval makes no follower copy, and an expedited upload does not wait for it', async () => {
+test('with a long interval, followers stay on standby and an expedited upload happens at once', async () => {
   const { clock, living, members, restored, states, busy } = await threeCopiers({
     everyMs: 60_000,
   });
@@ -109,7 +110,7 @@ test('every member learns of a forced successor', async () => {
   expect(states()).toEqual(['stopped', 'stopped', 'stopped']);
 });
 
-test('a follower with a store of its own does not rely on the leader', async () => {
+test('a follower with a separate store does not rely on the leader', async () => {
   const own = memoryStore(() => 0);
   await initStore({ store: own, key: null }, true);
   const { busy } = await threeCopiers({ storeOf: (i, shared) => (i === 2 ? own : shared) });

@@ -4,7 +4,7 @@ import { digestText } from '../../../src/core/tree/index.ts';
 import { superfluous } from '../../../src/server/backup/retention.ts';
 import { dayMs, fullsIn, hourMs, logsIn, stage } from './stage.ts';
 
-test('whatever was removed, every moment of a week comes back, and a state of each of thirty days', async () => {
+test('after pruning, any time in the last week and one state for each of 30 days can be restored', async () => {
   const { clock, living, store, copier, upkeep, restored } = await stage();
   const prng = prngOf(11);
   const times = [0, 0];
@@ -12,7 +12,7 @@ test('whatever was removed, every moment of a week comes back, and a state of ea
     living.set(`/f/${prng.below(40)}`, String(times.length));
     times.push(living.wallFrom + Math.floor(clock.now()));
   };
-  /** The state that the cluster had then. */
+  /** Returns the cluster's state at a wall time. */
   const stateAt = (wallMs) => living.states[times.findLastIndex((time) => time <= wallMs) + 1];
   const { remove } = store;
   let removed = 0;
@@ -20,7 +20,7 @@ test('whatever was removed, every moment of a week comes back, and a state of ea
     removed += names.length;
     return remove(names);
   };
-  // Two copy at once, and now and then the store fails.
+  // Two copiers run concurrently, and the store fails occasionally.
   copier();
   copier();
   let isRough = true;
@@ -31,7 +31,7 @@ test('whatever was removed, every moment of a week comes back, and a state of ea
   for (let step = 0; step < 160; step++) {
     const before = removed;
     isRough = true;
-    // A weekend now and then, on which nobody writes.
+    // Include periodic weekends with few writes.
     if (step % 40 > 6) for (let i = prng.below(6); i > 0; i--) write();
     await clock.advance(700);
     if (prng.below(2) === 0) write();
@@ -81,7 +81,7 @@ const full = (index, dayOf, isWhole = true) => ({
 });
 const keep = { everyMs: 2 * dayMs, dailyMs: 5 * dayMs };
 
-test('of an epoch that has a successor nothing stays in the end but what was proved last', () => {
+test('eventually prunes everything of a superseded epoch except its last verified full copy', () => {
   const held = {
     logs: [log(1, 10, 9.5), log(11, 20, 10.5), log(21, 30, 10.9)],
     fulls: [full(10, 9.6), full(20, 10.6)],
@@ -96,7 +96,7 @@ test('of an epoch that has a successor nothing stays in the end but what was pro
   expect(at(17.1)).toHaveLength(5);
 });
 
-test('a full copy that was never finished goes after a day', () => {
+test('prunes an incomplete full copy after a day', () => {
   const held = { logs: [log(1, 10, 1)], fulls: [full(10, 1.5, false)] };
   const at = (day) => superfluous(held, keep, { nowMs: day * dayMs, endMs: null }, null);
   expect([at(2), at(3), at(30)]).toEqual([[], ['full 10'], ['full 10']]);

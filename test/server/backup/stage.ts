@@ -17,7 +17,7 @@ import { Living } from './living.ts';
 export const hourMs = 3_600_000;
 export const dayMs = 24 * hourMs;
 
-/** A cluster, a store, and copiers as they are wanted. */
+/** Creates a fake cluster and a store, with helpers that start copiers and restore. */
 export async function stage({ key = null } = {}) {
   const clock = new FakeClock();
   const living = new Living(clock);
@@ -40,7 +40,9 @@ export async function stage({ key = null } = {}) {
     one.start();
     return { one, told };
   };
-  /** What looks after the store, without a copier beside it. `isKilled`: turns that end early. */
+  /**
+   * Starts a maintenance scheduler without a copier. `isKilled` selects the runs that end early.
+   */
   const upkeep = ({ isKilled = (_asked) => false, ...more } = {}) => {
     const parts = {
       ...vault,
@@ -55,14 +57,14 @@ export async function stage({ key = null } = {}) {
     one.start();
     return one;
   };
-  /** Restores, over made-up time. */
+  /** Restores while advancing the fake clock. */
   const restored = async (wanted = { kind: 'newest' }) => {
     const done = restore({ ...vault, clock }, living.lineage, wanted);
     done.catch(() => {});
     await clock.quiet();
     return done;
   };
-  /** Begins another epoch of `cluster`, with what `stateOf` makes of its claim. */
+  /** Starts the next epoch of `cluster` with the state that `stateOf` creates from the claim. */
   const beginEpoch = (cluster, heir, found = living, stateOf = () => living.state) => {
     const before = { state: found.state, wallMs: found.wallMs ?? 0 };
     const whole = { address: 'b:1', isForced: false, ...heir };
@@ -70,14 +72,14 @@ export async function stage({ key = null } = {}) {
     done.catch(() => {});
     return done;
   };
-  /** Writes now and then, so that each of `count` increments has some. */
+  /** Writes at intervals, so that `count` increments each get some entries. */
   const busy = async (count) => {
     for (let i = 0; i < count; i++) {
       for (let n = 0; n < 3; n++) living.set(`/f/${(i * 3 + n) % 40}`, `${i}.${n}`);
       await clock.advance(600);
     }
   };
-  /** The cluster was busy, and all of it is stored; nobody copies any more. */
+  /** Writes, copies everything, and stops the copier. */
   const copied = async (count) => {
     const { one } = copier();
     await busy(count);
@@ -86,7 +88,7 @@ export async function stage({ key = null } = {}) {
   return { clock, living, store, vault, copier, copied, upkeep, restored, beginEpoch, busy };
 }
 
-/** `state` as the first one of a new epoch. */
+/** Returns a function that turns `state` into the first state of a new epoch. */
 export const firstFrom =
   (state) =>
   ({ claim, keys }) =>

@@ -14,7 +14,7 @@ const flip = (store, name) => {
   });
 };
 
-test('an hour of increments becomes one, which tells the same of every moment', async () => {
+test('merges an hour of increments into one that restores the same states', async () => {
   const { clock, living, store, copied, upkeep, restored } = await stage();
   await copied(40);
   const small = logsIn(store);
@@ -35,7 +35,7 @@ test('an hour of increments becomes one, which tells the same of every moment', 
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('what is damaged is in no merged increment, and what stands around it is', async () => {
+test('merges the increments around a damaged one, but not that one', async () => {
   const { clock, store, copied, upkeep, restored } = await stage();
   await copied(20);
   flip(store, logsIn(store)[7]);
@@ -45,7 +45,7 @@ test('what is damaged is in no merged increment, and what stands around it is', 
   await expect(restored()).rejects.toThrow('checksum');
 });
 
-test('every day a full copy is made by restoring, if anything was written', async () => {
+test('creates a full copy by test restore every day if there were writes', async () => {
   const { clock, living, store, copied, upkeep } = await stage();
   await copied(3);
   const keeper = upkeep();
@@ -90,7 +90,7 @@ test('damage to the backup of an idle cluster is reported and repaired', async (
   expect(keeper.proof.trouble).toBe(null);
 });
 
-test('what cannot be restored is told, and the state of a node begins anew', async () => {
+test('reports an unrestorable backup and stores a new full copy from the node', async () => {
   const { clock, living, store, copier, copied, upkeep, restored, busy } = await stage();
   await copied(20);
   flip(store, logsIn(store)[7]);
@@ -106,7 +106,7 @@ test('what cannot be restored is told, and the state of a node begins anew', asy
   expect(fullsIn(store)).toHaveLength(2);
 });
 
-test('that nothing could be restored for long is told', async () => {
+test('reports an overdue verification', async () => {
   const { clock, store, copied, upkeep } = await stage();
   await copied(3);
   store.fault = (call, name) => (call === 'create' && name.includes('/full/') ? 'refused' : null);
@@ -117,7 +117,7 @@ test('that nothing could be restored for long is told', async () => {
   expect(keeper.proof.trouble).toContain('since 2026-12-01');
 });
 
-test('that is told also where each try to restore is killed, as without memory', async () => {
+test('reports an overdue verification if every test restore is killed, as when out of memory', async () => {
   const { clock, copied, upkeep } = await stage();
   await copied(3);
   const keeper = upkeep({ isKilled: ({ mayWork }) => mayWork });
@@ -125,7 +125,7 @@ test('that is told also where each try to restore is killed, as without memory',
   expect(keeper.proof.trouble).toContain('since 2026-12-01');
 });
 
-test('that is told also where nobody can say what the store holds', async () => {
+test('reports unreadable store metadata', async () => {
   const { clock, store, copied, upkeep } = await stage();
   await copied(3);
   flip(
@@ -137,7 +137,7 @@ test('that is told also where nobody can say what the store holds', async () => 
   expect(keeper.proof.trouble).toContain('/claim');
 });
 
-test('the copier that copies leaves the work to others, and does it where there is none', async () => {
+test("the active copier's node leaves maintenance to others, but does it if none does", async () => {
   const { clock, store, copied, upkeep } = await stage();
   await copied(3);
   upkeep({ isCopying: () => true });
@@ -147,7 +147,7 @@ test('the copier that copies leaves the work to others, and does it where there 
   expect(finalsIn(store)).toHaveLength(1);
 });
 
-test('a merged increment that is damaged goes before its parts do, and they are merged again', async () => {
+test('deletes a damaged merged increment instead of its parts, and merges them again', async () => {
   const { clock, living, store, copied, upkeep, restored } = await stage();
   await copied(5);
   upkeep();
@@ -162,7 +162,7 @@ test('a merged increment that is damaged goes before its parts do, and they are 
   expect([digestText(state), damage]).toEqual([digestText(living.at(5)), []]);
 });
 
-test('who may not delete has a backup all the same', async () => {
+test('keeps a working backup without permission to delete', async () => {
   const { clock, living, store, copied, upkeep, restored } = await stage();
   await copied(5);
   store.fault = (call) => (call === 'remove' ? 'refused' : null);
@@ -173,7 +173,7 @@ test('who may not delete has a backup all the same', async () => {
   expect((await restored()).place.index).toBe(living.index);
 });
 
-test('a turn ends when its node has last writes to copy, and none comes after it', async () => {
+test('stopping cancels the current maintenance run and schedules no other', async () => {
   const { clock, upkeep } = await stage();
   let turns = 0;
   const turn = (_, signal) => {
@@ -187,7 +187,7 @@ test('a turn ends when its node has last writes to copy, and none comes after it
   expect([turns, clock.timers]).toEqual([1, 0]);
 });
 
-test('a cluster that has a successor leaves the store alone', async () => {
+test('a superseded cluster does not modify the store', async () => {
   const { clock, living, store, vault, copied, upkeep } = await stage();
   await copied(5);
   const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };
@@ -205,7 +205,7 @@ test('a cluster that has a successor leaves the store alone', async () => {
   expect([...store.objects.keys()]).toEqual(names);
 });
 
-test('the state of an epoch that was given up goes after a day', async () => {
+test('prunes the full copy of an abandoned epoch after a day', async () => {
   const { clock, living, store, vault, copied, upkeep } = await stage();
   await copied(5);
   const lineage = { ...living.lineage, epoch: 2, epochId: 'E' };
@@ -221,7 +221,7 @@ test('the state of an epoch that was given up goes after a day', async () => {
   expect(all[0]).toContain('/00000001-first/');
 });
 
-test('a restore goes on while what it reads is merged and removed', async () => {
+test('a restore continues while its increments are merged and deleted', async () => {
   const { clock, living, store, copied, upkeep, restored } = await stage();
   await copied(20);
   const parts = logsIn(store);
@@ -241,7 +241,7 @@ test('a restore goes on while what it reads is merged and removed', async () => 
   expect([digestText(state), damage]).toEqual([digestText(living.state), []]);
 });
 
-test('a full copy that the store did not keep as it was counts for nothing', async () => {
+test('does not rely on a full copy that the store corrupted', async () => {
   const { clock, living, store, copied, upkeep, restored } = await stage();
   await copied(5);
   const { create } = store;
