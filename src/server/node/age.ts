@@ -9,42 +9,64 @@ import {
 } from '../../base/index.ts';
 import type { Entry, Message, Position, RaftView } from '../../core/raft/index.ts';
 
-/** Since each was heard, in ms in which time went on, whether or not this node did; `null`: not a peer. */
+/**
+ * Returns the time since a peer's last message in ms, including this node's own stalls, or `null`
+ * for an unknown peer.
+ */
 type UnheardMs = (peer: NodeId) => number | null;
 
-/** Of what is reported within so many ms the first is kept; and so many such moments, beyond them every second one. */
+/**
+ * Only the first commit report within this window is recorded. Beyond the maximum count, every
+ * second report is dropped.
+ */
 const togetherMs = 10;
 const momentsMax = 1024;
 
-/** So long nothing may be heard, while a leader is elected, and still it is known when something was committed. */
+/**
+ * The longest gap between reports, as during an election, for which a commit time still counts as
+ * known.
+ */
 const unsureMsMax = 2000;
 
-/** From `firstMs` to `lastMs`, or longer, the leader said that it had committed through `index`. */
+/** The leader reported `index` as its commit index from `firstMs` until at least `lastMs`. */
 type Report = { readonly index: LogIndex; readonly firstMs: number; lastMs: number };
 
 /**
- * How far this node is behind its leader. Signs of life say that there is a leader, and nothing of how old a
- * state is: the node may have been started or cut off a moment ago, its disk may be slow, or a snapshot under way.
+ * Tracks how far this node is behind its leader. Heartbeats prove that a leader exists, but not
+ * that the local state is fresh: the node may have just started or reconnected, have a slow disk,
+ * or be receiving a snapshot.
  */
 export class CaughtUp {
   #term: Term | null = null;
-  /** What the leader had committed when its first append of the term came in this boot. */
+  /**
+   * The commit index in the first append request of this term that arrived since the node started.
+   */
   #owed: LogIndex | null = null;
-  /** Indexes and moments rise. The first one may be applied, the others are not known to be. */
+  /**
+   * Sorted by index and by time. The first report may already be applied; the others are not known
+   * to be.
+   */
   #reports: Report[] = [];
 
-  /** A peer says this, at `nowMs`; it came at `cameMs` or later. Only a leader says what is committed. */
+  /**
+   * Records the commit index in a leader's message, which is processed at `nowMs` and arrived at
+   * `cameMs` or later.
+   */
   heard(message: Message, nowMs: number, cameMs = nowMs): void {
     if (message.kind !== 'appendRequest' && message.kind !== 'heartbeat') return;
     if (this.#term !== null && message.term < this.#term) return;
     this.#report(message.kind === 'heartbeat' ? message.newest : message.commit, nowMs, cameMs);
-    // A new leader may not know yet all that the last one committed: its word makes no state of that one's term fresh.
+    // A new leader may not yet know everything its predecessor committed, so its reports cannot
+    // prove that a state from an earlier term is fresh.
     if (message.term !== this.#term) this.#owed = null;
     this.#term = message.term;
     if (message.kind === 'appendRequest') this.#owed ??= message.commit;
   }
 
-  /** This node leads, and comes to know now that these are committed: until now there was no more. */
+  /**
+   * Records that this node, as leader, has just committed `entries`. The previous commit index was
+   * current until now.
+   */
   committed(entries: readonly Entry[], nowMs: number): void {
     const [first, last] = [entries[0], entries.at(-1)];
     if (first === undefined || last === undefined) return;
@@ -52,7 +74,10 @@ export class CaughtUp {
     this.#report(last.index, nowMs);
   }
 
-  /** When the leader last said that no more was committed than `applied`; `null`: it never did. */
+  /**
+   * Returns when the leader last reported a commit index no higher than `applied`, or `null` if it
+   * never did.
+   */
   freshAtMs(applied: Position): number | null {
     const next = this.#reports.findIndex(({ index }) => index > applied.index);
     const past = (next < 0 ? this.#reports.length : next) - 1;
@@ -60,21 +85,27 @@ export class CaughtUp {
     return past < 0 ? null : (this.#reports[0]?.lastMs ?? null);
   }
 
-  /** When the leader first said that it had committed `index`; `null`: it may have done so long before. */
+  /**
+   * Returns when the leader first reported `index` as committed, or `null` if the commit may have
+   * been much earlier.
+   */
   committedAtMs(index: LogIndex, nowMs: number): number | null {
     const before = this.#reports.findLastIndex((report) => report.index < index);
     const last = this.#reports[before];
-    // Of what is said within a moment only the first is noted.
+    // Reports that closely follow another are not recorded, so there may be no next report.
     const atMs = this.#reports[before + 1]?.firstMs ?? nowMs;
     return last !== undefined && atMs - last.lastMs <= unsureMsMax ? atMs : null;
   }
 
-  /** The last index that is known to be committed, here or elsewhere. */
+  /** The highest index that is known to be committed on any node. */
   get newest(): LogIndex {
     return this.#reports.at(-1)?.index ?? noIndex;
   }
 
-  /** The first entry of the leader's own is applied, and all that it had committed when it first spoke. */
+  /**
+   * Returns true once this node has applied an entry of `term` and everything that the leader had
+   * committed at first contact.
+   */
   with(term: Term, applied: Position): boolean {
     if (this.#term !== term || this.#owed === null || applied.index < this.#owed) return false;
     return applied.term === term;
@@ -86,7 +117,7 @@ export class CaughtUp {
       if (index === last.index) last.lastMs = cameMs;
       return;
     }
-    // What is left out makes a state seem older, never younger.
+    // Dropping a report can only make the state look older, never fresher.
     if (last !== undefined && nowMs - last.firstMs < togetherMs) return;
     this.#reports.push({ index, firstMs: nowMs, lastMs: cameMs });
     if (this.#reports.length > momentsMax)
@@ -95,8 +126,9 @@ export class CaughtUp {
 }
 
 /**
- * For how long a leader has not heard of a majority, itself counted, of each set of voters that decides: until
- * then nobody else can have led. 0 for a sole voter; `null`: one of them is no peer that is known.
+ * Returns the time since the leader last heard from a majority of each voter set, counting itself.
+ * No other node can have been leader before that moment. Returns 0 for a sole voter, and `null` if
+ * the majority would need an unknown peer.
  */
 export function unheardMajorityMs(
   { voters, outgoing }: Pick<Membership, 'voters' | 'outgoing'>,
@@ -113,8 +145,9 @@ export function unheardMajorityMs(
 }
 
 /**
- * When each peer last answered this node as the leader of its term. A word of another term says nothing: whoever
- * said it may have elected somebody else, and a leader whose disk stands still has not read it yet.
+ * Tracks when each peer last replied to this node as leader of its term. Replies from other terms
+ * do not count: the sender may have elected another leader, which a leader with a stalled disk has
+ * not noticed yet.
  */
 export class LeaderContact {
   #term: Term | null = null;
@@ -124,7 +157,7 @@ export class LeaderContact {
     if (!isAnswer(message) || (this.#term !== null && message.term < this.#term)) return;
     if (message.term !== this.#term) this.#answeredMs.clear();
     this.#term = message.term;
-    // Strangers are not worth more: who they are and how many is theirs to choose.
+    // Bound the map, since a peer can connect under any number of ids.
     if (this.#answeredMs.size < 2 * limits.membersMax || this.#answeredMs.has(from)) {
       this.#answeredMs.set(from, nowMs);
     }
@@ -141,20 +174,26 @@ const isAnswer = ({ kind }: Message): boolean =>
 
 type LeaderView = Pick<RaftView, 'membership' | 'term' | 'commitIndex'>;
 
-/** How old the state of this node may be, as it can tell itself; `null`: it cannot. */
+/**
+ * Estimates how stale this node's state may be. The methods return `null` if the node cannot tell.
+ */
 export class StateAge {
   readonly caughtUp = new CaughtUp();
   readonly #contact = new LeaderContact();
 
-  /** What waited while this node stood still says nothing of now: it came at `cameMs` or later. */
+  /**
+   * `cameMs` is the earliest possible arrival time. A message that was queued during a stall does
+   * not prove freshness now.
+   */
   heard(from: NodeId, message: Message, nowMs: number, cameMs: number): void {
     this.caughtUp.heard(message, nowMs, cameMs);
     this.#contact.heard(from, message, cameMs);
   }
 
   /**
-   * Since others last took it for the leader, and since it last had applied all that it knew to be committed:
-   * others may be further with that.
+   * Returns the age of a leader's state: the time since a majority last confirmed its leadership,
+   * or since it last had applied all committed entries, whichever is longer. Followers may have
+   * applied more than the leader.
    */
   ofLeader(self: NodeId, view: LeaderView, applied: Position, nowMs: number): number | null {
     const { membership, term, commitIndex } = view;
@@ -166,7 +205,10 @@ export class StateAge {
     return freshAtMs === null ? null : Math.max(unheardMs, nowMs - freshAtMs);
   }
 
-  /** Since the leader last said that this is all there is. */
+  /**
+   * Returns the age of a follower's state: the time since the leader last confirmed that nothing
+   * newer was committed.
+   */
   ofFollower(term: Term, applied: Position, nowMs: number): number | null {
     if (!this.caughtUp.with(term, applied)) return null;
     const freshAtMs = this.caughtUp.freshAtMs(applied);

@@ -26,17 +26,22 @@ export type ApplierParts = Common & {
   readonly keyGuard: KeyGuard;
 };
 
-/** Holds the tree, its history and who waits for it; takes committed entries in, in order. */
+/**
+ * Applies committed entries to the tree in order. Owns the tree, its history and the watches on it.
+ */
 export class Applier {
   readonly #parts: ApplierParts;
   readonly #history: History;
-  /** Who waits for events. */
+  /** Delivers events to watches. */
   readonly hub: Hub;
   #state: TreeState;
   #membership: Membership;
   #membershipAt: Position;
   #applied: Position;
-  /** Committed and not applied yet, by index. After a start that may be the whole log. */
+  /**
+   * Committed entries that are not applied yet, by index. After a restart this may be the whole
+   * log.
+   */
   #queue: Ring<Entry>;
   #isFrozen = false;
   #workRevision: Revision;
@@ -68,19 +73,22 @@ export class Applier {
     return this.#applied;
   }
 
-  /** What `run` would apply. What waits while the state stands still is the log's, and no copy. */
+  /**
+   * The number of entries that `run` would apply; 0 while frozen. Entries queued meanwhile are
+   * shared with the log, not copied.
+   */
   get pendingCount(): number {
     return this.#isFrozen ? 0 : this.#queue.end - this.#queue.first;
   }
 
-  /** The last committed entry that was handed over, applied or not. */
+  /** The index of the last committed entry that was queued, whether or not it is applied. */
   get takenIndex(): LogIndex {
     return logIndex(this.#queue.end - 1);
   }
 
   /**
-   * The newest revision that is more than a node's word of how far it is. What a start or a snapshot brought counts as
-   * such.
+   * The latest revision that is not just a node publishing its applied index. A revision loaded at
+   * startup or from a snapshot also counts.
    */
   get workRevision(): Revision {
     return this.#workRevision;
@@ -90,7 +98,7 @@ export class Applier {
     return this.#history.oldest;
   }
 
-  /** What a snapshot of the present state stands for. */
+  /** Returns the metadata for a snapshot of the current state. */
   meta(): SnapshotMeta {
     return {
       ...this.#applied,
@@ -104,14 +112,17 @@ export class Applier {
     for (const entry of committed) this.#queue.push(entry);
   }
 
-  /** Applies what waits until `isLate()` says to let others run; at least one entry. True when all is done. */
+  /**
+   * Applies queued entries, at least one, until `isLate()` returns true. Returns true if the queue
+   * is empty.
+   */
   run(isLate: () => boolean): boolean {
     assert(!this.#isFrozen, 'C2: a diverged state is not built upon');
     let count = 0;
     while (this.pendingCount > 0) {
       this.#apply(must(this.#queue.shift(), 'the queue holds what its count says'));
       if ((++count & 63) === 0) this.#forgetOutrun();
-      // After every entry, since a single one can take milliseconds.
+      // Check after every entry, since a single entry can take milliseconds.
       if (!isLate()) continue;
       this.#forgetOutrun();
       break;
@@ -119,14 +130,17 @@ export class Applier {
     return this.pendingCount === 0;
   }
 
-  /** The state becomes that of a snapshot. What it jumped over is told as compacted, never skipped. */
+  /**
+   * Replaces the state with a snapshot. Watches that would miss revisions are notified of a
+   * compaction instead of skipping them.
+   */
   install(state: TreeState, meta: SnapshotMeta): void {
     assert(meta.index > this.#applied.index, 'a snapshot only goes forward');
     this.#queue = new Ring(nextIndex(meta.index));
     this.#begin(state, meta);
   }
 
-  /** The state is wrong, and stands still until another one takes its place. */
+  /** True while the state has diverged. No entries are applied until it is replaced. */
   get isFrozen(): boolean {
     return this.#isFrozen;
   }
@@ -136,8 +150,8 @@ export class Applier {
   }
 
   /**
-   * Another node's state takes the place of this one, which is wrong, and what the log holds after it
-   * is applied to it. The log knows nothing of this: `meta` lies within what it handed over.
+   * Replaces the diverged state with another node's state; later entries are then applied on top of
+   * it. The log is not affected, so `meta` must lie within the entries that were already queued.
    */
   replace(state: TreeState, meta: SnapshotMeta): void {
     assert(this.#isFrozen, 'C2: only a diverged state is replaced');
@@ -167,14 +181,15 @@ export class Applier {
     this.#history.pin(revision, step);
   }
 
-  /** Once a second: what is older than the history may be goes. */
+  /** Evicts history that is past its retention. Call once a second. */
   sweep(): void {
     this.#history.sweep();
   }
 
   #forgetOutrun(): void {
     const { core, options } = this.#parts;
-    // What is committed will be applied, however long that takes.
+    // Every committed entry will be applied eventually, so history that the backlog will displace
+    // can be evicted now.
     if (core.commitIndex - this.#applied.index > options.historyRevisions) this.#history.outrun();
   }
 
@@ -214,7 +229,7 @@ export class Applier {
   }
 }
 
-/** A node says how far it is, and nothing else. */
+/** Returns true if the change only publishes a node's applied index. */
 const isPulse = ({ body }: Change): boolean =>
   body.kind === 'command' &&
   body.envelope.command.kind === 'publish' &&

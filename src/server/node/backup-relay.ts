@@ -11,7 +11,7 @@ export type BackupRelayParts = Common & {
   readonly starts: { readonly takesPart: boolean };
   readonly peers: Peers;
   readonly keyGuard: KeyGuard;
-  /** `null`: this node was started without a backup. */
+  /** `null` if this node was started without a backup. */
   readonly copier: LocalCopier | null;
 };
 
@@ -35,7 +35,10 @@ export class BackupRelay {
     return copier !== null || clock.now() - this.#peerCopierAtMs < limits.backupPeerMs;
   }
 
-  /** The local copier reported. `null`: it knows nothing about the store. */
+  /**
+   * Handles a report from the local copier. `progress` is `null` if the copier knows nothing about
+   * the store.
+   */
   reported(progress: BackupProgress | null): void {
     this.#broadcast(progress, false);
     if (progress !== null) this.#record(progress);

@@ -1,7 +1,10 @@
 import type { TreeState, View } from '../../core/tree/index.ts';
 import type { NodeHandle } from './node.ts';
 
-/** What a client may ask of a node: the node itself, or as much of it as the client may see and change. */
+/**
+ * The operations that a client can call on a node. Implemented by the node itself, or by a wrapper
+ * that enforces the client's permissions.
+ */
 export type ClientNode = Pick<
   NodeHandle,
   | 'id'

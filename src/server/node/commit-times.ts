@@ -1,24 +1,31 @@
 import type { ClusterTime, LogIndex } from '../../base/index.ts';
 
-/** Cluster time, and what the machine's clock showed then. */
+/** A cluster time and the wall-clock time at the same moment. */
 export type ClockPair = { readonly clusterMs: number; readonly wallMs: number };
 
-/** For the entries from `from` on. */
+/** The clock pair that applies to entries from index `from` onwards. */
 type Note = ClockPair & { readonly from: LogIndex };
 
-/** Clocks that moved apart by less are taken for the same: commits are heard of a little late. */
+/**
+ * Smaller changes in the offset between the clocks are ignored, because a node learns of commits
+ * slightly late.
+ */
 const apartMs = 500;
-/** Beyond: of the oldest entries it is forgotten. */
+/** Beyond this count, the commit times of the oldest entries are dropped. */
 const notesMax = 256;
 
 /**
- * When entries were committed, by the machine's clock. They carry cluster time, which stands still while nobody
- * leads; else both clocks run alike. So one note serves all entries up to the next pause, or step of a clock.
+ * Maps log entries to the wall-clock time of their commit. Entries carry cluster time, which pauses
+ * while there is no leader and otherwise advances with the wall clock. So one record covers all
+ * entries up to the next pause or clock step.
  */
 export class CommitTimes {
   readonly #notes: Note[] = [];
 
-  /** Entries from `from` on, the last one of `clusterMs`, were committed at `wallMs`. */
+  /**
+   * Records that the entries from index `from`, the last of which is stamped `clusterMs`, were
+   * committed at `wallMs`.
+   */
   note(from: LogIndex, clusterMs: ClusterTime, wallMs: number): void {
     const last = this.#notes.at(-1);
     const movedMs = last === undefined ? Infinity : apart({ clusterMs, wallMs }) - apart(last);
@@ -27,7 +34,10 @@ export class CommitTimes {
     if (this.#notes.length > notesMax) this.#notes.shift();
   }
 
-  /** What holds for the entry at `index`, and for all before `upto`. */
+  /**
+   * Returns the clock pair for the entry at `index`. It is valid for all later entries before
+   * `upto`.
+   */
   at(index: LogIndex): { readonly clock: ClockPair | null; readonly upto: number } {
     const next = this.#notes.findIndex(({ from }) => from > index);
     const note = this.#notes.at(next < 0 ? -1 : next - 1);

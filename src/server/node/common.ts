@@ -14,28 +14,34 @@ import type { NodeOptions } from './options.ts';
 import type { Outbox } from './outbox.ts';
 import type { ProposalWaiter, ViewWaiter } from './types.ts';
 
-/** What the components ask of the node that they make up. */
+/** The callbacks through which components reach the node that owns them. */
 export type Owner = {
   readonly propose: (command: Command, waiter: ProposalWaiter) => void;
   readonly read: (waiter: ViewWaiter) => void;
-  /** Hands leadership over. @throws when the other node did not take it. */
+  /**
+   * Transfers leadership to `to`.
+   * @throws if the target did not take over.
+   */
   readonly transferLeadership: (to: NodeId) => Promise<void>;
-  /** The core is to take this in in the next turn. */
+  /** Queues an input for the Raft core's next loop iteration. */
   readonly offer: (input: Input) => void;
-  /** There is to be another turn. */
+  /** Requests another loop iteration. */
   readonly wake: () => void;
-  /** The first entry of a later term than any before was applied. */
+  /** Called when the first entry of a new term has been applied. */
   readonly termApplied: (term: Term) => void;
   readonly membershipApplied: (membership: Membership, at: Position) => void;
-  /** The state of this node is wrong: nobody may be served any more. */
+  /** Called when this node's state has diverged. The node must stop serving clients. */
   readonly diverged: () => void;
-  /** Others know later starts of this node than its data folder does. */
+  /** Called when peers know of later starts of this node than its data directory records. */
   readonly olderCopy: () => void;
-  /** The disk failed, or an invariant broke: nothing more may be promised. */
+  /**
+   * Called when the disk fails or an invariant is violated. The node must not acknowledge anything
+   * afterwards.
+   */
   readonly failed: (error: unknown) => void;
 };
 
-/** What every component of a node has at hand. */
+/** The dependencies that every component of a node shares. */
 export type Common = {
   readonly id: NodeId;
   readonly boot: BootNumber;
@@ -49,7 +55,7 @@ export type Common = {
   readonly core: Raft;
   readonly counters: Counters;
   readonly outbox: Outbox;
-  /** Steady time without this node's own stalls. */
+  /** Returns monotonic time, excluding this node's own stalls. */
   readonly awakeMs: () => number;
   readonly clusterTime: () => ClusterTime;
 };

@@ -54,7 +54,10 @@ import { SnapshotWriter } from './snapshot-writer.ts';
 import { Starts, startsInMemory } from './starts.ts';
 import { Writes } from './writes.ts';
 
-/** What a node consists of. Each component is given all of it, and its type says what it needs. */
+/**
+ * Creates and holds the components of a node. Each component receives this whole object, and
+ * declares the subset that it uses in its type.
+ */
 export class Components implements Common {
   readonly id: NodeId;
   readonly boot: BootNumber;
@@ -98,7 +101,10 @@ export class Components implements Common {
   readonly keyGuard: KeyGuard;
   readonly backup: BackupRelay = new BackupRelay(this);
 
-  /** Does not keep `parts` whole: what is forgotten or written over later would stay in memory. */
+  /**
+   * Does not retain `deps` itself, because that would keep the recovered entries and state in
+   * memory after they are compacted or overwritten.
+   */
   constructor(options: NodeOptions, parts: NodeParts, owner: Owner) {
     const { clock, links, random, recovered } = parts;
     const { boot, hardState, snapshot } = recovered;
@@ -138,7 +144,10 @@ export class Components implements Common {
     this.keyGuard.load(parts.state, snapshot.index);
   }
 
-  /** The term in which this node leads, once it has applied something of its own in it. */
+  /**
+   * The term in which this node is leader, once it has applied an entry of that term; otherwise
+   * `null`.
+   */
   get leadingTerm(): Term | null {
     const { role, term } = this.core;
     return role === 'leader' && this.applier.applied.term === term ? term : null;

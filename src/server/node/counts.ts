@@ -1,26 +1,34 @@
 import { Histogram, secondsBounds } from '../../base/index.ts';
 
-/** What a node has done since it was started: plain numbers, added to where the thing happens. Nothing is decided by it. */
+/**
+ * Counters for metrics, reset when the node starts. Components increment them directly, and no
+ * logic depends on them.
+ */
 export class Counters {
-  /** Times it stood for election, after a pre-vote. */
+  /** How often this node became a candidate after winning a pre-vote. */
   elections = 0;
-  /** Times it followed, or became, another leader than before. */
+  /** How often this node saw a different leader than before, including itself. */
   leaderChanges = 0;
-  /** Commands of its own clients, and of those what did not come to an answer of the tree. */
+  /**
+   * Commands from this node's clients, and how many of them failed without a reply from the tree.
+   */
   proposals = 0;
   proposalsFailed = 0;
-  /** From a client's command to its being applied here, in seconds. */
+  /** The time from receiving a client's command to applying it on this node, in seconds. */
   readonly commitSeconds = new Histogram(secondsBounds);
   snapshotsWritten = 0;
   snapshotsInstalled = 0;
-  /** Of the newest snapshot that it wrote; 0: none since the start. */
+  /**
+   * The size of the latest snapshot that this node wrote, or 0 if it has written none since it
+   * started.
+   */
   snapshotBytes = 0;
 }
 
-/** The same for meters, with what waits in the node. */
+/** The counters plus the current queue lengths, for metrics. */
 export type NodeCounts = Readonly<Counters> & {
   readonly proposalsWaiting: number;
   readonly readsWaiting: number;
-  /** Log bytes after the newest snapshot. */
+  /** Log bytes after the latest snapshot. */
   readonly logTailBytes: number;
 };

@@ -2,41 +2,48 @@ import { type LogIndex, type Membership, type NodeId, votersOf } from '../../bas
 import { hasQuorum } from '../../core/raft/index.ts';
 import type { DigestClaim, DigestPoint } from '../../protocol/index.ts';
 
-/** What a node says its tree held. */
+/** The digests that a node reports for its tree. */
 type Claim = Pick<DigestClaim, 'node' | 'points'>;
 
-/** What voters hold at one index under one behaviour version: who says which digest. */
+/** The voters grouped by the digest they report, at one index and behaviour version. */
 type Split = {
   readonly index: LogIndex;
   readonly groups: ReadonlyMap<string, readonly NodeId[]>;
 };
 
-/** A strict majority of all voters agrees at `index`, and this node holds something else. */
+/**
+ * A strict majority of all voters agrees on a digest at `index`, and this node has a different one.
+ */
 export type Divergence = {
   readonly index: LogIndex;
   readonly digest: string;
   readonly majority: string;
-  /** The voters that agree. */
+  /** The voters in the majority. */
   readonly agree: readonly NodeId[];
 };
 
-/** What comparing the digests of all nodes brought; all `null` or empty when they agree. */
+/**
+ * The result of comparing the digests of all nodes. Every field is `null` or empty if they agree.
+ */
 export type Judgement = {
-  /** Of this node, at the newest point that shows it: it serves nobody and fetches another state. */
+  /**
+   * Set if this node has diverged, with the latest index that shows it. The node then stops serving
+   * and fetches another node's state.
+   */
   readonly diverged: Divergence | null;
-  /** Other members that diverged from a majority, as far as this node heard. */
+  /** Other members whose reported digests differ from the majority's. */
   readonly outvoted: readonly NodeId[];
-  /** Voters differ, and nowhere does a majority agree on who is right. */
+  /** Set if the voters disagree and no majority agrees at any of the disputed indexes. */
   readonly dispute: Split | null;
 };
 
 /**
- * Compares what nodes say their trees held, each point with points of the same index and behaviour
- * version only: a node that lags is not compared, and so never taken for a diverged one.
+ * Compares the digests that nodes report. Only digests with the same index and behaviour version
+ * are compared, so a lagging node is never mistaken for a diverged one.
  *
- * Only a strict majority of *all* voters that agrees at one point decides (both majorities while the
- * membership is joint): one leader, or the half of a cluster, could be the one that is wrong. Voters
- * of the membership in force as the core has it, from the log, since the tree itself is in doubt.
+ * A decision needs a strict majority of *all* voters to agree at one index (both majorities in a
+ * joint membership), because the leader or half of the cluster could be wrong. `membership` comes
+ * from the Raft log, since the tree itself may be corrupt.
  */
 export function judge(self: NodeId, membership: Membership, claims: readonly Claim[]): Judgement {
   const voters = new Set(votersOf(membership));
@@ -65,7 +72,7 @@ export function judge(self: NodeId, membership: Membership, claims: readonly Cla
   return { diverged, outvoted: [...outvoted].sort(), dispute: isDecided ? null : dispute };
 }
 
-/** What a strict majority of all voters held, newest first. */
+/** Returns the digests on which a strict majority of all voters agrees, latest first. */
 export function agreedOn(membership: Membership, claims: readonly Claim[]): readonly DigestPoint[] {
   return newestFirst(claims).flatMap(({ index, version, groups }) => {
     const digest = majorityOf(membership, groups);
@@ -88,7 +95,7 @@ function newestFirst(claims: readonly Claim[]): readonly Groups[] {
   return [...splits.values()].sort((a, b) => b.index - a.index);
 }
 
-/** The digest that a strict majority of all voters holds, or `null`. */
+/** Returns the digest that a strict majority of all voters reports, or `null`. */
 function majorityOf(membership: Membership, groups: Split['groups']): string | null {
   for (const [digest, holders] of groups) {
     if (hasQuorum(membership, (id) => holders.includes(id))) return digest;
@@ -96,7 +103,7 @@ function majorityOf(membership: Membership, groups: Split['groups']): string | n
   return null;
 }
 
-/** The voters' part of a split: what a learner holds makes no dispute. */
+/** Restricts the groups to voters, since a learner's digest cannot cause a dispute. */
 function splitOf(voters: ReadonlySet<NodeId>, index: LogIndex, groups: Split['groups']): Split {
   const ofVoters = new Map<string, readonly NodeId[]>();
   for (const [digest, holders] of groups) {

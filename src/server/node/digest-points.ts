@@ -3,30 +3,34 @@ import type { TreeState } from '../../core/tree/index.ts';
 import { digestText } from '../../core/tree/index.ts';
 import type { DigestPoint } from '../../protocol/index.ts';
 
-/** Of the multiples of each of these powers of two the newest two are kept. */
+/** For each of these powers of two, the digests at its latest two multiples are retained. */
 const exponents = [6, 8, 10, 12, 14, 16, 18, 20] as const;
 const keptOfEach = 2;
 
-/** A tree notes its digest whenever its index is a multiple of this. */
+/** The tree is checkpointed whenever its applied index is a multiple of this. */
 export const digestEveryEntries = 2 ** exponents[0];
 
-/** Every so many entries the digest is noted at once; at the other points it is made when somebody asks for it. */
+/**
+ * At multiples of this, the digest is computed immediately. At the other checkpoints it is computed
+ * on demand.
+ */
 const notedEveryEntries = 2 ** exponents[1];
 
 /**
- * What this node's tree held at some indexes, so that others can compare. Nodes are never at the same
- * index at the same moment: so the points are indexes that all of them come by. Under load the small
- * multiples fly past, and the great ones stay long enough for a node that lags; in a quiet cluster it
- * is the index at which all of them stand.
+ * Retains this node's digests at selected indexes, for comparison with other nodes. Nodes are
+ * rarely at the same index at the same time, so the points are indexes that every node passes.
+ * Under load, small multiples are replaced quickly, while large ones last long enough for a lagging
+ * node. In an idle cluster, the common point is the current index.
  */
 export class DigestPoints {
   readonly #multiples = exponents.map((): (DigestPoint | LatePoint)[] => []);
-  /** Where the tree stood at the last looks, newest first. */
+  /** The digests from the latest calls of `sample`, latest first. */
   #looks: DigestPoint[] = [];
 
-  /** The tree came by a multiple of `digestEveryEntries`. */
+  /** Records a checkpoint. Call when the applied index is a multiple of `digestEveryEntries`. */
   passed(state: TreeState): void {
-    // Most are never asked for. They hold the tree until then, or until the next two took their place.
+    // Most digests are never requested. A lazy point retains the tree until its digest is needed or
+    // two later points replace it.
     const isNoted = state.appliedIndex % notedEveryEntries === 0;
     const point = isNoted ? pointOf(state) : new LatePoint(state);
     exponents.forEach((exponent, i) => {
@@ -37,14 +41,14 @@ export class DigestPoints {
     });
   }
 
-  /** From time to time: where the tree stands now. */
+  /** Records the digest of the current state. Call periodically. */
   look(state: TreeState): void {
     const { appliedIndex } = state;
     if (appliedIndex === 0 || appliedIndex === this.#looks[0]?.index) return;
     this.#looks = [pointOf(state), ...this.#looks].slice(0, keptOfEach);
   }
 
-  /** Newest first, each index once, at most `limits.digestPointsMax`. */
+  /** Returns at most `limits.digestPointsMax` points, latest first and one per index. */
   all(): readonly DigestPoint[] {
     const byIndex = new Map<LogIndex, DigestPoint>();
     for (const points of [this.#looks, ...this.#multiples]) {
@@ -55,7 +59,7 @@ export class DigestPoints {
     return [...byIndex.values()].sort((a, b) => b.index - a.index).slice(0, limits.digestPointsMax);
   }
 
-  /** The tree became another one. */
+  /** Discards all points. Call when the tree is replaced. */
   clear(): void {
     for (const kept of this.#multiples) kept.length = 0;
     this.#looks = [];
@@ -68,7 +72,7 @@ const pointOf = (state: TreeState): DigestPoint => ({
   digest: digestText(state),
 });
 
-/** A point whose digest may never be made. */
+/** A point whose digest is computed on first use. */
 class LatePoint {
   readonly index: LogIndex;
   #state: TreeState | null;

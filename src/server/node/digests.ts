@@ -9,26 +9,28 @@ type DigestMessage = Extract<NodeMessage, { kind: 'digest' }>;
 
 const nothing: Judgement = { diverged: null, outvoted: [], dispute: null };
 
-/** Nodes are heard one after the other: a dispute counts once it has stood for so many beats. */
+/** Reports arrive one at a time, so a dispute counts only after it has lasted this many rounds. */
 const disputeBeatsMin = 3;
 
-/** Points that are told to who reads the log. */
+/** The number of agreed points that are sent to readers of the log feed. */
 const agreedMax = 8;
 
 /**
- * Compares this node's tree with those of the others. Each node says once a beat what its tree held
- * at some indexes, in a frame that leaves anyway; the leader, whom alone followers talk to, hands on
- * what it heard of the voters. So every node holds all the evidence and judges itself: nobody is
- * taken for diverged because a leader says so, and a leader that is wrong finds out like anybody else.
+ * Compares this node's tree with those of the other nodes. Once per round, each node attaches its
+ * digests to a frame that it sends anyway. Followers talk only to the leader, so the leader relays
+ * the voters' digests. Every node therefore has all the evidence and decides for itself: the leader
+ * cannot declare a node diverged, and detects its own divergence like any other node.
  */
 export class Digests {
   readonly #parts: Common;
   readonly #points = new DigestPoints();
-  /** The newest claim of each other member; those of former members go with the next beat. */
+  /**
+   * The latest claim of each other member. Claims of former members are dropped in the next round.
+   */
   readonly #claims = new Map<NodeId, DigestClaim>();
-  /** Who was not told yet in this beat. */
+  /** Peers that have not been sent this round's digests yet. */
   readonly #due = new Set<NodeId>();
-  /** How many claims this node made in this boot. */
+  /** The number of claims that this node has made since it started. */
   #n = 0;
   #beatAtMs = 0;
   #judgement: Judgement = nothing;
@@ -40,7 +42,7 @@ export class Digests {
     this.#parts = parts;
   }
 
-  /** The newest judgement. A dispute is in it only once it has lasted. */
+  /** The latest comparison. It includes a dispute only after the dispute has persisted. */
   get judgement(): Judgement {
     const { dispute } = this.#judgement;
     return dispute === null || this.#disputeBeats >= disputeBeatsMin
@@ -48,17 +50,19 @@ export class Digests {
       : { ...this.#judgement, dispute: null };
   }
 
-  /** The newest few that a majority of the voters agrees on. */
+  /** The latest few points on which a majority of voters agrees. */
   get agreed(): readonly DigestPoint[] {
     return this.#agreed;
   }
 
-  /** The tree came by an index at which all trees are compared. */
+  /**
+   * Records a checkpoint. Call when the tree reaches an index at which all nodes compare digests.
+   */
   passed(state: TreeState): void {
     this.#points.passed(state);
   }
 
-  /** The tree is another node's now: what the old one held is nobody's any more. */
+  /** Discards the digests of the old tree. Call when it is replaced with another node's tree. */
   replaced(): void {
     this.#points.clear();
     this.#judgement = nothing;
@@ -75,7 +79,10 @@ export class Digests {
     }
   }
 
-  /** What a frame that leaves for `to` should carry besides; `null` when it was told already. */
+  /**
+   * Returns the digest message to attach to a frame for `to`, or `null` if it was already sent in
+   * this round.
+   */
   messageFor(to: NodeId): NodeMessage | null {
     if (!this.#due.delete(to)) return null;
     const { term, role, membership } = this.#parts.core;
@@ -89,7 +96,10 @@ export class Digests {
     return { kind: 'digest', term, claims };
   }
 
-  /** Looks where the tree stands and judges, once in `limits.digestEveryMs`. @returns whether it did. */
+  /**
+   * Samples the tree and compares digests, at most once per `limits.digestEveryMs`. Returns true if
+   * a round ran.
+   */
   beat(nowMs: number, state: TreeState): boolean {
     if (nowMs < this.#beatAtMs) return false;
     this.#beatAtMs = nowMs + limits.digestEveryMs;
@@ -113,7 +123,10 @@ export class Digests {
     return { node: id, boot, n: this.#n, points: this.#points.all() };
   }
 
-  /** Alarms, once each time the picture changes. What this node does about itself is told elsewhere. */
+  /**
+   * Logs disputes and diverged peers whenever they change. `Quarantine` logs this node's own
+   * divergence.
+   */
   #log(): void {
     const { outvoted, dispute } = this.judgement;
     const groups = dispute === null ? [] : [...dispute.groups.values()].map(String).sort();

@@ -5,13 +5,13 @@ import type { SnapshotWriter } from './snapshot-writer.ts';
 
 export type DiskRoomParts = Common & { readonly snapshotWriter: SnapshotWriter };
 
-/** Log bytes since the last snapshot that are worth another one when the disk is full. */
+/** On a full disk, a snapshot is worth writing once it would cover this many log bytes. */
 const worthBytes = 1024 * 1024;
 
 /**
- * Knows whether this node's disk is full, from looking at it now and then. A leader with a full disk
- * hands over to a voter with room, if one takes it; if none does it refuses what grows, and takes
- * deletes. A full node takes over from nobody who hands over.
+ * Polls the free space on this node's disk. A leader with a full disk transfers leadership to a
+ * voter that has space. If no voter takes over, it rejects writes that add data but still accepts
+ * deletes. A node with a full disk ignores leadership transfers to itself.
  */
 export class DiskRoom {
   readonly #parts: DiskRoomParts;
@@ -20,7 +20,7 @@ export class DiskRoom {
   #lookAtMs: number;
   #handOverAtMs = 0;
   #handingOver = false;
-  /** Nobody took over since the disk is full. */
+  /** True if no voter has taken over since the disk filled up. */
   #isAlone = false;
   #stopped = false;
 
@@ -33,7 +33,10 @@ export class DiskRoom {
     return this.#room.isFull || (this.#parts.log.upkeep?.isFull() ?? false);
   }
 
-  /** A leader has no room, and nobody who has: until that is known writes wait. */
+  /**
+   * True if the leader's disk is full and no other voter could take over. Until that is known,
+   * writes wait.
+   */
   get refusesGrowth(): boolean {
     return this.isFull && this.#isAlone;
   }
@@ -54,7 +57,7 @@ export class DiskRoom {
       });
   }
 
-  /** Resolves when nothing is looked at any more. */
+  /** Stops polling, and resolves when the running check has finished. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#looking;
@@ -90,7 +93,7 @@ export class DiskRoom {
     });
   }
 
-  /** One voter after the other is asked; one that has no room either does not answer. */
+  /** Tries each voter in turn. A voter whose disk is also full ignores the transfer. */
   async #handOver(): Promise<void> {
     const { id, logger, core, owner } = this.#parts;
     for (const to of core.membership.voters) {

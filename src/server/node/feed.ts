@@ -12,16 +12,17 @@ export type FeedParts = Common & {
   readonly age: StateAge;
   readonly applier: Applier;
   readonly digests: Digests;
-  /** What the machine's clock shows, since 1970; `null`: there is none. */
+  /** Returns wall-clock time in ms since the Unix epoch. `null` if the node has no wall clock. */
   readonly wallMs: (() => number) | null;
 };
 
-/** How far somebody has the log of an epoch. */
+/** A reader's position in the log of an epoch. */
 export type FeedPosition = Position & { readonly epochId: string };
 
 /**
- * What follows a position. `compacted`: the log begins later. `diverged`: the position is of another history.
- * Entries are in bytes; `clock` tells when they were committed.
+ * The encoded entries that follow a position, with `clock` giving their commit time. The outcome is
+ * `compacted` if the log starts after the position, and `diverged` if the position belongs to a
+ * different history.
  */
 export type FeedPiece = {
   readonly outcome: 'entries' | 'compacted' | 'diverged';
@@ -31,36 +32,40 @@ export type FeedPiece = {
 
 type Waiting = { readonly index: LogIndex; readonly come: () => void };
 
-/** The log, for readers outside the cluster. Nothing is kept for them but who waits for which entry. */
+/**
+ * Serves the log to readers outside the cluster. The only state per reader is the index that it
+ * waits for.
+ */
 export class Feed {
   readonly #parts: FeedParts;
   readonly #times = new CommitTimes();
   readonly #waiting = new Set<Waiting>();
-  /** Nobody waits for less. */
+  /** The lowest index that any reader waits for. */
   #lowest = Infinity;
-  /** Of the disk: for one reader after the other, so that no more than one answer is held for all. */
+  /** Serialises disk reads, so that only one response is in memory at a time. */
   #reading: Promise<unknown> = Promise.resolve();
 
   constructor(parts: FeedParts) {
     this.#parts = parts;
   }
 
-  /** All through here is committed, and applied by this node. */
+  /** The last position that is committed and applied on this node. */
   get committed(): Position {
     return this.#parts.applier.applied;
   }
 
-  /** What the trees of a majority of the voters held, newest first. */
+  /** The digests on which a majority of voters agrees, latest first. */
   get digests(): readonly DigestPoint[] {
     return this.#parts.digests.agreed;
   }
 
   /**
-   * About `bytesMax` of the committed entries after `after`, or a single larger one; `null`: there are none yet. A
-   * position that is not committed here is not judged, since what this node holds there may still be overruled.
-   * What the core has forgotten comes from the disk, if the reader `isWaiting` by then.
+   * Returns about `bytesMax` of committed entries following `after`, or one larger entry, or `null`
+   * if there are none yet. A position that is not committed here is not checked for divergence,
+   * since the local entry may still be overwritten. Entries that are no longer in memory are read
+   * from disk, provided that `isWaiting` still returns true.
    *
-   * @throws ERR_DISK_CORRUPT, later, when the disk has lost it.
+   * @throws ERR_DISK_CORRUPT, as a rejection, if the entries on disk are damaged.
    */
   after(
     after: FeedPosition,
@@ -95,7 +100,7 @@ export class Feed {
     const { log, core } = this.#parts;
     if (log.read === undefined) return none('compacted');
     const read = log.read.bind(log);
-    // Only what the core has forgotten is certainly on this disk.
+    // Only entries that the core has evicted from memory are certain to be on disk.
     const last = logIndex(Math.min(through, core.firstIndex - 1));
     const piece = this.#reading.then(async () => {
       if (!isWaiting()) return none('entries');
@@ -107,7 +112,10 @@ export class Feed {
     return piece;
   }
 
-  /** Calls `come` once, as soon as something after `index` is committed here; not at once. */
+  /**
+   * Calls the callback once, when an entry after `index` is committed here. Never calls it
+   * synchronously.
+   */
   whenAfter(index: LogIndex, come: () => void): Cancel {
     const waiting = { index: nextIndex(index), come };
     this.#waiting.add(waiting);
@@ -117,7 +125,10 @@ export class Feed {
     };
   }
 
-  /** These turned out to be committed. When that was is noted where this node can know: it may be catching up. */
+  /**
+   * Records the commit time of newly committed entries, if it is known. A node that is catching up
+   * may not know it.
+   */
   heardCommitted(entries: readonly Entry[]): void {
     const { age, clock, core, wallMs } = this.#parts;
     const last = entries.at(-1);
@@ -130,7 +141,7 @@ export class Feed {
     this.#times.note(first.index, last.time, Math.round(wallMs() - (nowMs - atMs)));
   }
 
-  /** The tree moved on. */
+  /** Notifies waiting readers. Call after entries were applied. */
   progressed(): void {
     const { index } = this.committed;
     if (index < this.#lowest) return;
@@ -144,7 +155,7 @@ export class Feed {
   }
 }
 
-/** As the server sees it. */
+/** The part of the feed that request handlers use. */
 export type LogFeed = Omit<Feed, 'heardCommitted' | 'progressed'>;
 
 const none = (outcome: FeedPiece['outcome']): FeedPiece => ({ outcome, entries: [], clock: null });

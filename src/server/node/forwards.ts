@@ -4,30 +4,34 @@ import type { NodeMessage } from '../../protocol/index.ts';
 
 export type Forward = Extract<NodeMessage, { kind: 'forward' }>;
 
-/** What is remembered of the forwards of one node: those of its newest boot, in the newest term. */
+/** The batches that one node has forwarded, in its latest boot and the latest term. */
 type Seen = {
   readonly boot: BootNumber;
   readonly term: Term;
-  /** The last batches, and how each that was refused was refused. */
+  /** Recent batch numbers, each with its rejection reason or `null`. */
   readonly recent: Map<number, RefusalReason | null>;
   highest: number;
 };
 
-/** A batch that the core was asked to append. */
+/** A batch that was proposed to the core and has no receipt yet. */
 export type Open = { readonly from: NodeId; readonly term: Term; readonly batch: number };
 
-/** Batches of one node that are told apart. What is older is taken for a repeat. */
+/** The number of batches per node that are tracked. Older batches are treated as duplicates. */
 const recentMax = 8192;
 
 /**
- * The leader's side of forwarding: each batch is handed to the core once, however often it
- * arrives and in whatever order, and its refusal goes back to who sent it.
+ * The leader's side of write forwarding. Proposes each batch to the core once, even if it arrives
+ * repeatedly or out of order, and records rejections so that they can be sent to the forwarding
+ * node.
  */
 export class Forwards {
   readonly #seen = new Map<NodeId, Seen>();
   readonly #open = new Map<number, Open>();
 
-  /** `new` once for each batch; a refusal is repeated as it was; else nothing is to be said. */
+  /**
+   * Returns `new` the first time a batch arrives. For a duplicate, returns the original rejection,
+   * or `repeat` if there was none.
+   */
   look(
     from: NodeId,
     boot: BootNumber,
@@ -50,7 +54,7 @@ export class Forwards {
     this.#open.set(ref, forward);
   }
 
-  /** Whose forward this receipt is for. */
+  /** Removes and returns the forwarded batch that the receipt `ref` belongs to. */
   closed(ref: number): Open | null {
     const open = this.#open.get(ref) ?? null;
     this.#open.delete(ref);
@@ -70,7 +74,8 @@ export class Forwards {
 function remember(seen: Seen, batch: number): void {
   seen.recent.set(batch, null);
   seen.highest = Math.max(seen.highest, batch);
-  // Many at once: the first key of a `Map` is found by a walk past all that were deleted before it.
+  // Evict in bulk, because finding the first key of a `Map` scans past all keys that were deleted
+  // before it.
   if (seen.recent.size < 2 * recentMax) return;
   for (const old of seen.recent.keys()) {
     if (old <= seen.highest - recentMax) seen.recent.delete(old);

@@ -1,42 +1,49 @@
 import { limits } from '../../base/index.ts';
 
-/** What waits for a commit that does not come waits no longer than this and a tick. */
+/** A batch waits at most this long, plus one tick, for the previous commit. */
 const commitMs = limits.tickMs;
-/** What waits for others waits no longer than this, and as long as a timer is late. */
+/** A batch waits at most this long, plus timer latency, for more commands. */
 const othersMs = 2;
-/** Fewer than so many never wait for others. */
+/** With fewer concurrent commands than this, a batch never waits for more. */
 const crowdMin = 16;
-/** Who is missing when all but a few are there is not waited for. */
+/** A batch is complete once it has this fraction of the observed concurrency. */
 const enough = 0.9;
-/** So many commands are worth a turn, or so many bytes: the next may be written while these are on their way. */
+/**
+ * A batch with this many commands or bytes justifies its own loop iteration. The next batch can be
+ * written while it is in flight.
+ */
 const commandsEnough = 200;
 const bytesEnough = 128 * 1024;
 
 /**
- * Says when a leader's next batch goes. What a turn costs three nodes (a sync, frames, waking up) is shared by all that goes
- * with it.
+ * Decides when the leader appends its next batch. All commands in a batch share the cost of one
+ * loop iteration on every node: a sync, frames and wake-ups.
  *
- * It waits while more is under way than waits: the commit of that begins a turn anyway. Who comes alone never waits,
- * and neither do many.
+ * A batch waits while more commands are in flight than queued, since their commit triggers an
+ * iteration anyway. A lone command never waits, and neither does a large batch.
  *
- * And many clients that each wait for an answer before they ask again come back together, some sooner than others. If
- * those who are first went at once the crowd would stay in halves, each of which waits for the other, and twice the turns. So
- * a crowd that was seen is gathered whole, if that takes no more than a moment.
+ * Clients that wait for each response before sending the next request come back at nearly the same
+ * time. Appending the first arrivals immediately would split them into two groups that wait for
+ * each other, and double the number of iterations. So a batch waits briefly until it reaches the
+ * concurrency that was observed before.
  */
 export class GroupCommit {
   readonly #wakeIn: (ms: number) => void;
-  /** So many commands were on their way at the same time. */
+  /** The observed concurrency: the number of commands that were pending at the same time. */
   #crowd = 0;
   #wentAtMs = 0;
-  /** Since when nothing is under way and some wait for others. */
+  /** When the batch started to wait for more commands with nothing in flight. */
   #heldAtMs: number | null = null;
 
-  /** `wakeIn`: there is to be a turn after so many ms. */
+  /** `wakeIn` schedules a loop iteration after the given delay. */
   constructor(wakeIn: (ms: number) => void) {
     this.#wakeIn = wakeIn;
   }
 
-  /** Whether `waiting` commands of `bytes` go now; `underWay` are appended and not committed. */
+  /**
+   * Returns true if the `waiting` commands, of `bytes` in total, should be appended now. `inFlight`
+   * counts the appended but uncommitted commands.
+   */
   goes(waiting: number, bytes: number, underWay: number, nowMs: number): boolean {
     const all = waiting + underWay;
     if (all > this.#crowd) this.#crowd = all;
@@ -45,7 +52,7 @@ export class GroupCommit {
     const isEnough = isMany || isWhole || bytes >= bytesEnough;
     const goes = isEnough && (isMany || waiting >= underWay);
     if (!goes && !this.#isLate(underWay, nowMs)) return false;
-    // Who did not come is not waited for again.
+    // Do not wait again for clients that did not come back.
     if (!isEnough) this.#crowd = all;
     this.#heldAtMs = null;
     this.#wentAtMs = nowMs;

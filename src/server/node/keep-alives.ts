@@ -19,20 +19,26 @@ type Asked = {
 type KeepAlive = Extract<NodeMessage, { kind: 'keepAlive' }>;
 type KeptAlive = Extract<NodeMessage, { kind: 'keptAlive' }>;
 
-/** The leases answer while this node leads. */
+/** `leases` handles the keep-alives while this node is leader. */
 export type KeepAlivesParts = Common & {
   readonly leases: Leases;
   readonly applier: { readonly state: TreeState };
 };
 
-/** A sign of life may come twice: what is not answered by then, or went to another leader, goes again. */
+/**
+ * Keep-alives are idempotent, so one is resent after this long without a response, or as soon as
+ * the leader changes.
+ */
 const againMs = 500;
 /** A node that knows no leader may be cut off, so it fails the request early and the client tries another node. */
 const leaderlessMsMax = 1000;
-/** Numbers of one boot. */
+/** The range of request numbers for one boot. */
 const perBoot = 2 ** 32;
 
-/** Signs of life on their way to the leader, ours and those that other nodes hand to us. */
+/**
+ * Forwards this node's keep-alives to the leader and, on the leader, handles those that other nodes
+ * forward.
+ */
 export class KeepAlives {
   readonly #parts: KeepAlivesParts;
   readonly #asked = new Map<number, Asked>();
@@ -71,7 +77,10 @@ export class KeepAlives {
     outbox.flush();
   }
 
-  /** Another node takes us for the leader. Unless we are, it hears nothing, and asks again. */
+  /**
+   * Handles a forwarded keep-alive. A node that is not the leader ignores it, and the sender
+   * retries.
+   */
   arrived(from: NodeId, { n, renew, leases }: KeepAlive): void {
     const { core, outbox } = this.#parts;
     if (core.role !== 'leader') return;
@@ -91,7 +100,7 @@ export class KeepAlives {
     asked.waiter.left(leftMs);
   }
 
-  /** From time to time. */
+  /** Fails requests that have timed out and resends the others when due. Call periodically. */
   expire(nowMs: number): void {
     if (this.#asked.size === 0) return;
     const { leader } = this.#parts.core;
@@ -113,7 +122,10 @@ export class KeepAlives {
     for (const { waiter } of all) waiter.failed(unserved('stopped'));
   }
 
-  /** A response that takes longer than the leases last is of no use, and a repeat would extend them for a dead holder. */
+  /**
+   * Returns the longest length of the leases. A later response is useless, and a later retry would
+   * extend the leases of a dead holder.
+   */
   #longestMs(leases: readonly LeaseId[]): number {
     const { state } = this.#parts.applier;
     // A follower that lags may not know a lease yet.
@@ -127,7 +139,7 @@ export class KeepAlives {
     const { role, leader, term } = core;
     const { leases, renew } = asked;
     if (role === 'leader') {
-      // Elected meanwhile.
+      // This node was elected while the request was pending.
       this.#asked.delete(n);
       return this.#parts.leases.keepAlive(leases, renew, asked.waiter);
     }

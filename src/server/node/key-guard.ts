@@ -40,7 +40,10 @@ export type KeyGuardParts = {
   readonly expedite: () => void;
 };
 
-/** Marks per space. Beyond: every second one is dropped, which can only delay a reply. */
+/**
+ * The maximum number of marks per space. Beyond it, every second mark is dropped, which can only
+ * delay a reply.
+ */
 const marksMax = 32;
 const expediteEveryMs = 1000;
 
@@ -58,7 +61,10 @@ export class KeyGuard {
   #held: HeldReply[] = [];
   #hasHeld = false;
   #storedIndex = 0;
-  /** Since when an upload is needed and the backup has not advanced; `null`: none is needed. */
+  /**
+   * When the wait for a needed upload started, or `null` if no upload is needed. Reset whenever the
+   * backup advances.
+   */
   #waitingSinceMs: number | null = null;
   #expeditedAtMs = 0;
 
@@ -66,7 +72,7 @@ export class KeyGuard {
     this.#parts = parts;
   }
 
-  /** The space that will be refused first, once the backup has stalled for a while. */
+  /** The space whose keys will be rejected first, once the backup has stalled for a while. */
   get atRisk(): KeysAtRisk | null {
     const [first] = this.#low;
     if (first === undefined || this.#stalledMs < limits.backupKeysAlarmMs) return null;

@@ -3,9 +3,9 @@ import type { RaftView } from '../../core/raft/index.ts';
 
 type LeaderView = Pick<RaftView, 'role' | 'last' | 'commitIndex' | 'progress'>;
 
-/** For how long one position has been behind another that moves on. */
+/** Measures how long one log index has trailed another that keeps advancing. */
 class Behind {
-  /** Where the other one was at `#goalAtMs`. */
+  /** The leading index at `#goalAtMs`. */
   #goal: LogIndex = noIndex;
   #goalAtMs: number;
   #sinceMs: number;
@@ -28,13 +28,16 @@ class Behind {
   }
 }
 
-/** What a leader knows of how fast things go: its own commits, and each member. Looked at now and then. */
+/**
+ * Measures, on the leader, the commit latency and the replication lag of each member, by periodic
+ * sampling.
+ */
 export class Lag {
   #commit: Behind | null = null;
   #committed: { readonly index: LogIndex; readonly atMs: number } | null = null;
   readonly #members = new Map<NodeId, Behind>();
 
-  /** @param nowMs  by a clock that stands still while this node does. */
+  /** Takes a sample. `nowMs` must exclude this node's own stalls. */
   look({ role, last, commitIndex, progress }: LeaderView, nowMs: number): void {
     if (role !== 'leader') {
       this.#commit = null;
@@ -56,7 +59,10 @@ export class Lag {
     for (const id of this.#members.keys()) if (!ids.has(id)) this.#members.delete(id);
   }
 
-  /** For how long something has waited to be committed, and since something was; `null`: this node does not lead. */
+  /**
+   * Returns how long entries have waited to be committed and the time since the last commit, or
+   * `null` if this node is not the leader.
+   */
   commits(nowMs: number): { readonly waitingMs: number; readonly sinceMs: number } | null {
     if (this.#commit === null || this.#committed === null) return null;
     return {
@@ -65,7 +71,7 @@ export class Lag {
     };
   }
 
-  /** For how long a member has lacked something that is committed; `null`: not known. */
+  /** Returns how long a member has been missing a committed entry, or `null` if that is unknown. */
   behindMs(member: NodeId, nowMs: number): number | null {
     return this.#members.get(member)?.ms(nowMs) ?? null;
   }

@@ -1,17 +1,23 @@
 import { type ClusterTime, clusterTime, noTime } from '../../base/index.ts';
 
 /**
- * Cluster time as the leader stamps it: it goes on from the last stamp it knows plus its own
- * steady time as the leader. Wall clocks play no part, and the time nobody led does not count
- * (LogCabin's ClusterClock). Never falls while it leads (T5).
+ * The cluster time with which the leader stamps entries: the last known stamp plus the monotonic
+ * time spent as leader. Wall clocks are not used, and time without a leader does not count (as in
+ * LogCabin's ClusterClock). It never decreases during a leadership (T5).
  */
 export class LeaderClock {
   #base: ClusterTime = noTime;
   #sinceMs: number | null = null;
-  /** The highest stamp given since it leads: a stall that is found out later takes time back. */
+  /**
+   * The highest stamp issued in this leadership. It is needed because a stall that is detected late
+   * moves `awakeMs` back.
+   */
   #given: ClusterTime = noTime;
 
-  /** Began to lead, or the log turned out to hold later stamps. `awakeMs`: own stalls subtracted. */
+  /**
+   * Continues from `last`. Call when this node becomes leader, or finds later stamps in the log.
+   * `awakeMs` excludes its own stalls.
+   */
   lead(last: ClusterTime, awakeMs: number): void {
     if (this.#sinceMs !== null && last <= this.now(awakeMs)) return;
     this.#base = last;

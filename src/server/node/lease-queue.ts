@@ -1,17 +1,20 @@
 import type { LeaseId } from '../../base/index.ts';
 
-/** Leases whose ends lie in the same so many ms are looked at together. */
+/** Leases that expire within the same interval of this length are checked together. */
 const bucketMs = 50;
-/** However late it ends, a lease is looked at after so long: it may have been given back, and is forgotten here then. */
+/**
+ * Every lease is checked at least this often, so that revoked leases are dropped from the queue.
+ */
 export const lookMsMax = 60_000;
 
 /**
- * Which leases may end next. Each stands in one bucket, of the end it had when it was put there: one that
- * was renewed since is put farther back when its bucket comes, so that a renewal costs nothing here.
+ * Orders leases by expiry time, in buckets. A lease stays in the bucket for the expiry it had when
+ * it was added. If it was renewed since, the caller adds it again when that bucket is due, so a
+ * renewal does not touch the queue.
  */
 export class LeaseQueue {
   readonly #buckets = new Map<number, LeaseId[]>();
-  /** All buckets before this one were looked at. */
+  /** All earlier buckets have been processed. */
   #next = 0;
 
   constructor(nowMs: number) {
@@ -26,11 +29,14 @@ export class LeaseQueue {
     else there.push(id);
   }
 
-  /** Takes out everything whose end, as it was when it was added, is past, and what has not been looked at for long. */
+  /**
+   * Removes and returns the leases whose recorded expiry has passed, and those that are due for
+   * their periodic check.
+   */
   due(nowMs: number): LeaseId[] {
     const upto = Math.floor(nowMs / bucketMs);
     const due: LeaseId[] = [];
-    // A clock that jumps far may not cost a walk through all the time it jumped over.
+    // After a large clock jump, visit only the existing buckets instead of every skipped interval.
     if (upto - this.#next > this.#buckets.size) {
       for (const at of [...this.#buckets.keys()].sort((a, b) => a - b)) {
         if (at <= upto) this.#take(at, due);

@@ -21,44 +21,62 @@ import type { LeaseWaiter } from './types.ts';
 export type LeasesParts = Common & {
   readonly timing: Timing;
   readonly applier: { readonly state: TreeState };
-  /** The term in which this node leads and has applied something of its own; `null`: it does not. */
+  /**
+   * The term in which this node is leader, once it has applied an entry of that term; otherwise
+   * `null`.
+   */
   readonly leadingTerm: Term | null;
 };
 
-/** One term in which this node leads, from the moment its own first entry is applied. */
+/** The lease state for one term as leader, created when the term's first entry is applied. */
 type Leadership = {
   readonly term: Term;
-  /** When it began, in `awakeMs`. */
+  /** When this leadership started, in `awakeMs`. */
   readonly sinceMs: number;
   /** The same moment in cluster time. */
   readonly sinceTime: ClusterTime;
-  /** When each lease ends, in `awakeMs`. Of one that is not here there was no sign of life yet: it was granted before. */
+  /**
+   * When each lease expires, in `awakeMs`. Inherited leases are missing until their first
+   * keep-alive.
+   */
   readonly ends: Map<LeaseId, number>;
   readonly queue: LeaseQueue;
-  /** Taken out of the queue and not looked at yet: all leases of a cluster may be due at once. */
+  /**
+   * Leases that were taken from the queue but not checked yet. All leases of a cluster may be due
+   * at once.
+   */
   readonly due: LeaseId[];
-  /** L2: from the moment an end is proposed nobody is told that the lease goes on. */
+  /** Leases whose expiry was proposed. No client may be told that they are still alive (L2). */
   readonly ending: Set<LeaseId>;
   readonly recorder: DeadlineRecorder;
   /** Until then, in `awakeMs`, a lease with a deadline may exist, so the log must keep up with the cluster time. */
   stampUntilMs: number;
 };
 
-/** Files of the leases that one entry ends, roughly: what others ask for comes in between. */
+/**
+ * The approximate maximum of files, and the maximum of leases, that one entry expires, so that
+ * other requests can run in between.
+ */
 const filesTogetherMax = 256;
 const leasesTogetherMax = 256;
-/** Such entries that are not applied yet. */
+/** The maximum number of expiry entries in flight. */
 const entriesMax = 4;
-/** So many leases are looked at before others have their turn. */
+/** The maximum number of leases to check before yielding to other work. */
 const looksMax = 2048;
-/** So many leases of earlier leaders are taken over in one turn: a hundred thousand at once take half a second. */
+/**
+ * The maximum number of inherited leases to queue before yielding. Queueing 100,000 at once takes
+ * half a second.
+ */
 const takenOverMax = 1024;
 /**
- * A lease for one file is granted or kept alive, and then its file is written: each takes `limits.requestTimeoutMs` at
- * most. One without a file after that is of no use, as when its client has left in between.
+ * A single-file lease is granted or renewed, and then its file is written; each step takes at most
+ * `limits.requestTimeoutMs`. A lease that has no file after that is unused, for example because its
+ * client disconnected in between.
  */
 const unusedMsMax = 2 * limits.requestTimeoutMs;
-/** An end whose outcome is not known is proposed again after this; it is no other end. */
+/**
+ * An expiry with an unknown outcome is proposed again after this delay. Repeating it is harmless.
+ */
 const againMs = 1000;
 
 /**
@@ -79,7 +97,9 @@ export class Leases {
     this.#parts = parts;
   }
 
-  /** This node has applied the first entry of its own term. */
+  /**
+   * Starts tracking leases. Call when this node has applied the first entry of its term as leader.
+   */
   established(term: Term): void {
     const sinceMs = this.#parts.awakeMs();
     const leadership: Leadership = {
@@ -98,7 +118,7 @@ export class Leases {
     this.#takeOver(leadership, this.#parts.applier.state.leases.entries());
   }
 
-  /** A lease was granted, by an entry that is applied now. */
+  /** Starts tracking a lease whose grant was just applied. */
   granted(id: LeaseId): void {
     const leadership = this.#current();
     const lease = this.#lease(id);
@@ -110,18 +130,21 @@ export class Leases {
     leadership.queue.add(id, this.#lacksDeadline(lease) ? nowMs + this.#slackMs / 5 : endMs);
   }
 
-  /** Somebody gives it back, by an entry that is applied now; who may not do so changes nothing. */
+  /**
+   * Stops tracking a lease whose revocation was just applied. An unauthorised revocation leaves the
+   * lease in place.
+   */
   revoked(id: LeaseId): void {
     if (this.#lease(id) !== undefined) return;
     this.#leadership?.ends.delete(id);
     this.#leadership?.ending.delete(id);
   }
 
-  /** @param renew  false: nothing changes, it is only asked. */
+  /** Renews the leases and reports their remaining time. With `renew` false, only reports it. */
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
     const askedMs = this.#parts.awakeMs();
     const asked = this.#current();
-    // On arrival already: the lease must not expire while a slow disk delays the barrier.
+    // Renew on arrival, so that the lease cannot expire while a slow disk delays the barrier.
     if (asked !== null && renew) this.#renew(asked, leases, askedMs);
     this.#parts.owner.read({
       ready: () => {
@@ -142,7 +165,10 @@ export class Leases {
     });
   }
 
-  /** From time to time: proposes the end of those whose time is up, and deadlines for those that lack one. */
+  /**
+   * Proposes the expiry of overdue leases, and deadlines for long leases that lack one. Call
+   * periodically.
+   */
   expire(): void {
     const leadership = this.#current();
     if (leadership === null) return;
@@ -167,7 +193,7 @@ export class Leases {
       if (this.#lacksDeadline(lease)) ends.set(id, endMs);
       if (this.#needsStamps(lease)) leadership.stampUntilMs = nowMs + 2 * lookMsMax;
     }
-    // After a failure the next look at these leases tries again.
+    // After a failure, the next check of these leases retries.
     if (ends.size > 0 || this.#isStampDue(leadership, nowMs)) {
       leadership.recorder.record(ends, 'background', () => {});
     }
@@ -212,7 +238,7 @@ export class Leases {
     return clusterTime() - applier.state.clusterTime >= this.#slackMs;
   }
 
-  /** Of one that is over nothing is known any more. */
+  /** Returns the current leadership, discarding the state of one that has ended. */
   #current(): Leadership | null {
     const term = this.#parts.leadingTerm;
     if (this.#leadership !== null && this.#leadership.term !== term) this.#leadership = null;
@@ -223,7 +249,10 @@ export class Leases {
     return this.#parts.applier.state.leases.get(leaseKey(id));
   }
 
-  /** Leases that were granted before, some in each turn. */
+  /**
+   * Queues the leases that were granted under earlier leaders, in batches that yield to the event
+   * loop.
+   */
   #takeOver(leadership: Leadership, leases: Iterator<readonly [unknown, Lease]>): void {
     if (this.#leadership !== leadership) return;
     for (let taken = 0; taken < takenOverMax; taken++) {
@@ -274,9 +303,10 @@ export class Leases {
   }
 
   /**
-   * How long the lease lasts from `askedMs` on, under this leader and any later one; 0: it is gone.
+   * Returns how long the lease lasts from `askedMs`, under this leader and any later one, or 0 if
+   * it is gone.
    *
-   * @param recordedEndMs  the end that was committed for this very request.
+   * @param recordedEndMs  the end that was committed for this request.
    */
   #left(leadership: Leadership, id: LeaseId, askedMs: number, recordedEndMs?: number): number {
     const lease = this.#live(leadership, id);
@@ -298,7 +328,7 @@ export class Leases {
       this.#entries--;
       for (const id of leases) {
         if (isKnown) leadership.ending.delete(id);
-        // Those that are gone are dropped when their turn comes.
+        // Leases that no longer exist are dropped at their next check.
         leadership.queue.add(id, isKnown ? nowMs : nowMs + againMs);
       }
     };
@@ -323,7 +353,7 @@ function endOf(
 const isUnused = (lease: Lease, leftMs: number): boolean =>
   isForOneFile(lease) && lease.files.size === 0 && lease.lengthMs - leftMs > unusedMsMax;
 
-/** As many as go into one entry. */
+/** Removes and returns as many leases as fit into one entry. */
 function takeTogether(over: Lease[]): LeaseId[] {
   const ids: LeaseId[] = [];
   let files = 0;
@@ -338,7 +368,10 @@ function takeTogether(over: Lease[]): LeaseId[] {
   return ids;
 }
 
-/** Whatever became of the entry, the keep-alive may be repeated. */
+/**
+ * Converts the error to one that allows a retry, since a keep-alive can be repeated whatever
+ * happened to the entry.
+ */
 const unrecorded = (error: ClusterError): ClusterError =>
   error.effect === 'none'
     ? error

@@ -2,12 +2,12 @@ import type { NodeId } from '../../base/index.ts';
 
 type Moment = { readonly atMs: number; readonly stalledMs: number };
 
-/** A lateness of the tick below this is noise of the event loop. */
+/** A tick that is late by less than this counts as event loop jitter, not as a stall. */
 const stallMsMin = 100;
 
 /**
- * When each peer was last heard, and how long this node itself stood still. A stall of our own
- * counts against us and never against others: it is taken off every silence it lies in.
+ * Tracks when each peer last sent a message, and how long this node itself has stalled. Local
+ * stalls are subtracted from a peer's silence, so that they never make the peer look unresponsive.
  */
 export class Liveness {
   readonly #heard = new Map<NodeId, Moment>();
@@ -18,14 +18,17 @@ export class Liveness {
   #leadingSince: Moment | null = null;
   #changeAt: Moment;
 
-  /** @param tickMs  how often `ticked` is called, as long as nothing stands still. */
+  /** @param tickMs  the expected interval between calls of `ticked`. */
   constructor(nowMs: number, tickMs: number) {
     this.#tickMs = tickMs;
     this.#tickAtMs = nowMs;
     this.#changeAt = this.#at(nowMs);
   }
 
-  /** All that had come by then has been read: what is read from now on is no older. */
+  /**
+   * Every message that arrived before this time has been read, so messages read from now on are
+   * newer.
+   */
   get readThroughMs(): number {
     return this.#tickAtMs;
   }
@@ -35,20 +38,23 @@ export class Liveness {
     this.#tickAtMs = nowMs;
   }
 
-  /** Steady time this node was awake: `nowMs` without its stalls. */
+  /** Returns `nowMs` minus the total time this node has stalled. */
   awakeMs(nowMs: number): number {
     return nowMs - this.#stalledBy(nowMs);
   }
 
   /**
-   * These are peers. Silence of one that was never heard counts from here: a member that was added a
-   * moment ago is not dead, and one that never comes is.
+   * Starts tracking these peers. A new peer's silence counts from now, so a member that was just
+   * added is not considered dead, but one that never connects eventually is.
    */
   know(peers: Iterable<NodeId>, nowMs: number): void {
     for (const peer of peers) if (!this.#heard.has(peer)) this.#note(peer, nowMs);
   }
 
-  /** Strangers are not noted: who they are and how many is theirs to choose. */
+  /**
+   * Records a message from a peer. Unknown ids are ignored, since a peer can connect under any
+   * number of ids.
+   */
   heard(peer: NodeId, nowMs: number): void {
     if (this.#heard.has(peer)) this.#note(peer, nowMs);
   }
@@ -60,7 +66,7 @@ export class Liveness {
     this.#progressAtMs = nowMs;
   }
 
-  /** When a slow message to or from any peer last made progress; `-Infinity`: never. */
+  /** When a slow message to or from any peer last made progress, or `-Infinity` if none has. */
   get progressAtMs(): number {
     return this.#progressAtMs;
   }
@@ -78,7 +84,10 @@ export class Liveness {
     this.#changeAt = this.#at(nowMs);
   }
 
-  /** Since it was heard, or since it became a peer if it never was; `null`: no peer of ours. */
+  /**
+   * Returns the time since the peer's last message, or since it became a peer if it has sent none.
+   * Returns `null` for an unknown peer.
+   */
   silentMs(peer: NodeId, nowMs: number): number | null {
     const heard = this.#heard.get(peer);
     return heard === undefined ? null : this.#since(heard, nowMs);
@@ -101,8 +110,8 @@ export class Liveness {
   }
 
   /**
-   * How long this node stood still in all. A tick that is overdue counts already: after a stall others
-   * may ask before the ticker fires.
+   * Returns the total time this node has stalled. An overdue tick already counts, because after a
+   * stall other callers may run before the ticker fires.
    */
   #stalledBy(nowMs: number): number {
     const lateMs = nowMs - this.#tickAtMs - this.#tickMs;

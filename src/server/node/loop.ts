@@ -12,25 +12,28 @@ import type { Components } from './components.ts';
 import type { Notifications } from './notifications.ts';
 import { isLargeBatch } from './refusals.ts';
 
-/** A read that nobody could answer is asked again after this. */
+/** The delay before retrying a read barrier that no leader could confirm. */
 const retryMs = limits.tickMs;
 /**
- * So few commands are applied and answered before the other nodes hear that they are committed: that is done
- * sooner than telling them, and who waits alone waits less. Many are applied on all nodes at once.
+ * For batches up to this size, apply and reply to clients before sending the new commit index. That
+ * is quicker than sending, and lowers single-client latency. Larger batches send the index first,
+ * so that all nodes apply in parallel.
  */
 const answeredFirstMax = 4;
 /**
- * So few entries are written before the followers hear of them. Writing them takes a moment, then this node waits for
- * its disk and needs no processor: those who wake up do not take it away from one that still has work to do.
+ * Batches up to this size are written to the log before they are sent to followers. The write is
+ * quick, and the leader then waits idle for its disk, so the followers that wake up do not compete
+ * with it for a processor.
  */
 const writtenFirstMax = 96;
 
 /**
- * Runs the core one turn at a time: take what arrived, ask the core, save, send, apply, answer. What arrives during a
- * turn waits for the next, so a turn is one group commit: many proposals, one sync, one frame a peer.
+ * Drives the Raft core. Each iteration steps the queued inputs, takes the core's output, then
+ * saves, sends, applies and replies. Inputs that arrive during an iteration wait for the next, so
+ * an iteration is one group commit: many proposals, one sync, and one frame per peer.
  *
- * At most one tick a turn, after the messages that waited with it: after a stall of this process
- * what stood in the sockets is heard before time moves on, and time moves one beat.
+ * An iteration steps at most one tick, after its messages. So after this process stalls, the core
+ * receives the messages queued in the sockets first, and its time advances by only one tick.
  */
 export class Loop {
   readonly #parts: Components;
@@ -39,14 +42,14 @@ export class Loop {
   #isTickDue = false;
   #isScheduled = false;
   #isTurning = false;
-  /** Somebody woke the loop since the turn under way began. */
+  /** True if `wake` was called during the current iteration. */
   #again = false;
   #isStopped = false;
   #idle: (() => void)[] = [];
-  /** The core knows that the tree is this far. */
+  /** The applied index that was last reported to the core. */
   #appliedIndex: LogIndex;
   #readAgainAtMs = 0;
-  /** What is for peers leaves at the end of the step, after the answers. */
+  /** If true, messages to peers are sent at the end of the step, after the replies to clients. */
   #answersFirst = false;
 
   constructor(parts: Components, notifications: Notifications) {
@@ -55,20 +58,21 @@ export class Loop {
     this.#appliedIndex = parts.applier.applied.index;
   }
 
-  /** What a peer sent goes to whom it concerns; most of it waits for the next turn. */
+  /** Dispatches the messages in a peer's frame. Most are queued for the next iteration. */
   frame(from: NodeId, boot: BootNumber, { messages, nodeMessages }: PeerFrame): void {
     const { clock, liveness, age, snapshotReceiver, diskRoom, starts } = this.#parts;
     if (!starts.mayHear(from)) return;
     const nowMs = clock.now();
     liveness.heard(from, nowMs);
-    // Also what there is no room for: it says how far the leader is.
+    // Include messages that are dropped below, since they still carry the leader's commit index.
     for (const message of messages) age.heard(from, message, nowMs, liveness.readThroughMs);
-    // Only while this node's disk stands still. Cores ask again for what they miss.
+    // The inbox fills up only while this node's disk is stalled. Raft retransmits dropped messages.
     if (this.#inbox.length >= limits.inboxMessagesMax) return;
     for (const message of messages) {
-      // Whoever hands over does so for want of room, or will find another successor.
+      // Ignore a leadership transfer: the leader is either out of disk space too, or will find
+      // another successor.
       if (message.kind === 'timeoutNow' && diskRoom.isFull) continue;
-      // The leader sends it again.
+      // The leader will resend the entries.
       if (message.kind === 'appendRequest' && this.#mustWait(message.entries)) continue;
       if (message.kind !== 'snapshot') this.offer({ kind: 'message', from, boot, message });
       else void snapshotReceiver.arrived(from, boot, message);
@@ -87,7 +91,7 @@ export class Loop {
     this.offer({ kind: 'linkProgress', peer, direction });
   }
 
-  /** A link with `peer` ended, or could not be opened where there is no other. */
+  /** Called when a link to `peer` closes, or when dialling fails and no other link exists. */
   linkClosed(peer: NodeId): void {
     const { links, starts, writes } = this.#parts;
     if (links.versionOf(peer) === null) starts.unlinked(peer);
@@ -95,7 +99,7 @@ export class Loop {
     this.offer({ kind: 'linkClosed', peer });
   }
 
-  /** The core takes this in in the next turn. */
+  /** Queues an input for the core's next iteration. */
   offer(input: Input): void {
     if (this.#isStopped) return;
     this.#inbox.push(input);
@@ -107,7 +111,9 @@ export class Loop {
     this.wake();
   }
 
-  /** Something waits, perhaps outside the inbox: there will be a turn that begins after this. */
+  /**
+   * Guarantees that an iteration starts after this call. The pending work need not be in the inbox.
+   */
   wake(): void {
     if (this.#isTurning) this.#again = true;
     if (this.#isScheduled || this.#isTurning || this.#isStopped) return;
@@ -115,7 +121,7 @@ export class Loop {
     this.#parts.clock.soon(() => void this.#run());
   }
 
-  /** Resolves once no turn is under way; none begins afterwards. May be called twice. */
+  /** Prevents further iterations, and resolves when the running one has finished. Idempotent. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#inbox = [];
@@ -133,7 +139,7 @@ export class Loop {
     this.#isTurning = true;
     try {
       while (!this.#isStopped && (await this.#turn())) {
-        // The next turn begins in a later turn of the event loop, so that sockets are read.
+        // Yield to the event loop, so that sockets are read before the next iteration.
         await new Promise<void>((resolve) => this.#parts.clock.soon(resolve));
       }
     } catch (error) {
@@ -142,11 +148,11 @@ export class Loop {
     }
     this.#isTurning = false;
     for (const resolve of this.#idle.splice(0)) resolve();
-    // What came between the turn's last look and here.
+    // Handle a wake-up that came after the last iteration's final check.
     if (this.#again) this.wake();
   }
 
-  /** One turn. True when something waits for another. */
+  /** Runs one iteration. Returns true if another is needed. */
   async #turn(): Promise<boolean> {
     const { core, log } = this.#parts;
     this.#again = false;
@@ -155,17 +161,19 @@ export class Loop {
       this.#begin(out);
       if (out.persist === null) {
         this.#apply();
-        // Answers leave in microtasks, and some of what is for peers after them.
+        // Replies to clients are sent in microtasks. Let them go before the remaining peer
+        // messages.
         await Promise.resolve();
       } else {
         const saving = log.save(out.persist);
-        // If the tree breaks an assertion meanwhile, that is what is told, and not this as well.
+        // If applying throws meanwhile, report that error and avoid an unhandled rejection from the
+        // save.
         saving.catch(() => {});
-        // What is short is written by now, and the disk works while the tree does.
+        // A small batch is already written at this point. Apply entries while the disk syncs.
         this.#apply();
         await saving;
-        // At once, before anything that arrived meanwhile: a truncation stepped in between would
-        // make this report confirm entries it replaced (etcd's async append ABA).
+        // Step this before any input that arrived meanwhile. If a truncation came in between, this
+        // report would confirm entries that the truncation replaced (etcd's async append ABA).
         core.step({ kind: 'persisted', through: out.persist.through });
       }
       this.#finish(out);
@@ -174,7 +182,10 @@ export class Loop {
     return !isDone || this.#again;
   }
 
-  /** Tells the core how far the tree is, and then of everything that came since the last turn. */
+  /**
+   * Reports the applied index to the core, then steps all inputs that arrived since the last
+   * iteration.
+   */
   #stepArrived(): void {
     const { core, clock, applier, quarantine, changes, writes, reads } = this.#parts;
     const { snapshotReceiver } = this.#parts;
@@ -198,10 +209,12 @@ export class Loop {
     this.#isTickDue = false;
   }
 
-  /** Who asked the core for something hears what became of it; requests leave, or wait for `#apply`. */
+  /**
+   * Dispatches the core's receipts and notices, and sends its requests or leaves them for `#apply`.
+   */
   #begin(out: Output): void {
     const { core, changes, writes, clock, outbox, snapshotSender } = this.#parts;
-    // Before the notices, which may already be of how a transfer ended.
+    // Receipts go first, because a notice may already report how a transfer ended.
     for (const receipt of out.receipts) {
       if (receipt.ref < 0) changes.receipt(receipt, core);
       else writes.receipt(receipt, clock.now());
@@ -217,17 +230,18 @@ export class Loop {
       else outbox.addCore(to, message);
     }
     if (!this.#answersFirst && !isWrittenFirst) outbox.flush();
-    // What is committed after a snapshot can be applied only on top of it.
+    // Entries committed after a snapshot must wait until the snapshot is installed.
     if ((persist?.snapshot ?? null) === null) this.#take(out);
   }
 
   /**
-   * Runs while the disk is at work: what still waits for peers leaves, then a slice of what is committed is applied.
-   * True when nothing is left to apply.
+   * Sends the pending peer messages, then applies one time slice of committed entries. Runs while
+   * the disk is syncing. Returns true if nothing is left to apply.
    */
   #apply(): boolean {
     const { applier, clock, outbox } = this.#parts;
-    // A turn may have something for peers and nothing from the core: forwards, most of the time.
+    // An iteration can have peer messages without any output from the core, usually forwarded
+    // writes.
     if (!this.#answersFirst) outbox.flush();
     if (applier.pendingCount === 0) return true;
     const endMs = clock.now() + limits.applySliceMs;
@@ -236,7 +250,7 @@ export class Loop {
     return isDone;
   }
 
-  /** The tree moved on: who waited for that is answered. */
+  /** Notifies everything that waits for the tree to advance. */
   #progressed(): void {
     const { applier, reads, revisions, snapshotWriter, feed } = this.#parts;
     const { state, applied } = applier;
@@ -248,7 +262,10 @@ export class Loop {
     if (snapshotWriter.due) snapshotWriter.write();
   }
 
-  /** All is durable, and answers have left: promises leave, a snapshot takes effect. */
+  /**
+   * Runs once the output is durable and clients have their replies. Sends votes and
+   * acknowledgements, and installs any snapshot.
+   */
   #finish(out: Output): void {
     const { outbox } = this.#parts;
     for (const { to, message } of out.sendAfterPersist) outbox.addCore(to, message);
@@ -260,7 +277,7 @@ export class Loop {
     this.#take(out);
   }
 
-  /** Takes over what is committed, and which reads may be answered. */
+  /** Queues the committed entries and releases the reads whose barrier has completed. */
   #take({ committed, reads: results }: Output): void {
     const { core, applier, reads, snapshotWriter, age, clock, feed } = this.#parts;
     if (committed.length > 0 && core.role === 'leader')

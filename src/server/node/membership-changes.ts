@@ -15,15 +15,18 @@ type Waiting = {
   readonly deadlineMs: number;
   readonly resolve: () => void;
   readonly reject: (error: ClusterError) => void;
-  /** What the core is to be asked; `null` once it was. Whoever gave up before that is never asked for. */
+  /**
+   * The input for the core, or `null` once it was submitted. A request that times out before then
+   * is never submitted.
+   */
   input: Input | null;
-  /** Where the change was appended, once the core said so. */
+  /** The log position of the change, once the core has appended it. */
   at: { readonly first: LogIndex; readonly term: Term } | null;
-  /** The core took the transfer on. */
+  /** True once the core has accepted the transfer. */
   underWay: boolean;
 };
 
-/** Who waits for a change of members or a transfer. Few at a time. */
+/** Tracks pending membership changes and leadership transfers. There are only a few at a time. */
 export class MembershipChanges {
   readonly #max: number;
   readonly #waiting = new Map<number, Waiting>();
@@ -37,13 +40,13 @@ export class MembershipChanges {
     return this.#waiting.size >= this.#max;
   }
 
-  /** A new reference, and the promise of what becomes of it. */
+  /** Registers a request. Returns its reference and a promise for its outcome. */
   open(
     kind: Kind,
     deadlineMs: number,
     inputOf: (ref: number) => Input,
   ): { ref: number; done: Promise<void> } {
-    // Proposals have the positive references.
+    // Positive references belong to proposals.
     const ref = --this.#ref;
     const done = new Promise<void>((resolve, reject) => {
       const state = { input: inputOf(ref), at: null, underWay: false };
@@ -52,7 +55,7 @@ export class MembershipChanges {
     return { ref, done };
   }
 
-  /** What the core has not been asked yet, in order. */
+  /** Returns the inputs that have not been submitted to the core yet, in order. */
   take(): Input[] {
     const inputs: Input[] = [];
     for (const waiting of this.#waiting.values()) {
@@ -79,19 +82,22 @@ export class MembershipChanges {
     }
   }
 
-  /** A membership took effect on this node's tree. */
+  /** Settles the changes that end with this membership. Call when it is applied to the tree. */
   applied(membership: Membership, at: Position): void {
     if (isJoint(membership)) return;
     for (const [ref, { at: appended, resolve, reject }] of this.#waiting) {
       if (appended === null || at.index < appended.first) continue;
       this.#waiting.delete(ref);
-      // Another leader's entry: it may have finished our change or replaced it.
+      // An entry from another leader may have completed this change or replaced it.
       if (at.term === appended.term) resolve();
       else reject(unknownOutcome());
     }
   }
 
-  /** This node's part in transfers: it leads no more, or the core gave the transfer up. */
+  /**
+   * Settles the running transfers. They succeed if this node is no longer leader, and fail if the
+   * core aborted the transfer.
+   */
   transfersEnded(led: 'on' | 'no more'): void {
     for (const [ref, { kind, underWay, resolve, reject }] of this.#waiting) {
       if (kind !== 'transfer' || !underWay) continue;
@@ -102,8 +108,9 @@ export class MembershipChanges {
   }
 
   /**
-   * The time is up. The core was never asked, if the disk held up the turn: then nothing is done, nor
-   * will be. Else leadership went elsewhere, and what was appended may yet be committed or not.
+   * Fails requests that have timed out. If a stalled disk kept a request from reaching the core, it
+   * has no effect and never will. Otherwise the leader has changed, and the appended entry may or
+   * may not be committed.
    */
   expire(nowMs: number): void {
     this.#end(
@@ -112,7 +119,10 @@ export class MembershipChanges {
     );
   }
 
-  /** `unbegun`: for what the core never saw. */
+  /**
+   * Fails all requests. Those that never reached the core get the given error; the others have an
+   * unknown outcome.
+   */
   failAll(unbegun: ClusterError): void {
     this.#end(
       () => true,

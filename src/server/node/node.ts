@@ -32,22 +32,25 @@ import { diverged, outcomeError, overloaded, unserved } from './refusals.ts';
 import { statusOf } from './status.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
-/** More than there were elections while anybody was away. */
+/** Far more terms than a cluster could go through while one node is down. */
 const termsToSkipMax = 2 ** 20;
 const sweepEveryMs = 1000;
 const expireEveryMs = 50;
 
-/** What clients and the web view may ask of a node: all but what belongs to its start and end. */
+/**
+ * The part of a node that request handlers and the web view use: everything except startup and
+ * shutdown.
+ */
 export type NodeHandle = Omit<Node, Lifecycle | 'superseded' | 'copierReported'>;
 type Lifecycle = 'start' | 'stop' | 'drain' | 'olderCopyPlan' | 'otherAddresses' | 'toldMembers';
 
 /**
- * One node, as the rest of the program holds it: what is asked of it, and what it does as time passes. All of it
- * belongs to one loop; nothing here blocks.
+ * A cluster node: its public operations and its periodic work. Everything runs on one event loop,
+ * and no method blocks.
  */
 export class Node {
   readonly id: NodeId;
-  /** Its log and its snapshots, for readers outside the cluster. */
+  /** The log and the snapshots, for readers outside the cluster. */
   readonly feed: LogFeed;
   readonly openStates: Pick<OpenStates, 'open'>;
   readonly #events: NodeEvents;
@@ -56,7 +59,7 @@ export class Node {
   readonly #loop: Loop;
   readonly #divergedListeners = new Set<() => void>();
   readonly #membersListeners = new Set<() => void>();
-  /** `null`: it is not about to end. */
+  /** `null` until shutdown starts. */
   #end: 'draining' | 'stopped' | null = null;
   #takesWrites = true;
   #superseded: ClusterError | null = null;
@@ -91,7 +94,7 @@ export class Node {
     this.#loop = new Loop(this.#parts, this.#notifications);
   }
 
-  /** Opens the links and begins to turn. */
+  /** Opens the peer links and starts the loop. */
   start(): void {
     const { core, applier, clock, starts, links, log, snapshotWriter, timing } = this.#parts;
     links.start({
@@ -115,24 +118,27 @@ export class Node {
   }
 
   /**
-   * Ends every wait; what was handed on and has no outcome yet is told as unknown. When it resolves
-   * nothing is saved, read or written any more. May be called twice.
+   * Stops the node and fails all pending requests. A write that was already submitted fails with an
+   * unknown outcome. Once the promise resolves, the node does no more I/O. Idempotent.
    */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
   }
 
-  /** Seeks to lead, if nobody does. */
+  /** Starts an election if there is no leader. */
   readonly campaign = (): void => this.#loop.offer({ kind: 'campaign' });
 
-  /** Says in the status that this node goes, without stopping it yet. */
+  /** Reports this node as draining in its status, without stopping it yet. */
   drain(takesWrites = true): void {
     this.#end ??= 'draining';
     this.#takesWrites = takesWrites;
   }
 
-  /** Another cluster has taken the place of this one. Nobody is served any more but with what was; `null`: it has not. */
+  /**
+   * Marks this cluster as replaced by another, after which the node serves only past state. Pass
+   * `null` to clear the mark.
+   */
   superseded(why: string | null): void {
     this.#superseded = why === null ? null : new ClusterError('ERR_SUPERSEDED', why);
   }
@@ -143,12 +149,12 @@ export class Node {
   }
 
   /**
-   * Puts `command` into the log, through whichever node leads, and answers from this node's tree.
-   * Fails with ERR_OVERLOADED or ERR_NO_LEADER (effect none), or after
-   * `limits.requestTimeoutMs` with ERR_OUTCOME_UNKNOWN or, when it certainly was not
-   * taken, ERR_NO_LEADER.
+   * Appends `command` to the log through the current leader, and replies once it is applied on this
+   * node. Fails with ERR_OVERLOADED or ERR_NO_LEADER, which have no effect. After
+   * `limits.requestTimeoutMs` it fails with ERR_OUTCOME_UNKNOWN, or with ERR_NO_LEADER if the
+   * command was certainly not appended.
    *
-   * @param author  the client that asks; none: the cluster itself does.
+   * @param author  the requesting client. Omit it for the cluster's own commands.
    */
   propose(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
     const { backup, counters, keyGuard, writes } = this.#parts;
@@ -166,7 +172,10 @@ export class Node {
     this.#loop.wake();
   }
 
-  /** The newest state, behind a read barrier (linearizable). Fails like `propose`, effect none. */
+  /**
+   * Reads the latest state after a read barrier (linearizable). Fails like `propose`, but never has
+   * an effect.
+   */
   read(waiter: ViewWaiter): void {
     const refusal = this.#refusal();
     if (refusal !== null) return waiter.failed(refusal);
@@ -177,9 +186,9 @@ export class Node {
   }
 
   /**
-   * A sign of life for leases, or with `renew` false only the question how long they last. Answered by
-   * the leader, through any node, once a barrier round begun after the question has shown that it
-   * still leads. Fails like `read`.
+   * Renews leases, or with `renew` false only queries their remaining time. Any node forwards the
+   * request to the leader, which responds after a barrier round that started after the request has
+   * confirmed its leadership. Fails like `read`.
    */
   keepAlive(leases: readonly LeaseId[], renew: boolean, waiter: LeaseWaiter): void {
     const refusal = this.#refusal();
@@ -188,10 +197,10 @@ export class Node {
   }
 
   /**
-   * For how long this node has not heard of a leader or, as the leader, of a majority; its own
-   * standstills count. `null`: it knows of no leader, or has not caught up with it. By its own clock. Its
-   * state may be older by what is on its way to it, and by as long as a leader that is cut off takes to give
-   * up (an election timeout).
+   * Returns the time since this node last heard from the leader or, as leader, from a majority. It
+   * is measured on the local clock and includes local stalls. Returns `null` if the node knows no
+   * leader or has not caught up with it. The state may be older than this by the network delay,
+   * plus the election timeout that a partitioned leader takes to step down.
    */
   ageMs(): number | null {
     const { core, age, applier, leadingTerm } = this.#parts;
@@ -200,16 +209,16 @@ export class Node {
     const nowMs = this.#parts.clock.now();
     const { applied } = applier;
     if (leader !== this.id) return age.ofFollower(term, applied, nowMs);
-    // What was acknowledged before it began to lead it may not have applied yet.
+    // A new leader may not yet have applied writes that its predecessor acknowledged.
     return leadingTerm === null ? null : age.ofLeader(this.id, core, applied, nowMs);
   }
 
-  /** The newest state this node has, of whatever age. */
+  /** Returns this node's latest state, which may be stale. */
   view(): TreeState {
     return this.#parts.applier.state;
   }
 
-  /** The state at a revision, as far as this node remembers. */
+  /** Returns the state at a revision, if it is still in this node's history. */
   viewAt(revision: Revision): View | 'compacted' | 'future' {
     return this.#parts.applier.viewAt(revision);
   }
@@ -219,14 +228,15 @@ export class Node {
     this.#parts.applier.pin(revision, step);
   }
 
-  /** Oldest revision that `viewAt` can still answer without a pin. */
+  /** Returns the oldest revision that `viewAt` can serve without a pin. */
   oldestRevision(): Revision {
     return this.#parts.applier.oldest;
   }
 
   /**
-   * Calls back once this node holds `revision`, perhaps at once; never times out (doozer's future
-   * rev). Fails with ERR_COMPACTED when a snapshot jumped over it.
+   * Calls `waiter` once this node reaches `revision`, possibly synchronously. Never times out, like
+   * a read of a future revision in the legacy protocol. Fails with ERR_COMPACTED if a snapshot
+   * skips the revision.
    */
   whenRevision(revision: Revision, waiter: ViewWaiter): Cancel {
     const refusal = this.#refusal();
@@ -236,29 +246,36 @@ export class Node {
   }
 
   /**
-   * The first event at or after `from` that matches, among at most `revisionsMax` revisions of the past.
-   * Takes a time that grows with those, so that who reads a long past can let others run in between.
+   * Finds the first matching event at or after `from`, scanning at most `revisionsMax` revisions.
+   * The cost grows with that number, so a caller can scan a long history in steps and yield in
+   * between.
    */
   pastEvent(glob: Glob, from: Revision, revisionsMax: number): PastEvent {
     return this.#parts.applier.hub.look(glob, from, revisionsMax);
   }
 
-  /** Every event at or after `from` that matches, once, in order, until cancelled or compacted. */
+  /**
+   * Delivers every matching event at or after `from`, once and in order, until the watch is
+   * cancelled or compacted.
+   */
   watch(glob: Glob, from: Revision, watcher: EventWatcher): Cancel {
     return this.#parts.applier.hub.watch(glob, from, watcher);
   }
 
-  /** Other members that may not know the newest rules: their release is older, or they are not there. */
+  /**
+   * Returns the members that may not support the latest behaviour version, because they run an
+   * older release or are unreachable.
+   */
   behindRelease(): ReturnType<Peers['notSpeaking']> {
     return this.#parts.peers.notSpeaking(peerVersionFor(newestVersion));
   }
 
   /**
-   * Asks the leader, if this node is it, for a change of members; resolves when it is committed
-   * (for a change of voters: when the final entry is applied here).
+   * Changes the membership. This node must be the leader. Resolves when the change is committed or,
+   * for a change of voters, when the final entry is applied here.
    *
-   * @throws ERR_NOT_LEADER with the leader's address in `detail`; ERR_MEMBERSHIP_REFUSED with the reason;
-   *   ERR_OUTCOME_UNKNOWN.
+   * @throws ERR_NOT_LEADER with the leader's address in `detail`; ERR_MEMBERSHIP_REFUSED with the
+   * reason; ERR_OUTCOME_UNKNOWN.
    */
   async changeMembership(change: MembershipChange, ifMembershipAt: Position | null): Promise<void> {
     if (!this.serves()) throw diverged();
@@ -272,55 +289,67 @@ export class Node {
     }));
   }
 
-  /** Hands leadership to `to`, or to the best voter. Resolves when this node no longer leads. */
+  /**
+   * Transfers leadership to `to`, or to the best voter. Resolves when this node is no longer
+   * leader.
+   */
   async transferLeadership(to: NodeId | null): Promise<void> {
     if (to === this.id) throw new ClusterError('ERR_BAD_ARGUMENT', 'A node succeeds another one');
     await this.#openChange('transfer', (ref) => ({ kind: 'transfer', ref, to }));
   }
 
-  /** Whether this node leads, as far as it knows, and may. Costs nothing, unlike `status`. */
+  /**
+   * Returns true if this node considers itself the leader and is serving. Much cheaper than
+   * `status`.
+   */
   leads(): boolean {
     return this.serves() && this.#parts.liveness.leadingForMs(this.#parts.clock.now()) !== null;
   }
 
   /**
-   * False while this node's state differs from a majority's, or its folder is an older copy. Then `propose`,
-   * `read` and `whenRevision` fail with ERR_CONDEMNED, and nothing that `view`, `viewAt`, `pastEvent` or
-   * `watch` give may be told to anybody.
+   * Returns false while this node's state differs from the majority's, or its data directory is an
+   * older copy. `propose`, `read` and `whenRevision` then fail with ERR_CONDEMNED, and callers must
+   * not pass results of `view`, `viewAt`, `pastEvent` or `watch` to clients.
    */
   serves(): boolean {
     return this.#parts.quarantine.divergence === null && !this.#parts.starts.isOlderCopy;
   }
 
-  /** While its data folder is an older copy. `isStuck`: the others find no leader. */
+  /**
+   * Decides how to recover from an older copy of the data directory. Pass `isStuck` if the other
+   * members cannot elect a leader.
+   */
   olderCopyPlan(isStuck = false): OlderCopyPlan {
     const { starts, peers, clock } = this.#parts;
-    // Its own log may name none of those who can tell what is to be done.
+    // The local log may not list any of the members whose reports are needed.
     if (starts.isOlderCopy) peers.set(starts.membership.addresses, clock.now());
     return starts.plan(isStuck);
   }
 
-  /** Others of its cluster say that these are the members. */
+  /** Records the member addresses that other nodes of this cluster have reported. */
   toldMembers(addresses: ReadonlyMap<NodeId, string>): void {
     this.#parts.peers.reported(addresses);
   }
 
-  /** Where other members may be asked, as far as anybody told. */
+  /** Returns all known addresses of other members, from the log and from peers' reports. */
   otherAddresses(): string[] {
     return this.#parts.starts.addresses();
   }
 
-  /** Calls `listener` when this node stops serving: waits and watches have to be ended. */
+  /**
+   * Calls `listener` when this node stops serving, so that the caller can end its waits and
+   * watches.
+   */
   onDiverged(listener: () => void): Cancel {
     return added(this.#divergedListeners, listener);
   }
 
-  /** Calls `listener` when another membership was applied here: `status` has it. */
+  /** Calls `listener` whenever a new membership is applied. Read it from `status`. */
   onMembers(listener: () => void): Cancel {
     return added(this.#membersListeners, listener);
   }
 
-  /** What it has done so far, for meters. */
+  /** Returns the counters and queue lengths, for metrics. */
   counts(): NodeCounts {
     const { counters, writes, reads, snapshotWriter } = this.#parts;
     return {
@@ -335,7 +364,7 @@ export class Node {
     return statusOf(this.#end ?? (this.#notifications.isReady ? 'ready' : 'joining'), this.#parts);
   }
 
-  /** Nobody is served here any more: whoever waits asks another node. */
+  /** Fails all pending requests, so that clients move to another node. */
   #sendAway(): void {
     const { writes, reads, revisions } = this.#parts;
     writes.diverged();
@@ -344,11 +373,14 @@ export class Node {
     for (const listener of [...this.#divergedListeners]) listener();
   }
 
-  /** Nothing is stepped or sent from here on. On new links the others hear of it. */
+  /**
+   * Stops the loop for good, and reconnects so that peers learn of the older copy from the
+   * handshake.
+   */
   #olderCopy(): void {
     void this.#loop.stop();
     this.#sendAway();
-    // Not while one of them is being opened.
+    // Deferred, because this may be called during a link's handshake.
     this.#parts.clock.soon(() => this.#parts.peers.redial());
     this.#events.olderCopy();
   }
@@ -356,7 +388,7 @@ export class Node {
   #tick(): void {
     const { liveness, applier, starts, core, chance, digests, quarantine, diskRoom } = this.#parts;
     const nowMs = this.#parts.clock.now();
-    // What stood in the sockets is read first.
+    // Deferred, so that messages queued in the sockets are read first.
     this.#parts.clock.soon(() => liveness.ticked(nowMs));
     if (nowMs >= this.#expireAtMs) {
       this.#expireAtMs = nowMs + expireEveryMs;
@@ -368,7 +400,8 @@ export class Node {
     }
     const unconfirmed = starts.tick(nowMs);
     if (unconfirmed !== null) {
-      // This folder may be a copy too young for anybody to tell: its node may have voted in any term known to others.
+      // The data directory may be a copy too recent to detect, and the original node may have voted
+      // in any term that peers know.
       const known = starts.newestTerm - core.term;
       const unknown = unconfirmed > 0 ? 1 + chance.below(termsToSkipMax) : 0;
       this.#loop.offer({ kind: 'skipTerms', count: known + unknown });
@@ -420,7 +453,10 @@ export class Node {
     revisions.failAll(unserved('stopped'));
   }
 
-  /** Once. Nothing is stepped or promised from here on. */
+  /**
+   * Stops the node after a fatal error, and notifies the owner once. Nothing is stepped or
+   * acknowledged afterwards.
+   */
   #fatal(error: unknown): void {
     const text = errorMessage(error);
     this.#parts.logger.error({ error: text }, 'this node cannot go on');
@@ -431,7 +467,7 @@ export class Node {
     this.#events.fatal(error);
   }
 
-  /** Why nobody is served here; `null`: they are. */
+  /** Returns the error with which to reject requests, or `null` if the node is serving. */
   #refusal(): ClusterError | null {
     if (this.#end === 'stopped') return unserved('stopped');
     return this.serves() ? this.#superseded : diverged();

@@ -14,11 +14,14 @@ import type { NodeEvents } from './options.ts';
 
 type NoticeOf<Kind extends Notice['kind']> = Extract<Notice, { kind: Kind }>;
 
-/** What core and tree report goes to whom it concerns, in this node or above it, and to the log. */
+/**
+ * Logs notices from the Raft core and the tree, and dispatches them to the node's components and
+ * its owner.
+ */
 export class Notifications {
   readonly #parts: Components;
   readonly #events: NodeEvents;
-  /** The last index that the log held at the start. */
+  /** The last index in the log at startup. */
   readonly #recoveredThrough: LogIndex;
   #lineage: Lineage | null = null;
   #behaviourVersion = 0;
@@ -33,7 +36,7 @@ export class Notifications {
     this.#voters = votersText(parts.applier.meta().membership);
   }
 
-  /** This node has been a member of a cluster that it knows. */
+  /** True once this node knows its cluster and has been a member of it. */
   get isReady(): boolean {
     return this.#isReady;
   }
@@ -59,7 +62,7 @@ export class Notifications {
     }
   }
 
-  /** In force from the moment its entry is appended (R10). */
+  /** Updates the peers. A membership takes effect as soon as its entry is appended (R10). */
   membershipAppended({ addresses }: Membership): void {
     const { peers, liveness, clock } = this.#parts;
     const nowMs = clock.now();
@@ -67,7 +70,9 @@ export class Notifications {
     liveness.know(peers.ids(), nowMs);
   }
 
-  /** The first entry of `term` is applied; for the leader of that term, its own no-op. */
+  /**
+   * Called when the first entry of `term` is applied. On that term's leader, this is its own no-op.
+   */
   termApplied(term: Term): void {
     const { core, writes, leases } = this.#parts;
     writes.termApplied(term);
@@ -89,12 +94,15 @@ export class Notifications {
     this.#voters = text;
     const joint = outgoing !== null;
     const fields = { voters, learners, joint, index: at.index };
-    // What the log held at the start is applied again: nothing has changed.
+    // Entries that are replayed at startup are not new changes.
     const isOld = joint || at.index <= this.#recoveredThrough;
     logger[isOld ? 'debug' : 'info'](fields, 'voters changed');
   }
 
-  /** The tree says which cluster this is, and by which rules; passed on once, or again if that changes. */
+  /**
+   * Notifies the owner of the cluster's lineage when it is first known, and whenever it or the
+   * behaviour version changes.
+   */
   stateChanged({ lineage, behaviourVersion }: TreeState): void {
     const known = this.#lineage;
     if (lineage === null) return;

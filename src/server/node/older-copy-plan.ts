@@ -1,13 +1,22 @@
 import type { NodeId, Term } from '../../base/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
 
-/** What a node whose folder is an older copy is to do. */
+/** How a node recovers when its data directory is an older copy. */
 export type OlderCopyPlan =
-  /** The others can go on without it: it leaves, and comes back under a new id. */
+  /** The cluster does not need this node, so it leaves and rejoins under a new id. */
   | { readonly kind: 'leave' }
-  /** The node whose folder was copied runs elsewhere: this one takes a new id and leaves that one alone. */
+  /**
+   * The original node is running elsewhere, so this node takes a new id and does not remove the
+   * original.
+   */
   | { readonly kind: 'yield' }
-  /** They cannot. It goes on with what it has, as one that may have promised more than it can show. */
+  /**
+   * The cluster needs this node. It resumes with its data, marked as possibly missing entries that
+   * it acknowledged.
+   */
   | { readonly kind: 'resume'; readonly term: Term; readonly known: KnownStarts }
-  /** Until these can be asked. `null`: nobody else votes, and only an operator can decide. */
+  /**
+   * The node waits until these members are reachable. `null` means that there is no other voter, so
+   * an operator must decide.
+   */
   | { readonly kind: 'wait'; readonly for: readonly NodeId[] | null };

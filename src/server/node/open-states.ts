@@ -8,10 +8,10 @@ export type OpenStatesParts = Common & {
   readonly snapshotWriter: SnapshotWriter;
 };
 
-/** How often is looked whether a snapshot was written. */
+/** The interval for polling whether the snapshot has been written. */
 const lookMs = 50;
 
-/** Snapshots that readers outside the cluster have open. */
+/** Opens snapshots for readers outside the cluster, and limits how many are open. */
 export class OpenStates {
   readonly #parts: OpenStatesParts;
   #open = 0;
@@ -21,10 +21,11 @@ export class OpenStates {
   }
 
   /**
-   * The newest snapshot, held open until it is closed. Where there is none yet one is written first, as long as the
-   * reader `isWaiting`.
+   * Opens the latest snapshot; the caller must close it. If there is none, writes one first and
+   * waits while `isWaiting` returns true.
    *
-   * @throws ERR_OVERLOADED when as many are open as may be; ERR_TIMEOUT when none could be written.
+   * @throws ERR_OVERLOADED if too many snapshots are open; ERR_TIMEOUT if none could be written in
+   * time.
    */
   async open(isWaiting: () => boolean): Promise<SnapshotSource> {
     const { feedStatesMax: most } = limits;

@@ -21,12 +21,12 @@ export type LocalCopier = {
   readonly expedite: () => void;
 };
 
-/** How a node keeps time. All members of a cluster keep it alike. */
+/** The timing of a node. All members of a cluster must use the same values. */
 export type Timing = {
-  /** One tick of the core; milliseconds. */
+  /** The length of one Raft tick, in milliseconds. */
   readonly tickMs: number;
   readonly heartbeatTicks: number;
-  /** An election timeout is drawn anew each time from [this, 2 * this). */
+  /** Each election timeout is chosen at random from [this, 2 * this). */
   readonly electionTimeoutTicks: number;
   /** Leases of at least this length get a deadline in the log. Default: `limits.longLeaseMsMin`. */
   readonly longLeaseMsMin?: number;
@@ -40,32 +40,32 @@ export const usualTiming: Timing = {
 
 export type NodeOptions = {
   readonly id: NodeId;
-  /** The name operators call the cluster by; a node attaches only to a cluster of this name. */
+  /** The cluster's name. A node joins only a cluster with this name. */
   readonly clusterName: string;
   /** How many past revisions stay readable. */
   readonly historyRevisions: number;
-  /** And for how long. Absent: however old they are. */
+  /** How long past revisions stay readable. Unlimited if omitted. */
   readonly historySeconds?: number;
-  /** How long an event is known after its revision has ceased to be readable. */
+  /** How long an event is retained after its revision is no longer readable. */
   readonly eventSeconds: number;
-  /** Log bytes since the last snapshot that make a node write the next one. */
+  /** The node writes a snapshot when the log has grown by this many bytes since the last one. */
   readonly snapshotEveryBytes: number;
-  /** Log bytes kept behind a snapshot, for followers that lag. */
+  /** Log bytes to retain before a snapshot, for lagging followers. */
   readonly logKeptBytes: number;
-  /** Applied entries that share one buffer; absent: the usual. */
+  /** How many applied entries share one buffer. Default: `limits.packedEntries`. */
   readonly packedEntries?: number;
   readonly requestTimeoutMs: number;
   /** Default: `unlimitedBudget`. */
   readonly memory?: MemoryBudget;
-  /** It was given addresses of other nodes. */
+  /** True if the node was started with addresses of other nodes. */
   readonly isToldOfOthers?: boolean;
   /** The log receives only committed entries, so the node applies all of it at start, without a leader. */
   readonly isLogCommitted?: boolean;
-  /** Other than the usual, where links are slow, or time is made up. */
+  /** Overrides the default timing, for slow links or simulated time. */
   readonly timing?: Timing;
 };
 
-/** What is the same in every node, unless somebody says otherwise. */
+/** Defaults for the options that rarely differ between nodes. */
 export const usualOptions = {
   eventSeconds: limits.historyEventSeconds,
   snapshotEveryBytes: limits.snapshotEveryBytes,
@@ -73,34 +73,46 @@ export const usualOptions = {
   requestTimeoutMs: limits.requestTimeoutMs,
 } as const;
 
-/** What a node needs of the world, real or made up. */
+/** The node's dependencies, real or simulated. */
 export type NodeParts = {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
-  /** Absent: this start is the node's first and only one. */
+  /** If omitted, the node treats this start as its first and only one. */
   readonly starts?: StartsStore;
   readonly links: PeerLinks;
-  /** What the machine's clock shows, since 1970; only told to others, nothing is decided by it. */
+  /**
+   * Returns wall-clock time in ms since the Unix epoch. It is only reported, and no decision
+   * depends on it.
+   */
   readonly wallMs?: () => number;
-  /** Absent: this node was started without a backup. */
+  /** Omitted if this node was started without a backup. */
   readonly copier?: LocalCopier;
   readonly recovered: Recovered;
-  /** What `recovered.snapshot` stands for; the empty tree at index 0. */
+  /** The state in `recovered.snapshot`, or the empty tree at index 0. */
   readonly state: TreeState;
   readonly events: NodeEvents;
 };
 
-/** What the owner of a node is notified of. Called between turns; may not throw. */
+/** Callbacks to the node's owner. They run between loop iterations and must not throw. */
 export type NodeEvents = {
-  /** The disk failed or an invariant broke: nothing more is promised; the process must end. */
+  /**
+   * The disk failed or an invariant was violated. The node acknowledges nothing more, and the
+   * process must exit.
+   */
   readonly fatal: (error: unknown) => void;
-  /** Somebody says this node was removed. To be confirmed through another node. */
+  /** A peer reports that this node was removed. The owner must confirm that with another node. */
   readonly toldRemoved: (by: NodeId, membershipAt: Position) => void;
-  /** Others know later starts of this node than its data folder does. It takes no part any more; told once. */
+  /**
+   * Peers know of later starts of this node than its data directory records, so it has stopped
+   * participating. Called once.
+   */
   readonly olderCopy: () => void;
-  /** The tree says which cluster this is; once, or again when that or its behaviour version changes. */
+  /**
+   * Called when the cluster's lineage is first known, and whenever it or the behaviour version
+   * changes.
+   */
   readonly lineageKnown: (lineage: Lineage) => void;
 };

@@ -5,13 +5,13 @@ import type { NodeMessage } from '../../protocol/index.ts';
 
 type Frame = { messages: Message[]; nodeMessages: NodeMessage[] };
 
-/** Collects what one turn has for each peer, so that it leaves as one frame. */
+/** Collects the messages of one loop iteration, so that each peer receives them in one frame. */
 export class Outbox {
   readonly #links: PeerLinks;
   readonly #besides: (to: NodeId) => NodeMessage | null;
   #byPeer = new Map<NodeId, Frame>();
 
-  /** @param besides  what goes along when a frame leaves anyway. */
+  /** @param piggyback  returns an extra message to attach to a frame that is being sent anyway. */
   constructor(links: PeerLinks, besides: (to: NodeId) => NodeMessage | null = () => null) {
     this.#links = links;
     this.#besides = besides;
@@ -32,8 +32,9 @@ export class Outbox {
       if (besides !== null) frame.nodeMessages.push(besides);
       this.#links.send(to, frame);
     }
-    // Not `clear()`: V8 gives an old map an old table each time, and every entry that was sent would count as alive
-    // until the next full collection, with the network buffer that it came in.
+    // Avoid `clear()`: V8 allocates the new table of an old-generation map in the old generation
+    // too. Every sent entry, with the network buffer it arrived in, would then stay alive until the
+    // next full collection.
     this.#byPeer = new Map();
   }
 

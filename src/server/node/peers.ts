@@ -1,26 +1,29 @@
 import type { NodeId } from '../../base/index.ts';
 import type { PeerLinks } from '../../io/interfaces/index.ts';
 
-/** Whom this node dials: all other members, and for a while those that left. */
+/** Tracks which nodes to dial: all other members and, for a short time, removed members. */
 export class Peers {
   readonly #self: NodeId;
   readonly #links: PeerLinks;
   readonly #keptMs: number;
   #members: ReadonlyMap<NodeId, string> = new Map();
-  /** Members by the word of others, for a node that knows of none. */
+  /** Members that other nodes reported. Used only while this node knows no other members. */
   #reported: ReadonlyMap<NodeId, string> = new Map();
-  /** This node's own address by the membership. */
+  /** This node's own address in the membership. */
   #own: string | undefined;
   readonly #departed = new Map<NodeId, { readonly address: string; readonly untilMs: number }>();
 
-  /** @param keptMs  a removed member's link stays open so long, so that it hears of the commit. */
+  /**
+   * @param lingerMs how long a removed member's link stays open, so that it learns that its removal
+   * was committed.
+   */
   constructor(self: NodeId, links: PeerLinks, keptMs: number) {
     this.#self = self;
     this.#keptMs = keptMs;
     this.#links = links;
   }
 
-  /** The members as of now; also those of an entry that is not committed yet (R10). */
+  /** Sets the current members, which may come from an uncommitted entry (R10). */
   set(addresses: ReadonlyMap<NodeId, string>, nowMs: number): void {
     for (const [id, address] of this.#members) {
       if (!addresses.has(id)) this.#departed.set(id, { address, untilMs: nowMs + this.#keptMs });
@@ -33,13 +36,16 @@ export class Peers {
     this.#dial();
   }
 
-  /** Others say that these are the members. This node's data folder may be from a time when it was alone. */
+  /**
+   * Sets the members that other nodes reported. This node's data directory may date from when it
+   * was the only member.
+   */
   reported(addresses: ReadonlyMap<NodeId, string>): void {
     this.#reported = addresses;
     this.#dial();
   }
 
-  /** Begins every link anew that was opened from here. */
+  /** Closes and reopens all outgoing links. */
   redial(): void {
     this.#links.setPeers(new Map());
     this.#dial();
@@ -49,7 +55,10 @@ export class Peers {
     return this.#members.keys();
   }
 
-  /** Members that may not speak `version`. `isThere`: they speak an older one, else there is no link with them. */
+  /**
+   * Returns the members that may not support `version`. `isThere` is true if a member is connected
+   * with an older version, and false if it is not connected.
+   */
   notSpeaking(version: number): { readonly id: NodeId; readonly isThere: boolean }[] {
     return [...this.#members.keys()].flatMap((id) => {
       const spoken = this.#links.versionOf(id);
@@ -61,7 +70,10 @@ export class Peers {
     return this.#members.has(id);
   }
 
-  /** @param isAskedAnew  what peers say on a new link is to be heard again. */
+  /**
+   * Drops removed members whose time is up. With `shouldRedial`, also reconnects so that peers send
+   * their start reports again.
+   */
   expire(nowMs: number, isAskedAnew = false): void {
     if (isAskedAnew) this.redial();
     let ended = false;

@@ -10,65 +10,66 @@ import type { Reply } from '../../core/tree/index.ts';
 import { Counters } from './counts.ts';
 import type { ProposalWaiter } from './types.ts';
 
-/** A command of ours that has no outcome yet. */
+/** A command from this node that has no outcome yet. */
 type Pending = {
-  /** Our own count in this boot; stands in the entry too. */
+  /** The command's sequence number in this boot, which is also stored in its entry. */
   readonly n: number;
   readonly bytes: Uint8Array;
   readonly waiter: ProposalWaiter;
-  /** Its share of the memory quota. */
+  /** The bytes of the memory quota that the command has reserved. */
   readonly reserved: number;
   readonly proposedMs: number;
   readonly deadlineMs: number;
-  /** The term it was handed to, and to that term's leader alone; `null` while it waits here. */
+  /** The term whose leader received the command, or `null` while it is unsent. */
   sentIn: Term | null;
-  /** The batch it went with, ours or a forward; 0 while it waits here. */
+  /** The number of the batch that it was appended or forwarded in, or 0 while it is unsent. */
   batch: number;
 };
 
-/** Commands that are handed on together: all of them are appended, or none. */
+/** Commands that are submitted together. Either all of them are appended or none. */
 export type Batch = {
   readonly batch: number;
   readonly commands: readonly Uint8Array[];
-  /** The number of the last one. */
+  /** The sequence number of the last command. */
   readonly lastN: number;
 };
 
-/** The numbers that went with a batch; others may lie in between. */
+/** The range of sequence numbers in a batch. It may also include commands of other batches. */
 type Span = { readonly first: number; readonly last: number };
 
 const batchesPerBoot = 2 ** 32;
 
-/** N3: how many, and how many bytes together. */
+/** Limits on the number and total size of pending commands (N3). */
 export type ProposalBounds = { readonly countMax: number; readonly bytesMax: number };
 
 /**
- * Who waits for what became of a command.
+ * Tracks this node's commands until their outcome is known.
  *
- * A command is handed to the leader of one term and to nobody else. Once an entry of a later term
- * is applied here without it, it can never be committed: every entry of the earlier term that
- * ever will be stands before. So it certainly did nothing and is handed on again, under the same
- * number. Only a snapshot that jumps over entries, or time, leaves an outcome unknown.
+ * A command is sent only to the leader of one term. If an entry of a later term is applied here
+ * first, the command can never be committed, because all committed entries of the earlier term
+ * precede that entry. It then certainly had no effect, and is resubmitted under the same number. An
+ * outcome is unknown only after a timeout or a snapshot that skips entries.
  *
  * Invariant N2: each waiter is called once.
  */
 export class Proposals {
   readonly #bounds: ProposalBounds;
-  /** By number, which is the order of deadlines too; `null`: has its outcome. */
+  /** Indexed by sequence number, which is also deadline order. Completed commands are `null`. */
   readonly #pending: Ring<Pending>;
   #size = 0;
-  /** How many wait here, and a number before which none does. */
+  /** The number of unsent commands, and a lower bound for their sequence numbers. */
   #unsent = 0;
   #unsentFrom: number;
   #bytes = 0;
   #reserved = 0;
-  /** By number. The oldest may have its outcome. */
+  /** Indexed by batch number. The oldest batches may already be complete. */
   readonly #batches: Ring<Span>;
   readonly #counters: Counters;
 
   /**
-   * Batches of one boot are numbered far from those of every other: see `Proposals.take`. Commands from `firstN` on:
-   * at random, since an older copy of a data folder may begin a boot again.
+   * Each boot has its own range of batch numbers; see `Proposals.take`. Sequence numbers start at
+   * `firstN`, which should be random, since an older copy of a data directory can repeat a boot
+   * number.
    */
   constructor(
     bounds: ProposalBounds,
@@ -102,7 +103,7 @@ export class Proposals {
     return this.#unsent > 0;
   }
 
-  /** How many wait here. */
+  /** The number of unsent commands. */
   get unsent(): number {
     return this.#unsent;
   }
@@ -111,7 +112,7 @@ export class Proposals {
     return this.#pending.end;
   }
 
-  /** `bytes` carry `nextN` as their number. */
+  /** Adds a command. `bytes` must be encoded with `nextN` as the sequence number. */
   add(
     bytes: Uint8Array,
     waiter: ProposalWaiter,
@@ -130,10 +131,10 @@ export class Proposals {
   }
 
   /**
-   * Takes what waits, oldest first, within `bytesMax`, to be handed to the leader of `term`.
+   * Takes up to `bytesMax` of unsent commands, oldest first, as a batch for the leader of `term`.
    *
-   * A leader that stood still may refuse a batch of an earlier boot only now: that must not look like
-   * a refusal of one of ours.
+   * Batch numbers are unique across boots, because a stalled leader may reject a batch from an
+   * earlier boot only now.
    */
   take(term: Term, bytesMax: number): Batch {
     while ((this.#batches.at(this.#batches.first)?.last ?? Infinity) < this.#pending.first) {
@@ -160,12 +161,12 @@ export class Proposals {
     return { batch, commands, lastN: last };
   }
 
-  /** Nothing is known yet of what became of the batch. */
+  /** Returns true if the batch has no outcome yet. */
   isOpen({ batch, lastN }: Batch): boolean {
     return this.#pending.at(lastN)?.batch === batch;
   }
 
-  /** Our command `n` was applied. Others' numbers never come here. */
+  /** Completes this node's command `n`. Never called for commands of other nodes. */
   applied(n: number, reply: Reply, nowMs = 0): void {
     const pending = this.#pending.at(n);
     if (pending === null) return;
@@ -174,19 +175,22 @@ export class Proposals {
     pending.waiter.applied(reply);
   }
 
-  /** An entry of `term` was applied: what was handed to an earlier term did nothing; again. */
+  /**
+   * Requeues the commands that were sent in terms before `term`, which can no longer commit. Call
+   * when an entry of `term` is applied.
+   */
   termApplied(term: Term): void {
     for (const pending of this.#all()) {
       if (pending.sentIn !== null && pending.sentIn < term) this.#requeue(pending);
     }
   }
 
-  /** The batch was refused whole, for a reason that may pass. */
+  /** Requeues a batch that was rejected for a transient reason. */
   refused(batch: number): void {
     for (const pending of this.#of(batch)) this.#requeue(pending);
   }
 
-  /** The batch was refused whole and its waiters shall know; those of `which`, if not all. */
+  /** Fails the commands of a rejected batch, or only those that `matches` selects. */
   failBatch(
     batch: number,
     error: ClusterError,
@@ -196,17 +200,18 @@ export class Proposals {
     this.#fail(failed, () => error);
   }
 
-  /** A snapshot jumped over entries that may have held what was handed on. */
+  /** Fails all sent commands. Call when a snapshot skips entries that may have contained them. */
   jumped(error: ClusterError): void {
     const failed = [...this.#all()].filter(({ sentIn }) => sentIn !== null);
     this.#fail(failed, () => error);
   }
 
   /**
-   * Ends what waited too long. The error depends on whether it may have been appended somewhere.
+   * Fails the commands that have timed out. The error depends on whether a command may have been
+   * appended.
    *
-   * @param isTransferring  data is moving over a slow peer link. A command then gets the time to
-   *   cross such a link twice: to the leader, and back to a follower.
+   * @param isTransferring data is moving over a slow peer link. A command then gets the time to
+   * cross such a link twice: to the leader, and back to a follower.
    */
   expire(nowMs: number, errorFor: (sent: boolean) => ClusterError, isTransferring = false): void {
     for (const pending of this.#all()) {
@@ -223,7 +228,7 @@ export class Proposals {
     this.#fail([...this.#all()], ({ sentIn }) => errorFor(sentIn !== null));
   }
 
-  /** In order of number. */
+  /** Yields the pending commands in sequence order. */
   *#all(first = this.#pending.first, end = this.#pending.end): Generator<Pending, void> {
     for (let n = first; n < end; n++) {
       const pending = this.#pending.at(n);
@@ -231,7 +236,7 @@ export class Proposals {
     }
   }
 
-  /** Those of a batch that have no outcome yet. There may be thousands of others. */
+  /** Yields the pending commands of one batch, without scanning what may be thousands of others. */
   *#of(batch: number): Generator<Pending, void> {
     const span = this.#batches.at(batch);
     if (span === null) return;

@@ -15,22 +15,26 @@ export type QuarantineParts = Common & {
   readonly snapshotWriter: SnapshotWriter;
 };
 
-/** One node is asked so many times, once a beat, before the next one is: it may have to write first. */
+/**
+ * How many rounds one node is asked for a snapshot before the next is tried. It may have to write
+ * the snapshot first.
+ */
 const asksEach = 5;
 /**
- * A diverged node holds the longest log perhaps, and then nobody else can be elected. So long without
- * a leader, it may campaign all the same; when it leads it hands over at once.
+ * A diverged node may have the longest log, in which case no other node can be elected. After this
+ * many rounds without a leader it may campaign anyway. If it wins, it transfers leadership
+ * immediately.
  */
 const leaderlessBeatsMax = Math.ceil((2 * limits.requestTimeoutMs) / limits.digestEveryMs);
 
 /**
- * What a node does whose state differs from that of a majority: it serves nobody and does not lead, keeps the
- * state for people, and takes another node's in its place. Log, term and vote are right and stay: it
- * goes on voting and acknowledging, so that a cluster loses no voter by it. No snapshot is written
- * meanwhile, so the log grows until another state is here.
+ * Recovers a node whose state differs from the majority's. The node stops serving, gives up
+ * leadership, saves the bad state for inspection, and replaces it with another node's state. Its
+ * log, term and vote are still valid, so it keeps voting and acknowledging and the cluster loses no
+ * voter. It writes no snapshots meanwhile, so the log grows until the state is replaced.
  *
- * Nothing of this is written down. A start begins with what the disk holds: if that is wrong too, the
- * others say so again within a beat or two, as they did the first time.
+ * The quarantine is not persisted. If the state on disk is also wrong after a restart, the digest
+ * comparison detects that again within a round or two.
  */
 export class Quarantine {
   readonly #parts: QuarantineParts;
@@ -47,7 +51,7 @@ export class Quarantine {
     return this.#divergence;
   }
 
-  /** The digests were compared anew. */
+  /** Starts or continues the quarantine. Call after each round of digest comparison. */
   beat(): void {
     const { diverged } = this.#parts.digests.judgement;
     if (this.#divergence === null && diverged !== null) this.#begin(diverged);
@@ -55,9 +59,10 @@ export class Quarantine {
   }
 
   /**
-   * Between turns: the state that arrived takes the place of the wrong one once the log reaches as far.
+   * Replaces the diverged state with the received one, once the log has reached its index. Call
+   * between loop iterations.
    *
-   * @returns whether it did.
+   * @returns true if the state was replaced.
    */
   settle(): boolean {
     if (this.#divergence === null) return false;
@@ -69,7 +74,10 @@ export class Quarantine {
     return true;
   }
 
-  /** The state is another node's, in whichever way it came. */
+  /**
+   * Ends the quarantine. Call whenever the state is replaced with another node's, including by a
+   * regular snapshot.
+   */
   installed(): void {
     const { digests, logger, applier } = this.#parts;
     digests.replaced();
@@ -104,7 +112,7 @@ export class Quarantine {
       const held = (other: NodeId) => progress.find((p) => p.id === other)?.matched ?? 0;
       const voters = others.filter((other) => membership.voters.includes(other));
       const best = voters.sort((a, b) => held(b) - held(a))[this.#asks % voters.length];
-      // Refused or late, it is asked for again.
+      // If the transfer is rejected or times out, the next round retries.
       if (best !== undefined) void owner.transferLeadership(best).catch(() => {});
     }
     const giver = others[Math.floor(this.#asks / asksEach) % others.length];

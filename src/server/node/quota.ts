@@ -36,7 +36,9 @@ export class Quota {
   readonly #deps: QuotaDeps;
   #bytes: number;
   #limitedBy: NodeId;
-  /** The least that leases and sessions have used since the quota was reached; infinite below the quota. */
+  /**
+   * The lowest usage by leases and sessions since the quota was reached; infinite below the quota.
+   */
   #leaseBytesWhenFull = Number.POSITIVE_INFINITY;
 
   constructor(deps: QuotaDeps) {

@@ -3,7 +3,7 @@ import type { RaftOptions } from '../../core/raft/index.ts';
 import type { Recovered } from '../../io/interfaces/index.ts';
 import type { NodeOptions, Timing } from './options.ts';
 
-/** The core's options: the usual limits and what recovery found. */
+/** Builds the Raft core's options from the default limits and the recovered state. */
 export const raftOptionsOf = (
   {
     id,

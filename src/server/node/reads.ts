@@ -10,16 +10,18 @@ type Round = {
 };
 
 /**
- * Reads behind barriers: all that wait when a turn begins ask the core as one, and are answered
- * from the tree once it has applied what the barrier said. A read never joins a round that was
- * asked for before the read came (etcd #20418).
+ * Serves linearizable reads. All reads that are queued when a loop iteration starts share one read
+ * barrier, and complete once the tree has applied the barrier's index. A read never joins a barrier
+ * that was requested before the read arrived (etcd#20418).
  */
 export class Reads {
   readonly #max: number;
   #waiting: Waiting[] = [];
-  /** By the reference that the core was given; `null`: it has answered. */
+  /**
+   * Barriers in flight, indexed by the reference given to the core. Completed barriers are `null`.
+   */
   readonly #asked = new Ring<{ waiting: readonly Waiting[] }>(1);
-  /** Answered by a quorum, waiting for the tree, in order of index. */
+  /** Barriers that a quorum has confirmed and that wait for the tree, sorted by index. */
   #granted: Round[] = [];
   #count = 0;
 
@@ -27,7 +29,7 @@ export class Reads {
     this.#max = max;
   }
 
-  /** Those that no barrier was asked for yet. */
+  /** The number of reads that have no barrier yet. */
   get waiting(): number {
     return this.#waiting.length;
   }
@@ -46,7 +48,7 @@ export class Reads {
     this.#waiting.push({ waiter, deadlineMs });
   }
 
-  /** A reference for all that wait now; the core answers it with `result`. */
+  /** Groups all queued reads under a new barrier, and returns its reference for `result`. */
   ask(): number {
     const ref = this.#asked.end;
     this.#asked.push({ waiting: this.#waiting });
@@ -54,7 +56,10 @@ export class Reads {
     return ref;
   }
 
-  /** `index`: answer once it is applied. `null`: nobody could say; they ask again. */
+  /**
+   * Handles the result of a barrier. The reads complete once `index` is applied, or are requeued if
+   * `index` is `null`.
+   */
   result(ref: number, index: LogIndex | null): void {
     const asked = this.#asked.at(ref);
     if (asked === null) return;
@@ -71,7 +76,7 @@ export class Reads {
     }
   }
 
-  /** The tree holds everything through `index` and looks like `view`. */
+  /** Completes the reads whose barrier is at or below `index`, with `view` as their state. */
   applied(index: LogIndex, view: View): void {
     let done = 0;
     while ((this.#granted[done]?.index ?? Infinity) <= index) done++;
@@ -99,7 +104,7 @@ export class Reads {
         .filter((round) => round.waiting.length > 0);
     }
     this.#count -= late.length;
-    // Last, since whoever is told may ask again at once.
+    // Notify last, since a waiter may add a new read from its callback.
     for (const { waiter } of late) waiter.failed(errorFor());
   }
 
@@ -113,7 +118,10 @@ export class Reads {
     while (asked.first < asked.end && asked.at(asked.first) === null) asked.shift();
   }
 
-  /** Those that may go on waiting. Rounds that were given up mix, so deadlines have no order. */
+  /**
+   * Returns the reads that have not timed out and adds the others to `expired`. Deadlines are
+   * unordered, because failed barriers requeue their reads.
+   */
   #inTime(waiting: readonly Waiting[], nowMs: number, late: Waiting[]): readonly Waiting[] {
     if (waiting.every((w) => w.deadlineMs > nowMs)) return waiting;
     const left: Waiting[] = [];

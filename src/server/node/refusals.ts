@@ -12,7 +12,7 @@ export const leaderOverloaded = (): ClusterError =>
     'The leader has too many uncommitted bytes, or its log is waiting for a snapshot; retry',
   );
 
-/** A request that certainly did nothing. */
+/** Creates the error for a request that certainly had no effect. */
 export const unserved = (why: 'stopped' | 'quorum' | 'empty'): ClusterError =>
   why === 'stopped'
     ? new ClusterError('ERR_STOPPED', 'This node is stopping')
@@ -24,14 +24,14 @@ const noLeaderReasons = {
     'This node has nothing of the cluster yet: it was just taken in, or its log says what it waits for',
 } as const;
 
-/** This node's state is known to be wrong. Another node has a right one. */
+/** Creates the error for a node whose state has diverged. The client should use another node. */
 export const diverged = (): ClusterError =>
   new ClusterError(
     'ERR_CONDEMNED',
     'This node holds another state than a majority and fetches theirs; ask another node',
   );
 
-/** A proposal that had no outcome within its time. */
+/** Creates the error for a proposal that timed out. */
 export const outcomeError = (sent: boolean, timeoutMs: number): ClusterError =>
   sent
     ? new ClusterError(
@@ -43,7 +43,10 @@ export const outcomeError = (sent: boolean, timeoutMs: number): ClusterError =>
         `No quorum: no leader was found within ${timeoutMs} ms; the write was not taken`,
       );
 
-/** Does this make the tree, or only the log, larger? Operators must be able to change slots. */
+/**
+ * Returns true if the command can add data to the tree, not just to the log. Slots are exempt, so
+ * that operators can always change them.
+ */
 export function grows(command: Command): boolean {
   switch (command.kind) {
     case 'set':
@@ -53,7 +56,7 @@ export function grows(command: Command): boolean {
     case 'takeKeys':
       return true;
     case 'grant':
-      // A session is what deletes are sent in.
+      // Sessions are exempt, because clients need one to send deletes.
       return command.window === 0;
     case 'transaction':
       return [...command.ifTrue, ...command.ifFalse].some(
@@ -64,20 +67,23 @@ export function grows(command: Command): boolean {
   }
 }
 
-/** Batches below this size cannot outrun a snapshot, so a full log still takes them. */
+/** Batches below this size cannot outrun a snapshot, so a full log still accepts them. */
 const largeBatchBytes = 16 * 1024;
 
 export const isLargeBatch = (sizes: readonly number[]): boolean =>
   sizes.reduce((sum, size) => sum + size, 0) >= largeBatchBytes;
 
-/** A write that a leader without room does not take. */
+/** Creates the error for a write that the leader rejects because its disk is full. */
 export const diskFull = (): ClusterError =>
   new ClusterError(
     'ERR_DISK_FULL',
     "disk full: the leader's disk has no room and no other voter took over; deletes are taken",
   );
 
-/** Why a change of members or a transfer was refused. The leader is where to ask instead. */
+/**
+ * Creates the error for a rejected membership change or transfer. On a follower, it carries the
+ * leader's address.
+ */
 export function refusalError(
   reason: RefusalReason,
   detail: string,

@@ -25,30 +25,33 @@ import type { NodeOptions, NodeParts } from './options.ts';
 import { diverged, overloaded } from './refusals.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
 
-/** The cluster, as a replica asks it. Every promise ends within a bounded time. */
+/**
+ * The requests that a replica sends to the cluster. Every promise settles within a bounded time.
+ */
 export type Upstream = {
-  /** Hands on an encoded `CommandEnvelope`; resolves with the encoded reply of the tree. */
+  /** Forwards an encoded `CommandEnvelope`, and resolves with the tree's encoded reply. */
   readonly relay: (command: Uint8Array) => Promise<Uint8Array>;
-  /** The revision of the cluster at some moment after the question. */
+  /** Resolves with the cluster's revision at some moment after the call. */
   readonly revision: () => Promise<number>;
   /** See `LeaseWaiter`. */
   readonly leftOf: (leases: readonly LeaseId[], renew: boolean) => Promise<readonly number[]>;
 };
 
-/** What the node says from which a replica reads. */
+/** The status reported by the node that a replica reads from. */
 export type SourceNews = {
   readonly address: string;
   readonly via: readonly NodeId[];
   readonly leader: NodeId | null;
   readonly committed: Position;
-  /** How old its state may be, and when it said so. */
+  /** The maximum age of the source's state, as reported at `atMs`. */
   readonly ageMs: number | null;
   readonly atMs: number;
 };
 
 /**
- * A node that is no member: it counts in no majority, and nobody remembers it. Its links hand it what is committed. What
- * clients want to change, or to read behind a barrier, it asks of the cluster, and answers once it is as far itself.
+ * A node that is not a member: it counts in no quorum, and the cluster keeps no record of it. It
+ * receives committed entries over its links. It forwards writes and read barriers to the cluster,
+ * and replies once it has caught up with the result.
  */
 export class Replica extends Node {
   readonly #clock: Clock;
@@ -58,10 +61,10 @@ export class Replica extends Node {
   readonly #fresh = new CaughtUp();
   #freshAtMs = Number.NEGATIVE_INFINITY;
   #source: SourceNews | null = null;
-  /** Those that no barrier was asked for yet. */
+  /** Reads that have no barrier yet. */
   #readers: ViewWaiter[] = [];
   #reads = 0;
-  /** Writes that the cluster has not answered. */
+  /** Forwarded writes that have no response yet. */
   #relayed = 0;
   #relayedBytes = 0;
 
@@ -73,12 +76,12 @@ export class Replica extends Node {
     this.memory = options.memory ?? unlimitedBudget;
   }
 
-  /** `null`: nobody feeds it now. */
+  /** Records the source's status. Pass `null` when the replica has no source. */
   sourceSaid(news: SourceNews | null): void {
     this.#source = news;
     if (news === null || news.ageMs === null) return;
     const { index, term } = news.committed;
-    // What was fresh then still was when somebody less sure of it speaks.
+    // Never move back: a later report with a higher age does not invalidate an earlier one.
     this.#freshAtMs = Math.max(this.#freshAtMs, news.atMs - news.ageMs);
     const beat = { kind: 'heartbeat', term, commit: index, newest: index, round: 0 } as const;
     this.#fresh.heard(beat, this.#freshAtMs);
@@ -106,7 +109,7 @@ export class Replica extends Node {
       this.#relayedBytes -= bytes.length;
     });
     answered.then(readAnswer).then(
-      // It is done, whether or not this node has heard of it.
+      // The write has taken effect, so reply even if this replica does not catch up in time.
       (reply) =>
         this.#reach(reply.revision, () => this.#holdLease(reply, () => waiter.applied(reply))),
       (error: unknown) => waiter.failed(clusterError(error)),
@@ -131,7 +134,10 @@ export class Replica extends Node {
     );
   }
 
-  /** Since all that was committed anywhere was here, as far as the nodes know between this one and the leader. */
+  /**
+   * Returns the time since this replica last had every committed entry, according to the nodes
+   * between it and the leader.
+   */
   override ageMs(): number | null {
     const atMs = this.#fresh.freshAtMs(this.feed.committed);
     return atMs === null ? null : Math.max(0, this.#clock.now() - atMs);
@@ -152,7 +158,7 @@ export class Replica extends Node {
     };
   }
 
-  /** All that came in one turn of the event loop waits for one answer. */
+  /** Sends one barrier request for all reads that arrived in the same event loop iteration. */
   #ask(): void {
     const readers = this.#readers;
     this.#readers = [];
@@ -169,7 +175,10 @@ export class Replica extends Node {
     );
   }
 
-  /** Calls `then` once this node holds `revision`, or says after a while that it does not. */
+  /**
+   * Calls `callback` with true once this replica reaches `revision`, or with false after the
+   * timeout.
+   */
   #reach(revision: number, then: (isThere: boolean) => void): void {
     if (this.view().revision >= revision) return then(true);
     let cancel: Cancel | null = null;
@@ -184,13 +193,16 @@ export class Replica extends Node {
     const timer = this.#clock.after(this.#timeoutMs, () => end(false));
     cancel = this.whenRevision(revision as Revision, {
       ready: () => end(true),
-      // A snapshot may jump over it: then this node is further.
+      // If a snapshot skipped the revision, this replica is already past it.
       failed: ({ code }) => end(code === 'ERR_COMPACTED'),
     });
     if (isOver) cancel();
   }
 
-  /** Calls `then` once this node has the lease that was granted, or after a while: that takes no revision. */
+  /**
+   * Calls `callback` once this replica has the granted lease, or after the timeout. A grant creates
+   * no revision to wait for.
+   */
   #holdLease(reply: Reply, then: () => void): void {
     if (reply.kind !== 'granted') return then();
     const key = leaseKey(reply.lease);

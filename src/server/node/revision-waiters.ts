@@ -5,18 +5,18 @@ import type { Cancel, ViewWaiter } from './types.ts';
 type Waiting = { readonly revision: Revision; readonly waiter: ViewWaiter };
 type ViewAt = (revision: Revision) => View | 'compacted' | 'future';
 
-/** Who waits for a revision that is not there yet. How many there may be is the sessions' bound. */
+/** Tracks requests that wait for a future revision. The per-session limits bound their number. */
 export class RevisionWaiters {
   readonly #viewAt: ViewAt;
   readonly #waiting = new Set<Waiting>();
-  /** Nobody waits for less, so most turns look at nobody. */
+  /** The lowest awaited revision, so that most loop iterations skip the scan. */
   #lowest = Infinity;
 
   constructor(viewAt: ViewAt) {
     this.#viewAt = viewAt;
   }
 
-  /** Answers at once when the revision is there, or is forgotten already. */
+  /** Adds a waiter. Calls it synchronously if the revision is already available or compacted. */
   add(revision: Revision, waiter: ViewWaiter): Cancel {
     const view = this.#viewAt(revision);
     if (view !== 'future') {
@@ -31,7 +31,9 @@ export class RevisionWaiters {
     };
   }
 
-  /** The tree is at `revision` now; a snapshot may have jumped over some that were waited for. */
+  /**
+   * Notifies the waiters for revisions up to `revision`. A snapshot may have skipped some of them.
+   */
   reached(revision: Revision): void {
     if (revision < this.#lowest) return;
     const ready: Waiting[] = [];
@@ -41,7 +43,7 @@ export class RevisionWaiters {
       else this.#lowest = Math.min(this.#lowest, waiting.revision);
     }
     for (const waiting of ready) {
-      // Whoever was answered before may have cancelled this one.
+      // An earlier callback may have cancelled this waiter.
       if (!this.#waiting.delete(waiting)) continue;
       answer(waiting.waiter, waiting.revision, this.#viewAt(waiting.revision));
     }

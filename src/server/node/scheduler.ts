@@ -2,14 +2,17 @@ import { limits } from '../../base/index.ts';
 import type { Scan } from '../../core/tree/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 
-/** The clock is read once in so many steps. The slowest step, one glob match, takes about a millisecond. */
+/**
+ * The number of steps between clock reads. The slowest step, one glob match, takes about a
+ * millisecond.
+ */
 const stepsPerClockRead = 8;
 /** The cost of starting or resuming a task. */
 const taskSteps = 8;
 
 /**
- * What a task may still do before it has to pause. Time limits a slice on a real node; steps limit it
- * in the simulator, whose clock does not advance during a callback.
+ * The budget that a task may use before it has to pause. Time limits a slice on a real node; steps
+ * limit it in the simulator, whose clock does not advance during a callback.
  */
 export class Slice {
   readonly #clock: Clock;

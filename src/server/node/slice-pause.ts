@@ -1,20 +1,26 @@
 import { limits } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 
-/** The event loop goes round so often; where that takes no longer than `quietMs`, nobody wanted anything. */
+/** The node counts as idle if this many event loop iterations take no longer than `idleMs`. */
 const rounds = 3;
 const quietMs = 0.1;
-/** A node that has other work does it for so many times as long as a slice takes, or as one that somebody waits for. */
+/**
+ * On a busy node, the pause lasts this many slice lengths. It is shorter if something is waiting
+ * for the background work.
+ */
 const othersShare = 15;
 const othersShareIfAwaited = 3;
-/** Whom a node did something for will want more soon: a client asks again, another node answers. Longer than a pause. */
+/**
+ * How long the node counts as busy after activity, since another request or reply usually follows
+ * soon. Longer than one pause.
+ */
 const busyMs = 10 + othersShare * limits.snapshotSliceMs;
 
 /**
- * What long work in the background does between two slices of `limits.snapshotSliceMs`: on a busy node it gets a
- * sixteenth of the time, or a quarter if somebody waits for it, and where nobody wants anything it waits for nothing.
- * Rounds of the event loop alone are no measure of that: a round of a node that serves many clients may take a tenth of
- * a slice.
+ * Paces background work that runs in slices of `limits.snapshotSliceMs`. On a busy node the work
+ * gets a sixteenth of the time, or a quarter if something is waiting for it. On an idle node it
+ * runs without pauses. Yielding for a fixed number of event loop iterations is not enough, because
+ * on a node with many clients an iteration may take only a tenth of a slice.
  */
 export class SlicePause {
   readonly #clock: Clock;
@@ -24,7 +30,9 @@ export class SlicePause {
     this.#clock = clock;
   }
 
-  /** Resolves when the next slice may begin: after the others' share at the latest, and as long as a timer is late. */
+  /**
+   * Resolves when the next slice may start, at the latest after the full pause plus timer latency.
+   */
   async run(isAwaited: boolean): Promise<void> {
     const clock = this.#clock;
     const beganMs = clock.now();

@@ -17,7 +17,7 @@ import type { Common } from './common.ts';
 type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
 type SnapshotPiece = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
 
-/** A snapshot that arrived whole: durable aside, decoded, its digest checked. */
+/** A complete snapshot: stored durably but not installed, decoded, and with its digest verified. */
 export type Received = { readonly meta: SnapshotMeta; readonly state: TreeState };
 
 export type SnapshotReceiverParts = Common & {
@@ -39,35 +39,41 @@ type Transfer = {
   position: number;
 };
 
-/** A transfer that stands still, or a snapshot nobody asks for, goes after this. Senders gave up before. */
+/**
+ * A stalled transfer or an unused snapshot is discarded after this long. Senders time out earlier.
+ */
 const quietMsMax = 2 * limits.requestTimeoutMs;
 
 /**
- * Takes in the pieces of one snapshot at a time. The core hears of it once the bytes are here, and the turn in
- * which it does may install it: until that is over no other snapshot takes its place.
+ * Receives the chunks of one snapshot at a time. The core is notified once all bytes have arrived,
+ * and may install the snapshot in that loop iteration. No other snapshot can replace it until the
+ * iteration ends.
  */
 export class SnapshotReceiver {
   readonly #parts: SnapshotReceiverParts;
   #transfer: Transfer | null = null;
   #received: Received | null = null;
-  /** The core's message of what was received, to be stepped in the next turn. */
+  /** The Raft message for the received snapshot, to be stepped in the next iteration. */
   #input: Input | null = null;
-  /** It was stepped in this turn. */
+  /** True if that message was stepped in the current iteration. */
   #isStepped = false;
-  /** From the moment a transfer is about to begin until its sink is finished or gone. */
+  /** True from just before a transfer starts until its sink is finished or aborted. */
   #active = false;
   #newsAtMs = 0;
   #stopped = false;
   /** The index of the latest snapshot that did not fit into memory. */
   #tooLarge: LogIndex | null = null;
-  /** Pieces are taken one after the other. */
+  /** Serialises the processing of chunks. */
   #chain: Promise<void> = Promise.resolve();
 
   constructor(parts: SnapshotReceiverParts) {
     this.#parts = parts;
   }
 
-  /** One is on its way, or whole and still waited for: the store has room for no other. */
+  /**
+   * True while a snapshot is being received or waits to be installed. The store can hold only one
+   * such snapshot.
+   */
   get active(): boolean {
     return this.#active || this.#received !== null;
   }
@@ -81,28 +87,35 @@ export class SnapshotReceiver {
     this.#then(() => this.#take(from, piece));
   }
 
-  /** A slow message from `from` is arriving. It may be the next piece. */
+  /**
+   * Resets the timeout while a slow message from `from` is arriving, since it may be the next
+   * chunk.
+   */
   progressed(from: NodeId): void {
     if (this.#transfer?.from === from) this.#newsAtMs = this.#parts.clock.now();
   }
 
-  /** The core's message that follows the last piece. */
+  /** Handles the Raft snapshot message that follows the last chunk. */
   async arrived(from: NodeId, boot: BootNumber, message: SnapshotMessage): Promise<void> {
     const { owner, core } = this.#parts;
     const { index, term } = message.meta;
     await this.#chain;
     if (this.#received !== null && this.#holds(index, term)) {
-      // As the bytes came with it: what is installed is what the core is told.
+      // Use the metadata that came with the bytes, so that the core sees exactly what will be
+      // installed.
       const { meta } = this.#received;
       this.#input ??= { kind: 'message', from, boot, message: { ...message, meta } };
       owner.wake();
     } else if (index <= core.commitIndex) {
-      // Nothing would be installed; the core answers how far this node is.
+      // Nothing will be installed, but the core still replies with this node's position.
       owner.offer({ kind: 'message', from, boot, message });
     }
   }
 
-  /** What the core has to hear of, once, in the turn in which it may be installed. */
+  /**
+   * Returns the pending snapshot message once, for the iteration in which the snapshot may be
+   * installed.
+   */
   take(): Input | null {
     assert(!this.#isStepped, 'a snapshot is settled in the turn in which it was stepped');
     const input = this.#input;
@@ -111,7 +124,7 @@ export class SnapshotReceiver {
     return input;
   }
 
-  /** The snapshot that the core wants at `index`. */
+  /** Returns the received snapshot, which the core has decided to install at `index`. */
   install(index: LogIndex): Received {
     const received = this.#received;
     assert(received !== null && this.#isStepped, 'the core installs what has arrived');
@@ -123,13 +136,19 @@ export class SnapshotReceiver {
     return received;
   }
 
-  /** The turn before is over: what was not installed will not be. */
+  /**
+   * Discards a snapshot that was stepped in the previous iteration, whether or not it was
+   * installed.
+   */
   settle(): void {
     if (this.#isStepped && this.#input === null) this.#received = null;
     this.#isStepped = false;
   }
 
-  /** The state that may take the place of the diverged one, once; `upTo`: what the log handed over. */
+  /**
+   * Takes the received snapshot if it can replace a diverged state. `upTo` is the last committed
+   * index given to the applier.
+   */
   replacement(upTo: LogIndex): Received | null {
     const received = this.#received;
     if (received === null || this.#isAwaited) return null;
@@ -139,12 +158,16 @@ export class SnapshotReceiver {
     return received;
   }
 
-  /** The core is about to hear of what was received, or may install it in this turn. */
+  /**
+   * True if the core is about to be notified of the snapshot, or may install it in this iteration.
+   */
   get #isAwaited(): boolean {
     return this.#input !== null || this.#isStepped;
   }
 
-  /** A transfer whose sender is gone would keep this node from writing snapshots of its own. */
+  /**
+   * Aborts a stalled transfer, which would otherwise keep this node from writing its own snapshots.
+   */
   expire(nowMs: number): void {
     if (this.#isAwaited || nowMs - this.#newsAtMs < quietMsMax) return;
     this.#received = null;
@@ -161,7 +184,7 @@ export class SnapshotReceiver {
     this.#chain = this.#chain.then(work).catch((error: unknown) => this.#failed(error));
   }
 
-  /** Without room the snapshot is given up; it is sent again. */
+  /** Aborts the transfer if the disk is full; the sender will retry. Any other error is fatal. */
   async #failed(error: unknown): Promise<void> {
     const { logger, owner } = this.#parts;
     if (!isDiskFull(error)) return owner.failed(error);
@@ -184,18 +207,22 @@ export class SnapshotReceiver {
     if (this.#isPast(index) || this.#holds(index, term)) return ack(size);
     const transfer = this.#isOf(from, piece) ? this.#transfer : await this.#begin(from, piece);
     if (transfer === null) return;
-    // A repeat or a hole is answered with how far we are, so that the sender goes on from there.
+    // For a duplicate or a gap, acknowledge the current position so that the sender resumes from
+    // there.
     if (transfer.position === position && !(await this.#add(transfer, piece.bytes))) return;
     ack(transfer.position);
   }
 
-  /** This node needs no such snapshot. */
+  /** Returns true if this node is already past a snapshot at `index`. */
   #isPast(index: LogIndex): boolean {
     const { applier, core } = this.#parts;
     return applier.isFrozen ? index < applier.applied.index : index <= core.commitIndex;
   }
 
-  /** False when it turned out to be no snapshot: unacknowledged, the sender gives up in the end. */
+  /**
+   * Appends a chunk. Returns false if the snapshot is invalid or too large; without an
+   * acknowledgement, the sender times out.
+   */
   async #add(transfer: Transfer, bytes: Uint8Array): Promise<boolean> {
     this.#newsAtMs = this.#parts.clock.now();
     await transfer.sink.write(bytes);
@@ -243,7 +270,10 @@ export class SnapshotReceiver {
     return transfer.meta.index === index && transfer.meta.term === term;
   }
 
-  /** The first piece of another snapshot, or from another sender, takes the place of the present one. */
+  /**
+   * Starts a transfer. The first chunk of another snapshot, or from another sender, replaces the
+   * current transfer.
+   */
   async #begin(from: NodeId, { position, meta, size }: SnapshotPiece): Promise<Transfer | null> {
     if (position !== 0 || meta === null || meta.index === this.#tooLarge) return null;
     await this.#abort();
@@ -272,7 +302,7 @@ export class SnapshotReceiver {
   }
 }
 
-/** The bytes are the state their sender says they are. */
+/** Verifies that the decoded state has the index and term that the sender announced. */
 function checkPlace(state: TreeState, meta: SnapshotMeta): void {
   assert(meta.index > 0, 'a snapshot stands for something');
   if (state.appliedIndex === meta.index && state.appliedTerm === meta.term) return;

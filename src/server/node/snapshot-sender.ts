@@ -20,17 +20,23 @@ export type SnapshotSenderParts = Common & {
   readonly snapshotWriter: { readonly writeFresh: () => void; readonly writeAgain: () => void };
 };
 
-/** Pieces that may be on their way unacknowledged, per stream. */
+/** The maximum of unacknowledged bytes per stream. */
 const windowBytes = 8 * limits.snapshotPieceBytesMax;
-/** Without an answer for so long, what is not acknowledged is sent again: links may lose. */
+/**
+ * Unacknowledged chunks are resent after this long without a response, since links can lose
+ * messages.
+ */
 const resendMs = 1000;
-/** A follower that acknowledges nothing new for so many of these has its stream ended. */
+/** A stream is aborted after this many resend intervals without progress. */
 const resendsMax = Math.ceil(limits.requestTimeoutMs / resendMs);
 
 class Stream {
-  /** The core's, which follows the last piece; `null`: it has no part in this. */
+  /**
+   * The Raft message to send after the last chunk, or `null` if the core did not request this
+   * stream.
+   */
   message: SnapshotMessage | null;
-  /** What is being sent, once that is known. */
+  /** The snapshot being sent, once it is open. */
   meta: SnapshotMeta | null = null;
   acked = 0;
   /** The follower reported progress in a slow message since this was last reset. */
@@ -54,7 +60,7 @@ class Stream {
     this.#wake?.();
   }
 
-  /** Until something new was acknowledged, the stream was ended, or `ms` passed. */
+  /** Resolves when more bytes are acknowledged, the stream ends, or `ms` have passed. */
   progress(clock: Clock, ms: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
@@ -68,34 +74,39 @@ class Stream {
   }
 }
 
-/** What a follower is fed: its log goes on after `index`. */
+/** A snapshot that was sent to a follower, which needs the log after `index`. */
 export type Fed = { readonly index: LogIndex; readonly bytes: number };
 
 /**
- * Streams the newest durable snapshot to followers whose place in the log is gone: pieces within a
- * window of acknowledged bytes, then the core's message. A diverged state is given to nobody.
+ * Streams the latest durable snapshot to followers that need compacted entries. Sends chunks within
+ * a window of unacknowledged bytes, then the Raft snapshot message. Never sends a diverged state.
  */
 export class SnapshotSender {
   readonly #parts: SnapshotSenderParts;
   readonly #streams = new Map<NodeId, Stream>();
-  /** What was sent last to whom, until it has caught up: the log is needed from there on. */
+  /**
+   * The last snapshot sent to each follower that has not caught up yet. The log must be retained
+   * from there.
+   */
   readonly #fed = new Map<NodeId, Fed>();
 
   constructor(parts: SnapshotSenderParts) {
     this.#parts = parts;
   }
 
-  /** `message` is the core's, held back until its bytes have been sent. */
+  /**
+   * Streams a snapshot to `to`. The core's `message` is held back until all bytes have been sent.
+   */
   send(to: NodeId, message: SnapshotMessage): void {
     const stream = this.#streams.get(to);
-    // A leader that lost its office and has it again goes on with what it was sending.
+    // A leader that was deposed and re-elected continues its running stream.
     if (stream !== undefined) stream.message = message;
     else this.#begin(to, message, noIndex);
   }
 
   /**
-   * `to` replaces its wrong state, and asks for one of `atLeast` or later. The core has no part in it. When
-   * there is none, or no room, nothing is sent: it asks again.
+   * Streams a snapshot at index `atLeast` or later to a diverged node, without involving the core.
+   * Sends nothing if there is no such snapshot or too many streams are open; the node will retry.
    */
   wanted(to: NodeId, atLeast: LogIndex): void {
     if (!this.#streams.has(to)) this.#begin(to, null, atLeast);
@@ -122,8 +133,9 @@ export class SnapshotSender {
   }
 
   /**
-   * The log must be kept from `index` on, for those that are being fed; `bytes`: the largest that one of them gets.
-   * `progress` is the leader's.
+   * Returns the lowest index from which the log must be retained for followers that are catching up
+   * from a snapshot, and the size of the largest such snapshot. `progress` is the leader's
+   * replication progress.
    */
   pin(progress: readonly ProgressView[]): Fed | null {
     let index: LogIndex | null = null;
@@ -144,22 +156,24 @@ export class SnapshotSender {
   acked(from: NodeId, { index, term, position }: SnapshotAck): void {
     const stream = this.#streams.get(from);
     const meta = stream?.meta ?? null;
-    // An acknowledgement of an earlier stream says nothing about this one.
+    // Ignore acknowledgements for an earlier stream.
     if (meta !== null && meta.index === index && meta.term === term) stream?.ack(position);
   }
 
-  /** `to` is receiving a slow message: a piece, or something that the pieces are queued behind. */
+  /**
+   * Records that `to` is receiving a slow message: a chunk, or something that the chunks are queued
+   * behind.
+   */
   progressed(to: NodeId): void {
     const stream = this.#streams.get(to);
     if (stream !== undefined) stream.isMoving = true;
   }
 
-  /** Ends all streams. */
   endAll(): void {
     for (const stream of this.#streams.values()) stream.end();
   }
 
-  /** Ends all streams, and waits until nothing is read any more. */
+  /** Ends all streams, and resolves when their reads have finished. */
   async stop(): Promise<void> {
     this.endAll();
     await Promise.all([...this.#streams.values()].map(({ done }) => done));
@@ -183,7 +197,7 @@ export class SnapshotSender {
         await source.close();
       }
     } catch (error) {
-      // Nothing durable depends on it: another leader, or the next snapshot, will do.
+      // Not fatal: the follower can use the next snapshot, or another leader's.
       const text = errorMessage(error);
       logger.error({ to, error: text }, 'snapshot cannot be read');
       snapshotWriter.writeAgain();
@@ -214,14 +228,14 @@ export class SnapshotSender {
       } else {
         quietTimes++;
         if (quietTimes >= resendsMax) return false;
-        // What a slow link has not taken yet is not lost.
+        // Do not resend while a slow link still has bytes queued.
         if (links.unsentBytes(to) === 0) position = stream.acked;
       }
     }
     return !stream.ended && size > 0;
   }
 
-  /** @returns how many bytes were sent. */
+  /** Sends one chunk and returns its length. */
   async #sendPiece(
     to: NodeId,
     stream: Stream,

@@ -16,53 +16,59 @@ export type SnapshotWriterParts = Common & {
   readonly snapshotReceiver: SnapshotReceiver;
 };
 
-/** What writing a state down cost. */
+/** Statistics about writing one snapshot. */
 type WritingFigures = {
   readonly bytes: number;
   readonly tookMs: number;
   readonly slices: number;
-  /** How long the event loop stood still for it, at most. */
+  /** The longest time that the write blocked the event loop. */
   readonly longestSliceMs: number;
 };
 
 type Mark = { readonly index: LogIndex; readonly bytes: number };
 
-/** At most so many marks for one snapshot's worth of log, to know where the kept part begins. */
+/**
+ * The maximum number of marks per snapshot interval. Marks locate the start of the retained log.
+ */
 const marksPerSnapshot = 256;
 
 /**
- * Who is being fed pins the log for so many snapshots' worth, and as many bytes as it is fed. If more than that is
- * written meanwhile its link is too slow for the log, too, and it can never catch up.
+ * A follower that is receiving a snapshot pins up to this many snapshot intervals of log, plus the
+ * size of its snapshot. If more is written meanwhile, its link is too slow for the log and it can
+ * never catch up.
  */
 const pinnedSnapshotsMax = 4;
 
 /** A tree that has shrunk to half, and by at least this much, is written at once. */
 const shrunkBytesMin = 2 * 1024 * 1024;
 
-/** Of one snapshot on a full disk: as it is, without old log segments, without the reserve. */
+/**
+ * Attempts per snapshot on a full disk: as is, after deleting old log segments, and after releasing
+ * the reserve.
+ */
 const triesMax = 3;
 
 /** Writes this node's own snapshots, in slices, when the log has grown enough. */
 export class SnapshotWriter {
   readonly #parts: SnapshotWriterParts;
   #bytes = 0;
-  /** Of them, those before the newest snapshot. */
+  /** The part of `#bytes` that the latest snapshot covers. */
   #coveredBytes = 0;
-  /** The end of the log after each so many bytes. */
+  /** The log's last index, sampled at regular byte intervals. */
   #marks: Mark[] = [];
   #running: Promise<void> | null = null;
-  /** The newest that was begun. */
+  /** The index of the latest snapshot that was started. */
   #index: LogIndex = noIndex;
-  /** A snapshot here or later makes good for something that rotted. */
+  /** A snapshot at or after this index is needed to repair corruption on disk. */
   #heal: LogIndex = noIndex;
-  /** After a full disk. */
+  /** The earliest time to retry after the disk was full. */
   #retryAtMs = 0;
-  /** A snapshot that cannot be read is written again no sooner. */
+  /** The earliest time to rewrite an unreadable snapshot. */
   #againAtMs = 0;
   /** The largest size of the tree since the latest snapshot was started. */
   #peakUsage = 0;
   #isCancelled = false;
-  /** Somebody cannot go on without the one that is being written. */
+  /** True if a reader or a peer is waiting for the snapshot that is being written. */
   #isAwaited = false;
   #isStopped = false;
   #keepingAside: Promise<void> = Promise.resolve();
@@ -86,18 +92,21 @@ export class SnapshotWriter {
     }
   }
 
-  /** A leader's snapshot took the place of all that was committed here. */
+  /** Call when a snapshot from the leader has replaced all committed entries. */
   installed(): void {
     this.#peakUsage = 0;
     this.#coveredBytes = this.#bytes;
   }
 
-  /** Bytes of committed entries after the newest snapshot. */
+  /** Bytes of committed entries after the latest snapshot. */
   get tailBytes(): number {
     return this.#bytes - this.#coveredBytes;
   }
 
-  /** About as many of them as a snapshot of now would cover. After a start a long log may still have to be applied. */
+  /**
+   * The approximate log bytes that a snapshot would cover now. After a restart, much of the log may
+   * not be applied yet.
+   */
   get coverableBytes(): number {
     return this.#bytesThrough(this.#parts.applier.applied.index) - this.#coveredBytes;
   }
@@ -130,7 +139,10 @@ export class SnapshotWriter {
     return this.#marks.findLast((mark) => mark.index <= index)?.bytes ?? 0;
   }
 
-  /** The store has room for one snapshot at a time, and a diverged state is none. */
+  /**
+   * The store can hold only one unfinished snapshot, and a diverged state must not become a
+   * snapshot.
+   */
   get #mayWrite(): boolean {
     const { applier, snapshotReceiver } = this.#parts;
     return !this.busy && !this.#isStopped && !applier.isFrozen && !snapshotReceiver.active;
@@ -140,7 +152,10 @@ export class SnapshotWriter {
     return this.#parts.clock.now() < this.#retryAtMs;
   }
 
-  /** Begins to write the present state, unless nothing was applied since the last one and nothing rotted. */
+  /**
+   * Starts writing the current state, unless nothing was applied since the last snapshot and no
+   * repair is needed.
+   */
   write(): void {
     const { applier, owner } = this.#parts;
     const meta = applier.meta();
@@ -158,15 +173,15 @@ export class SnapshotWriter {
       });
   }
 
-  /** Somebody needs a newer snapshot than there is, and will ask again. */
+  /** Starts a snapshot if possible, for a caller that needs a newer one and will retry. */
   writeFresh(): void {
     if (this.#mayWrite) this.write();
     this.#isAwaited = this.busy;
   }
 
   /**
-   * Who needs the snapshot that cannot be read may be who this node needs to lead. Of a disk that shows nothing
-   * of what it took, no more is asked than now and then.
+   * Rewrites an unreadable snapshot, since the follower that needs it may be required for this
+   * leader's quorum. Rate-limited, in case the disk keeps losing what is written.
    */
   writeAgain(): void {
     const nowMs = this.#parts.clock.now();
@@ -176,24 +191,30 @@ export class SnapshotWriter {
     this.writeFresh();
   }
 
-  /** A snapshot at or after `through` is wanted, and no log before it. As soon as there is such a state. */
+  /**
+   * Requests a snapshot at or after `through`, and compaction of the log up to there, as soon as
+   * that index is applied.
+   */
   heal(through: LogIndex): void {
     if (through > this.#heal) this.#heal = through;
     this.tend();
   }
 
-  /** Writes the snapshot that something waits for, once it can be written. */
+  /** Writes the snapshot that `repair` requested, if that is possible now. */
   tend(): void {
     const isThere = this.#parts.applier.applied.index >= this.#heal;
     if (this.#heal !== noIndex && isThere && !this.#isWaiting) this.writeFresh();
   }
 
-  /** A snapshot of now, so that the log behind it may go. */
+  /** Requests a snapshot of the current state, so that the log before it can be deleted. */
   shorten(): void {
     this.heal(this.#parts.applier.applied.index);
   }
 
-  /** The state has diverged: what is being written of it is of no use. It is kept aside, for people. */
+  /**
+   * Cancels the running snapshot of a diverged state, and saves that state separately for
+   * inspection.
+   */
   diverge(): void {
     this.#isCancelled = this.busy;
     const { state } = this.#parts.applier;
@@ -223,8 +244,9 @@ export class SnapshotWriter {
   }
 
   /**
-   * On a full disk the draft is thrown away, whole, and begun anew in the room of old log segments, then in
-   * that of the reserve; if that does not help either, later. @returns `null` unless the snapshot is durable.
+   * Writes a snapshot. On a full disk, discards the partial file and retries after deleting old log
+   * segments, then after releasing the reserve. If that fails too, schedules a later retry. Returns
+   * `null` unless the snapshot is durable.
    */
   async #writeOrSpend(state: TreeState, meta: SnapshotMeta): Promise<WritingFigures | null> {
     const { log, clock, logger } = this.#parts;
@@ -246,7 +268,7 @@ export class SnapshotWriter {
     const { clock, snapshotStore } = this.#parts;
     const sink = await snapshotStore.begin(meta);
     const isOff = () => this.#isStopped || this.#isCancelled;
-    // Beyond twice the log that makes a node write one it is the log that waits.
+    // Hurry once the log has grown to twice the snapshot interval.
     const isAwaited = () =>
       this.#isAwaited || this.tailBytes >= 2 * this.#parts.options.snapshotEveryBytes;
     try {
@@ -257,7 +279,10 @@ export class SnapshotWriter {
     }
   }
 
-  /** Nothing rests on it. A store without a disk, or with enough of them, does not keep it. */
+  /**
+   * Saves a diverged state, on a best-effort basis. A store without a disk, or with enough saved
+   * states, declines it.
+   */
   async #keepAside(state: TreeState, meta: SnapshotMeta): Promise<void> {
     const { clock, logger, snapshotStore } = this.#parts;
     const { index } = meta;
@@ -274,7 +299,10 @@ export class SnapshotWriter {
     }
   }
 
-  /** Keeps `logKeptBytes` behind the snapshot for followers that lag, and what a joiner still needs. */
+  /**
+   * Returns the index through which to compact. Retains `logKeptBytes` for lagging followers, and
+   * the entries that a joining node still needs.
+   */
   #compactThrough(index: LogIndex): LogIndex {
     const { core, options, snapshotSender } = this.#parts;
     const pinned = snapshotSender.pin(core.progress);
@@ -293,7 +321,10 @@ export class SnapshotWriter {
   }
 }
 
-/** Writes a state down in slices. @returns `null`, and nothing is written, if `isOff` said to leave off. */
+/**
+ * Writes a state in slices. If `isCancelled` returns true, discards the partial file and returns
+ * `null`.
+ */
 async function writeState(
   state: TreeState,
   sink: SnapshotSink,
@@ -309,7 +340,7 @@ async function writeState(
     if (isOff()) break;
     bytes += chunk.length;
     const written = sink.write(chunk);
-    // Not what the disk takes: meanwhile the event loop is free.
+    // Exclude the wait for the disk, during which the event loop is free.
     sliceMs += clock.now() - atMs;
     longestSliceMs = Math.max(longestSliceMs, sliceMs);
     await written;

@@ -1,8 +1,11 @@
-// What the starts that two folders remember say of each other.
+// Compares the lists of starts that two data directories record.
 import { ClusterError } from '../../base/index.ts';
 import { decodeStartsReport, type Start, type StartsReport } from '../../protocol/index.ts';
 
-/** Whether a folder that remembers the starts `own` lacks `known`: it is older than what was seen of it. */
+/**
+ * Returns true if the starts `own` do not include `known`, which means that the data directory is
+ * an older copy.
+ */
 export function lacks(own: readonly Start[], known: Start): boolean {
   const [oldest] = own;
   if (oldest === undefined || known.boot < oldest.boot) return false;
@@ -10,18 +13,21 @@ export function lacks(own: readonly Start[], known: Start): boolean {
   return !own.some((start) => start.boot === boot && start.nonce === nonce && start.beats >= beats);
 }
 
-/** Whether a node ran on the folder with the starts `own` that one with the starts `theirs` knows nothing of. */
+/** Returns true if `own` contains an earlier start that `theirs` lacks. */
 const ranOn = (own: readonly Start[], theirs: readonly Start[]): boolean =>
   own.slice(0, -1).some((start) => lacks(theirs, start));
 
-/** Of two folders whether the one with `own` is to go on: it ran on, or neither can tell and it is drawn. */
+/**
+ * Returns true if the copy with `own` should survive: it has run since the copy was made, or it
+ * wins the tie-break by nonce.
+ */
 export function ranLast(own: readonly Start[], theirs: readonly Start[]): boolean {
   const hasRunOn = ranOn(own, theirs);
   if (hasRunOn !== ranOn(theirs, own)) return hasRunOn;
   return (theirs.at(-1)?.nonce ?? '') < (own.at(-1)?.nonce ?? '');
 }
 
-/** Both lists, in order of boots. */
+/** Merges both lists, sorted by boot number. */
 export function merged(own: readonly Start[], known: readonly Start[]): Start[] {
   const all = new Map<string, Start>();
   for (const start of [...own, ...known]) {
@@ -31,7 +37,7 @@ export function merged(own: readonly Start[], known: readonly Start[]): Start[] 
   return [...all.values()].sort((a, b) => a.boot - b.boot);
 }
 
-/** The report, or in words what is wrong with it. */
+/** Decodes a start report. Returns the error message if it is malformed. */
 export function readReport(bytes: Uint8Array): StartsReport | string {
   try {
     return decodeStartsReport(bytes);

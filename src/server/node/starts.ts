@@ -27,14 +27,19 @@ export class Starts {
   readonly #history: BootHistory;
   readonly #confirmation: StartupConfirmation;
   readonly #duplicates: DuplicateIdDetector;
-  /** What each peer said last on a link; `null`: it speaks an older version, and knows nothing. */
+  /** The latest report from each peer, or `null` if its protocol version has no reports. */
   readonly #reports = new Map<NodeId, StartsReport | null>();
-  /** Where each peer was when it said so. By the membership it may still be somewhere else. */
+  /**
+   * The address from which each peer reported, which may differ from its address in the membership.
+   */
   readonly #metAt = new Map<NodeId, string>();
-  /** Peers that greeted last on an older copy, and whether a later start of them was heard since. */
+  /**
+   * Peers whose last handshake came from an older copy, and whether a frame from a later start has
+   * arrived since.
+   */
   readonly #olderPeers = new Map<NodeId, boolean>();
 
-  /** `hasPast`: this node may have promised something before this start. */
+  /** `hasPast` is true if this node may have voted or acknowledged entries before this start. */
   constructor(parts: Common, store: StartsStore, hasPast: boolean) {
     this.#parts = parts;
     this.#history = new BootHistory(store, (error) => parts.owner.failed(error));
@@ -44,7 +49,7 @@ export class Starts {
     this.#confirmation = new StartupConfirmation(parts.id, mustWait);
   }
 
-  /** The core may hear and send: enough others have nothing against this start. */
+  /** True once enough peers have confirmed this start, so that the core may send and receive. */
   get takesPart(): boolean {
     return this.#confirmation.phase === 'active';
   }
@@ -53,7 +58,7 @@ export class Starts {
     return this.#confirmation.phase === 'olderCopy';
   }
 
-  /** Frames of this peer may reach the core. */
+  /** Returns true if frames from this peer may be passed to the core. */
   mayHear(peer: NodeId): boolean {
     if (this.#olderPeers.has(peer)) this.#olderPeers.set(peer, true);
     const start = this.#history.pendingStart(peer);
@@ -61,19 +66,22 @@ export class Starts {
     return this.takesPart && !this.#history.isUnsaved(peer);
   }
 
-  /** Members for whose word this node waits; `null`: it does not wait. */
+  /** The members that have yet to confirm this start, or `null` if the node is not waiting. */
   get waitsFor(): NodeId[] | null {
     if (!this.#confirmation.isUnconfirmed) return null;
     return this.#confirmation.missing(this.#others(this.membership));
   }
 
-  /** What is said to `peer` on a new link. `isElsewhere`: there is one with its id at another address. */
+  /**
+   * Encodes the report to send to `peer` on a new link. `isElsewhere` is true if its id is already
+   * connected from another address.
+   */
   report(peer: NodeId, isElsewhere: boolean): Uint8Array {
     const { term, membership, membershipAt, suspect } = this.#parts.core.view();
     return encodeStartsReport({
       own: this.#history.own,
       yours: this.#history.peers.get(peer) ?? null,
-      // A copy may go by the address of the node that it was made of.
+      // A copy may use the same address as the original node.
       isElsewhere: isElsewhere || this.#olderPeers.get(peer) === true,
       waitingElsewhere: isElsewhere ? this.#history.pendingStart(peer) : null,
       isOlderCopy: this.isOlderCopy,
@@ -85,7 +93,10 @@ export class Starts {
     });
   }
 
-  /** What `peer`, which is at `address`, says on a new link; `null`: its version says nothing. @returns why there can be no link. */
+  /**
+   * Handles the report that `peer` sends on a new link. `bytes` is `null` if its protocol version
+   * has no reports. Returns the reason to reject the link, or `null` to accept it.
+   */
   heard(
     peer: NodeId,
     address: string,
@@ -109,7 +120,8 @@ export class Starts {
         this.#foundOlder('this data folder is an older copy: the node took in other voters since');
       }
       const known = this.#history.peers.get(peer);
-      // Of a start that goes on a beat may have come sooner, on another link.
+      // Skip the check for the same start, since a later heartbeat may have arrived first on
+      // another link.
       if (known !== undefined && newest.nonce !== known.nonce && lacks(report.own, known)) {
         this.#olderPeers.set(peer, false);
         return `data folder: that of ${peer} is an older copy, without its start ${known.boot}`;
@@ -131,21 +143,28 @@ export class Starts {
     return null;
   }
 
-  /** No link with `peer` is left. What it hears meanwhile may speak against this start, so it is asked again. */
+  /**
+   * Revokes the confirmation of a peer whose last link has closed. It may learn of a later start
+   * before it reconnects.
+   */
   unlinked(peer: NodeId): void {
     this.#confirmation.revoke(peer);
   }
 
-  /** `peer` still runs; durable with the next beat of our own. */
+  /** Records a peer's heartbeat. It becomes durable with this node's next heartbeat. */
   beatOf(peer: NodeId, start: Start): void {
     this.#history.recordHeartbeat(peer, start);
   }
 
-  /** @returns how many members confirmed nothing that can be relied on, at the moment this node may take part; else `null`. */
+  /**
+   * At the moment this node becomes active, returns the number of members that gave no reliable
+   * confirmation. Otherwise returns `null`.
+   */
   tick(nowMs: number): number | null {
     this.#history.tick(nowMs, this.takesPart, () => this.#tellBeat());
     if (this.isOlderCopy) return null;
-    // One that holds nothing waits for nobody, and others may have taken it in for the node that its folder is a copy of.
+    // A new node waits for no confirmation, but peers may have mistaken it for the node whose data
+    // directory it copied.
     const isNew = this.#parts.core.term === 0;
     if ((this.#confirmation.isUnconfirmed || isNew) && this.#duplicates.isCertain) {
       this.#foundOlder('a node on a copy of this data folder runs elsewhere');
@@ -161,22 +180,22 @@ export class Starts {
     const others = this.#others(membership);
     if (!this.#confirmation.tryActivate(nowMs, isEligible, others)) return null;
     const missing = this.#confirmation.missing(others);
-    // Others write this start down before they hear anything else of it.
+    // Peers must record this start before they receive any other message from it.
     this.#tellBeat();
-    // One that is on an older copy itself may have forgotten what it knew of this node.
+    // A peer that resumed from an older copy itself may have lost its record of this node.
     const forgetful = others.filter((id) => this.#reports.get(id)?.isInDoubt === true);
     return new Set([...missing, ...forgetful]).size;
   }
 
   /**
-   * Whether those that are linked are to be asked anew for whom this node waits. They said once who votes, and since then
-   * others may have been taken in, with whom there would be a quorum.
+   * Returns true if connected peers should be asked for their reports again. Voters that were added
+   * since their last reports may complete a quorum.
    */
   asksAgain(nowMs: number): boolean {
     return this.#confirmation.shouldAskAgain(nowMs);
   }
 
-  /** What is to be done now that this folder is an older copy. */
+  /** Decides how to recover from an older copy of the data directory. */
   plan(isStuck: boolean): OlderCopyPlan {
     const { id } = this.#parts;
     const membership = this.membership;
@@ -188,11 +207,12 @@ export class Starts {
       return report !== undefined && !(report?.isOlderCopy || report?.isInDoubt);
     };
     const voters = this.#others(membership).filter((other) => isVoter(membership, other));
-    // A voter on a copy that nobody can tell goes by an earlier membership, and may want this node's vote.
+    // A voter on an undetected copy uses an earlier membership, in which it may need this node's
+    // vote.
     const theirs = voters.flatMap((voter) => this.#reports.get(voter)?.membership ?? []);
     const wanting = isStuck ? theirs.filter((one) => isVoter(one, id)) : [];
     const isNeeded = [membership, ...wanting].some((one) => !hasQuorum(one, isSound));
-    // Who is overruled would be again if it went on.
+    // An overruled node would be overruled again if it resumed.
     if (this.#confirmation.isOverruled || !isMember(membership, id) || !isNeeded)
       return { kind: 'leave' };
     const unheard = voters.filter((other) => !this.#reports.has(other));
@@ -206,14 +226,17 @@ export class Starts {
     };
   }
 
-  /** The others have forgotten what is committed here, and decided without it. */
+  /**
+   * Called when the other voters have lost entries that are committed here, and have continued
+   * without them.
+   */
   overruled(): void {
     this.#foundOlder('the other voters have given up entries that are committed here', {
       isOverruled: true,
     });
   }
 
-  /** The latest that anybody has told of, this node included. */
+  /** The highest term that this node or any peer has reported. */
   get newestTerm(): Term {
     let newest = this.#parts.core.term;
     for (const report of this.#reports.values()) {
@@ -222,7 +245,7 @@ export class Starts {
     return newest;
   }
 
-  /** The newest that anybody has told of, ourselves included. */
+  /** The latest membership that this node or any peer has reported. */
   get membership(): Membership {
     let newest: { readonly membership: Membership; readonly membershipAt: Position } =
       this.#parts.core.view();
@@ -232,7 +255,7 @@ export class Starts {
     return newest.membership;
   }
 
-  /** Where others may be asked, as far as anybody told. */
+  /** Returns all known addresses of other members, from the log and from peers' reports. */
   addresses(): string[] {
     const { id } = this.#parts;
     const all = new Map(this.#parts.core.membership.addresses);
@@ -241,12 +264,15 @@ export class Starts {
     return [...new Set([...this.#metAt.values(), ...all.values()])];
   }
 
-  /** Resolves once nothing is written any more. Peers may still be met. */
+  /** Resolves when all saves have finished. Handshakes with peers remain possible. */
   stop(): Promise<void> {
     return this.#history.stop();
   }
 
-  /** Of the memberships by which a peer votes that may lead, where the last one stands. This node may have left since. */
+  /**
+   * Returns the position of the latest membership reported by a peer that is a voter in it and
+   * could be leader. This node may no longer be in that membership.
+   */
   #toldOfMembershipAt(): Position | null {
     let last: Position | null = null;
     for (const [peer, report] of this.#reports) {
@@ -259,13 +285,14 @@ export class Starts {
   }
 
   /**
-   * Whether somebody knows of other voters who came after this log ends, which says that this node votes alone: none came
-   * without its own durable consent. A joint membership may be one that it never saved.
+   * Returns true if the local log has this node as the only voter, but a peer reports other voters
+   * that were added after the log ends. They could not have been added without an entry that was
+   * durable here. Joint memberships are excluded, since this node may never have saved one.
    */
   #hasForgottenVoters({ membership, membershipAt }: StartsReport): boolean {
     const { core, id } = this.#parts;
     const { outgoing, voters } = core.membership;
-    // Who goes on in doubt counts on their logs already.
+    // A node with a suspect log already relies on the other voters' logs.
     const isSure = core.view().suspect === null;
     const isAlone = isSure && outgoing === null && voters.length === 1 && voters[0] === id;
     const areOthers = membership.outgoing === null && membership.voters.some((one) => one !== id);
@@ -278,7 +305,10 @@ export class Starts {
     this.#parts.owner.olderCopy();
   }
 
-  /** A node on a copy of this node's folder, or on what this one's is a copy of. */
+  /**
+   * Handles a link to a node with this node's id. One of the two runs on a copy of the other's data
+   * directory.
+   */
   #metCopy(report: StartsReport | null): null {
     const waitingElsewhere = report?.isWaiting === true ? (report.own.at(-1) ?? null) : null;
     if (report !== null && waitingElsewhere !== null) {
@@ -290,7 +320,10 @@ export class Starts {
     return null;
   }
 
-  /** Of two copies that wait the one goes on with which a node ran last: terms rise with what it took part in. */
+  /**
+   * Returns true if this copy ran more recently than the other unconfirmed copy. A higher term
+   * shows later participation.
+   */
   #isNewerThan({ own, term }: StartsReport): boolean {
     const { term: ours } = this.#parts.core;
     return term === ours ? ranLast(this.#history.own, own) : term < ours;
@@ -304,7 +337,7 @@ export class Starts {
     return membersOf(membership).filter((id) => id !== this.#parts.id);
   }
 
-  /** Tells peers, which speak version 3 or later, that this start still runs. */
+  /** Sends a heartbeat for the current start to peers with protocol version 3 or later. */
   #tellBeat(): void {
     const { core, outbox, owner } = this.#parts;
     const start = this.#history.own.at(-1);
@@ -331,7 +364,7 @@ export class Starts {
 
 const isLater = (a: Position, b: Position): boolean => comparePositions(a, b) > 0;
 
-/** For nodes without a disk: whoever starts there is new. */
+/** Creates the store for a node without a disk, for which every start is the first. */
 export const startsInMemory = (boot: BootNumber, nonce: string): StartsStore => ({
   found: { own: [{ boot, nonce, beats: 0 }], peers: new Map() },
   save: async () => {},

@@ -2,7 +2,7 @@ import { logIndex } from '../../base/index.ts';
 import type { Components } from './components.ts';
 import type { NodeLife, NodeStatus } from './types.ts';
 
-/** What others may know of a node between turns. */
+/** Builds the node's status. Call between loop iterations. */
 export function statusOf(life: NodeLife, parts: Components): NodeStatus {
   const { clock, core, applier, liveness, lag, digests, starts } = parts;
   const { id, options } = parts;

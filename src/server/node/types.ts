@@ -11,48 +11,53 @@ import type { Position, RaftView } from '../../core/raft/index.ts';
 import type { Reply, View } from '../../core/tree/index.ts';
 import type { Judgement } from './digest-judge.ts';
 
-/** Someone who waits for a command's outcome. Exactly one of these is called, once (N2). */
+/** Callbacks for the outcome of a command. Exactly one of them is called, once (N2). */
 export type ProposalWaiter = {
-  /** Committed and applied on this node; the reply is the tree's. */
+  /** Receives the tree's reply once the command is committed and applied on this node. */
   readonly applied: (reply: Reply) => void;
-  /** The code's effect says whether it may yet take effect. */
+  /** The error's `effect` says whether the command may still take effect. */
   readonly failed: (error: ClusterError) => void;
 };
 
-/** Someone who waits for a view. Exactly one of these is called, once. */
+/** Callbacks for a read. Exactly one of them is called, once. */
 export type ViewWaiter = {
   readonly ready: (view: View) => void;
   readonly failed: (error: ClusterError) => void;
 };
 
-/** Someone who keeps leases alive, or asks. Exactly one of these is called, once. */
+/** Callbacks for a keep-alive or a lease query. Exactly one of them is called, once. */
 export type LeaseWaiter = {
   /**
-   * For each lease that was asked about, in order, how long it lasts beyond the moment this node was
-   * asked, in cluster time; 0: it is not there, or its end is decided.
+   * Receives the remaining time of each requested lease, in order, in cluster time from when this
+   * node received the request. 0 means that the lease does not exist or is being expired.
    */
   readonly left: (leftMs: readonly number[]) => void;
-  /** Nothing was renewed, as far as anybody may rely on. */
+  /** The caller must not assume that any lease was renewed. */
   readonly failed: (error: ClusterError) => void;
 };
 
-/** Takes the wait back; may be called at any time, also twice. */
+/** Cancels a wait. Can be called at any time, and more than once. */
 export type Cancel = () => void;
 
-/** Where a node is in its life; its role in consensus is another matter. */
+/** The lifecycle phase of a node, which is independent of its Raft role. */
 export type NodeLife = 'joining' | 'ready' | 'draining' | 'stopped';
 
 export type PeerStatus = {
   readonly id: NodeId;
   readonly address: string;
   /**
-   * Since anything was heard of it, or since it became a member if nothing ever was; this node's own
-   * stalls subtracted. `null`: not known.
+   * The time since the peer's last message, or since it became a member if it has sent none.
+   * Excludes this node's own stalls. `null` if unknown.
    */
   readonly silentMs: number | null;
-  /** For how long it has lacked something that is committed; `null`: only a leader knows. */
+  /**
+   * How long the peer has been missing a committed entry. `null` unless this node is the leader.
+   */
   readonly behindMs: number | null;
-  /** Why there is no link with it, for people; `null`: there is one, or nobody knows. */
+  /**
+   * A human-readable reason why the peer is not connected. `null` if it is connected or the reason
+   * is unknown.
+   */
   readonly trouble: string | null;
 };
 
@@ -61,45 +66,53 @@ export type NodeStatus = {
   readonly boot: BootNumber;
   readonly life: NodeLife;
   readonly clusterName: string;
-  /** `null` until the first entries or a snapshot told. */
+  /** `null` until the first entries or a snapshot have been applied. */
   readonly lineage: Lineage | null;
   readonly raft: RaftView;
   readonly appliedIndex: LogIndex;
-  /** The last index that is committed, as far as this node heard; it may not have the entry yet. */
+  /** The highest commit index that this node knows of. It may not have that entry yet. */
   readonly newestCommit: LogIndex;
   /**
-   * For how long something has waited to be committed, 0 and a little more when all is well, and since something was;
-   * `null`: this node does not lead.
+   * How long entries have waited to be committed (near 0 in a healthy cluster), and the time since
+   * the last commit. `null` unless this node is the leader.
    */
   readonly commits: { readonly waitingMs: number; readonly sinceMs: number } | null;
-  /** The last membership that was applied here, joint or final, and where it stands. */
+  /** The last membership that was applied here, joint or final, and its log position. */
   readonly members: Membership;
   readonly membersAt: Position;
   readonly revision: Revision;
-  /** The newest that is more than some node's word of how far it is. */
+  /** The latest revision that is not just a node publishing its applied index. */
   readonly workRevision: Revision;
   /** Every other member. */
   readonly peers: readonly PeerStatus[];
-  /** How long this node has led, own stalls subtracted; `null` when it does not lead. */
+  /**
+   * How long this node has been leader, excluding its own stalls. `null` if it is not the leader.
+   */
   readonly leadingForMs: number | null;
-  /** Since the last change of membership took effect, as this node saw it. */
+  /** The time since this node last applied a change of voters. */
   readonly sinceChangeMs: number;
   readonly digests: Judgement;
-  /** Its disk has no room: sets are refused while it leads. */
+  /** True if the disk is full. The node then rejects writes that add data while it is leader. */
   readonly diskFull: boolean;
-  /** `null`: no quota applies. */
+  /** `null` if no quota applies. */
   readonly memory: MemoryStatus | null;
   /** `null` unless a stalled backup is about to block `short` keys, or does. */
   readonly keysAtRisk: KeysAtRisk | null;
-  /** It rejected the latest snapshot, which does not fit into its memory. */
+  /** True if the node rejected the latest snapshot because it does not fit into memory. */
   readonly isSnapshotTooLarge: boolean;
-  /** It takes no large writes until the snapshot that it is writing is done. */
+  /** True if the node rejects large writes until its running snapshot is finished. */
   readonly isLogFull: boolean;
-  /** It takes no part yet: these members are still to say whether its data folder is the newest. `null`: it does. */
+  /**
+   * The members that have yet to confirm that this node's data directory is current. `null` once
+   * the node participates.
+   */
   readonly waitsFor: readonly NodeId[] | null;
-  /** Others know later starts of this node than its data folder does. It takes no part until it has a new id. */
+  /**
+   * True if peers know of later starts of this node than its data directory records. It does not
+   * participate until it has a new id.
+   */
   readonly isOlderCopy: boolean;
-  /** `null`: it is a member, or wants to be one. */
+  /** `null` if this node is a member or is joining as one. */
   readonly replica: ReplicaStatus | null;
 };
 
@@ -114,10 +127,10 @@ export type MemoryStatus = {
   readonly limitedBy: NodeId;
 };
 
-/** Of a node that is no member and reads the log as anybody may. */
+/** The status of a replica, which is not a member and reads the log feed like any client. */
 export type ReplicaStatus = {
-  /** host:port of the node that it reads from; `null`: of none now. */
+  /** The host:port of the node that the replica reads from, or `null` if it is not connected. */
   readonly source: string | null;
-  /** The replicas through which the log comes, the source first; none: it comes from a member. */
+  /** The replicas that relay the log, starting with the source. Empty if the source is a member. */
   readonly via: readonly NodeId[];
 };

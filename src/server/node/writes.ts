@@ -40,13 +40,13 @@ export type WritesParts = Common & {
   readonly wallMs: (() => number) | null;
   readonly quota: Quota;
   readonly snapshotWriter: { readonly isLogFull: boolean };
-  /** While this node leads and its disk has no room, it takes nothing that grows. */
+  /** A leader with a full disk accepts no writes that add data. */
   readonly diskRoom: { readonly isFull: boolean; readonly refusesGrowth: boolean };
 };
 
 type Arrived = { readonly from: NodeId; readonly boot: BootNumber; readonly forward: Forward };
 
-/** A batch that went to another node; the same goes again if nothing is heard of it. */
+/** A batch that was forwarded to the leader. It is resent unchanged if it gets no outcome. */
 type Handed = Batch & {
   readonly to: NodeId;
   readonly term: Term;
@@ -56,41 +56,48 @@ type Handed = Batch & {
   mayBeLost: boolean;
 };
 
-/** Small enough that the engine keeps what comes after it in whole numbers. */
+/** Small enough that later sequence numbers remain small integers in V8. */
 const firstNMax = 2 ** 29;
-/** A request in no session. */
+/** Session fields for a request without a session. */
 const alone: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
-/** Commands of one forward or one batch of our own, at most. One command always goes. */
+/** The maximum size of a local or forwarded batch. A batch always has at least one command. */
 const batchBytesMax = limits.appendBytesMax;
-/** What a node that does not lead refused is handed on again after this. */
+/**
+ * The delay before resubmitting a batch that was rejected for a transient reason, such as a change
+ * of leader.
+ */
 const retryMs = limits.tickMs;
 /**
- * A link that closed may have lost a forward. The same batch is appended once, however often it comes.
- * The pause doubles: a leader that is only slow must not be given everything again and again.
+ * The initial delay before resending a forwarded batch, which a closed link may have lost. The
+ * leader ignores duplicates. The delay doubles each time, so that a slow leader is not flooded.
  */
 const resendMs = 500;
 /** The first version of the peer protocol with the refusal `quota`. */
 const quotaPeerVersion = 5;
 
 /**
- * Commands on their way into the log: our own, to whoever leads, and those that other nodes hand to
- * us. All that came since the last turn goes as one batch.
+ * Gets commands into the log: submits this node's commands to the leader and, on the leader,
+ * appends the commands that other nodes forward. All commands that arrived since the last loop
+ * iteration form one batch.
  */
 export class Writes {
   readonly #parts: WritesParts;
-  /** The term found on disk at this start. What this boot appended stands in later ones. */
+  /** The term on disk at startup. All entries that this boot appends have later terms. */
   readonly #bootTerm: Term;
   readonly #proposals: Proposals;
   readonly #forwards = new Forwards();
   readonly #groupCommit: GroupCommit;
   #arrived: Arrived[] = [];
   #arrivedBytes = 0;
-  /** Of our own commands that wait here. */
+  /** The size of this node's unsent commands. */
   #ownBytes = 0;
   #handed: Handed[] = [];
   #ref = 0;
   #retryAtMs = 0;
-  /** Until then the leader is taken to be full: what grows is not handed on. */
+  /**
+   * Until this time, the leader's disk is assumed to be full and writes that add data are rejected
+   * locally.
+   */
   #fullUntilMs = 0;
 
   constructor(parts: WritesParts, bootTerm: Term) {
@@ -102,7 +109,7 @@ export class Writes {
     this.#proposals = new Proposals(bounds, boot, counters, 1 + chance.below(firstNMax));
   }
 
-  /** Commands of ours without an outcome. */
+  /** The number of this node's commands that have no outcome yet. */
   get waiting(): number {
     return this.#proposals.size;
   }
@@ -119,7 +126,7 @@ export class Writes {
       waiter.failed(overloaded('proposals', this.#parts.memory.pendingRequests));
       return;
     }
-    // By which rules the cluster lives, and so who may use a lease, is not known here yet.
+    // The behaviour version, which determines who may use a lease, is not known yet.
     if (author !== null && this.#parts.applier.state.lineage === null) {
       this.#parts.counters.proposalsFailed += 1;
       waiter.failed(unserved('empty'));
@@ -141,7 +148,8 @@ export class Writes {
     const by = applier.state.behaviourVersion < authorsVersion ? null : author;
     const wallSeconds = by === null || wallMs === null ? 0 : Math.floor(wallMs() / 1000);
     const origin = { node: id, boot, n: this.#proposals.nextN };
-    // Spelled out: of spread fields and more the engine makes a new kind of object each time, at a microsecond.
+    // List the fields explicitly: with a spread plus extra fields, V8 creates a new object shape
+    // each time, which costs a microsecond.
     const bytes = encodeEnvelope({
       origin,
       session,
@@ -155,15 +163,15 @@ export class Writes {
     this.#ownBytes += bytes.length;
   }
 
-  /** Another node takes us for the leader. */
+  /** Queues a batch from a node that considers this node the leader. */
   arrived(from: NodeId, boot: BootNumber, forward: Forward): void {
-    // Only while this node's disk stands still. It is sent again.
+    // The queue fills up only while this node's disk is stalled. The sender will resend the batch.
     if (this.#arrivedBytes >= this.#parts.memory.arrivedBytes) return;
     for (const bytes of forward.commands) this.#arrivedBytes += bytes.length;
     this.#arrived.push({ from, boot, forward });
   }
 
-  /** Hands what waits to the core, or to the leader. */
+  /** Submits the queued commands to the core, or forwards them to the leader. */
   submit(nowMs: number): void {
     const hasArrived = this.#arrived.length > 0;
     const hasOwn = this.#proposals.hasUnsent && nowMs >= this.#retryAtMs;
@@ -172,7 +180,7 @@ export class Writes {
     if (hasOwn) this.#submitOwn(nowMs);
   }
 
-  /** A leader waits for more to commit together; others hand on what they have. */
+  /** The leader waits to form a group commit. Other nodes forward immediately. */
   #isDue(nowMs: number): boolean {
     const { core } = this.#parts;
     if (core.role !== 'leader') return true;
@@ -182,7 +190,7 @@ export class Writes {
     return this.#groupCommit.goes(waiting, bytes, core.last.index - core.commitIndex, nowMs);
   }
 
-  /** The core's answer about a batch. */
+  /** Handles the core's receipt for a batch. */
   receipt(receipt: Receipt, nowMs: number): void {
     const forward = this.#forwards.closed(receipt.ref);
     if (forward !== null && receipt.kind === 'refused') {
@@ -190,7 +198,10 @@ export class Writes {
     }
   }
 
-  /** None of this batch of ours was appended, nor will be. */
+  /**
+   * Handles the rejection of one of this node's batches. None of its commands was or will be
+   * appended.
+   */
   refused(batch: number, reason: RefusalReason, nowMs: number): void {
     if (reason === 'overloaded') {
       this.#proposals.failBatch(batch, leaderOverloaded());
@@ -206,22 +217,27 @@ export class Writes {
     this.#retryAtMs = nowMs + retryMs;
   }
 
-  /** Our command `n` is applied here. */
+  /** Completes this node's command `n`, which was just applied. */
   applied(n: number, reply: Reply): void {
     this.#proposals.applied(n, reply, this.#parts.clock.now());
   }
 
-  /** The first entry of `term` is applied here. */
+  /** Called when the first entry of `term` is applied. */
   termApplied(term: Term): void {
     this.#proposals.termApplied(term);
   }
 
-  /** A snapshot took the place of entries that nobody here will see. */
+  /**
+   * Fails the submitted commands, because a snapshot skipped entries that may have contained them.
+   */
   jumped(): void {
     this.#proposals.jumped(outcomeError(true, this.#parts.options.requestTimeoutMs));
   }
 
-  /** This node's tree is wrong, and would answer wrongly. What was handed on goes on. */
+  /**
+   * Fails all pending commands, because a diverged tree would give wrong replies. Submitted
+   * commands may still commit.
+   */
   diverged(): void {
     this.#proposals.failAll((sent) =>
       sent ? outcomeError(true, this.#parts.options.requestTimeoutMs) : diverged(),
@@ -237,7 +253,8 @@ export class Writes {
   }
 
   /**
-   * From time to time. `term` is the core's: what was handed to an earlier one comes back by itself.
+   * Times out commands and resends forwarded batches. Call periodically with the current `term`;
+   * batches from earlier terms are requeued by `termApplied`.
    *
    * @param progressAtMs  when a slow message to or from a peer last made progress.
    */
@@ -274,7 +291,7 @@ export class Writes {
     const { term, leader } = core;
     if (leader === null) return;
     this.#ownBytes = 0;
-    // What is refused at once waits here again.
+    // A batch that is rejected synchronously is requeued, so check the retry time on every pass.
     while (this.#proposals.hasUnsent && nowMs >= this.#retryAtMs) {
       const { batch, commands, lastN } = this.#proposals.take(term, batchBytesMax);
       if (leader === id) {
@@ -313,7 +330,7 @@ export class Writes {
     }
   }
 
-  /** Asks the core to append a batch: another node's, or our own. */
+  /** Proposes a local or forwarded batch to the core. */
   #append(
     from: NodeId,
     { term, batch, commands }: Pick<Forward, 'term' | 'batch' | 'commands'>,
@@ -353,9 +370,10 @@ export class Writes {
   }
 
   /**
-   * What may be a repeat of something that was appended is passed over in silence: "refused" would be a
-   * lie about the first. Of earlier terms, of what an earlier boot did, and of nodes that left, nothing
-   * is remembered here. Its sender hands it on anew once it sees an entry of a later term.
+   * Returns true if the batch may be a duplicate that this node cannot recognise: it has no record
+   * of earlier terms, earlier boots or removed nodes. Such a batch is dropped silently, since a
+   * rejection would be false if the original was appended. The sender resubmits it once it sees an
+   * entry of a later term.
    */
   #isPast(from: NodeId, meantFor: Term): boolean {
     const { core } = this.#parts;
