@@ -80,10 +80,10 @@ export async function findCluster(
     ({ clusterId, clusterName, lastMs }) =>
       `${clusterId} (${clusterName}, until ${textOfMs(lastMs)})`,
   );
-  const called = wanted === null ? '' : ` called "${wanted}"`;
+  const called = wanted === null ? '' : ` named "${wanted}"`;
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `${named.length} clusters${called} are in ${vault.store.name}; restore the right one by its id, -c ID: ${each.join(', ')}`,
+    `${named.length} clusters${called} are in ${vault.store.name}; select one by its id with -c ID: ${each.join(', ')}`,
   );
 }
 
@@ -100,7 +100,7 @@ export async function checkNoData(vault: Vault, name: string, names?: NameCache)
     if (extent === null) continue;
     throw new ClusterError(
       'ERR_BACKUP_CORRUPT',
-      `${vault.store.name} contains data of cluster ${clusterId} up to ${textOfMs(extent.lastMs)} that may belong to "${name}" but cannot be restored, because objects are missing, archived or unreadable; bring them back, or delete the folder ${clusterId} from the store to create an empty cluster`,
+      `${vault.store.name} contains data of cluster ${clusterId} up to ${textOfMs(extent.lastMs)} that may belong to "${name}" but cannot be restored, because objects are missing, archived or unreadable; recover them, or delete the directory ${clusterId} from the store to create an empty cluster`,
     );
   }
 }
@@ -137,12 +137,12 @@ async function unknown(vault: Vault, name: string | null): Promise<ClusterError>
       `${clusterName || 'a cluster whose name is unreadable'} (${clusterId})`,
   );
   const { store } = vault;
-  const what = name === null ? 'nothing' : `nothing of a cluster "${name}"`;
+  const what = name === null ? 'nothing' : `nothing for cluster "${name}"`;
   const there =
     others.length === 0
-      ? `nodes copy to it when they are started with -backup ${store.name}`
-      : `it has ${others.join(', ')}`;
-  return new ClusterError('ERR_BAD_ARGUMENT', `${store.name} holds ${what}; ${there}`);
+      ? `start the nodes with -backup ${store.name} to back up to it`
+      : `it contains ${others.join(', ')}`;
+  return new ClusterError('ERR_BAD_ARGUMENT', `${store.name} contains ${what}; ${there}`);
 }
 
 /**

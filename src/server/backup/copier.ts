@@ -239,7 +239,7 @@ export class Copier {
       this.#end = null;
       this.#checkAtMs = 0;
       if (this.#trouble !== error.message) {
-        this.#parts.logger.error({ error: error.message }, 'nothing is copied');
+        this.#parts.logger.error({ error: error.message }, 'backup failed, will retry');
       }
       this.#trouble = error.message;
       this.#failingSinceMs ??= this.#parts.clock.now();
@@ -260,7 +260,10 @@ export class Copier {
       if (this.#isCopying) return 0;
       if (!this.#isOverdue) return limits.backupLookMs;
       const behindMs = this.#backlog.ageMs;
-      this.#parts.logger.info({ behindMs }, 'nobody else copies: this node does');
+      this.#parts.logger.info(
+        { behindMs },
+        'no other node is copying; this node takes over the backup',
+      );
     }
     this.#isCopying = true;
     return 0;
@@ -470,7 +473,10 @@ export class Copier {
     const origin = { wallMs: atMs, entryHash: noHash, isRestored: false };
     const full = await storeFull(this.#parts, lineage, state, origin);
     const after = this.#end?.place.index ?? 0;
-    logger.info({ after, index }, 'the log after the last copy was gone: a full copy was taken');
+    logger.info(
+      { after, index },
+      'the log after the last upload was compacted; stored a full copy instead',
+    );
     const place = { index, term, hash: noHash };
     this.#standAt({ place, before: place, wallMs: atMs, name: endName(full) });
   }

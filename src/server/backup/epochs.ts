@@ -56,13 +56,13 @@ export async function enterEpoch(vault: Vault, claim: EpochClaim): Promise<void>
   if (!sameLineage(owner.lineage, lineage)) {
     throw new ClusterError(
       'ERR_STORE_REFUSED',
-      `Cannot copy cluster "${clusterName}": in the store its epoch ${lineage.epoch} is ${epochText(owner.lineage)}, begun at ${owner.address}, and here it is ${epochText(lineage)}; keep one of the two and stop the other, then: ${nextEpochCommand(vault)}`,
+      `Cannot back up cluster "${clusterName}": the store's epoch ${lineage.epoch} is ${epochText(owner.lineage)}, started at ${owner.address}, but this node's is ${epochText(lineage)}; keep one of the two clusters and stop the other, then run ${nextEpochCommand(vault)}`,
     );
   }
   if ((await settleEpoch(vault, lineage, true)) === 'begun') return;
   throw new ClusterError(
     'ERR_STORE_REFUSED',
-    `Cannot copy cluster "${clusterName}": its epoch ${epochText(lineage)} was given up before it had begun; begin the next one: ${nextEpochCommand(vault)}`,
+    `Cannot back up cluster "${clusterName}": its epoch ${epochText(lineage)} was abandoned in the store before it started; start a new epoch with ${nextEpochCommand(vault)}`,
   );
 }
 
@@ -130,6 +130,6 @@ export async function replacedBy(
   const successor = await successorOf(vault, lineage, past);
   if (successor === null) return null;
   const { address } = successor;
-  const why = `cluster "${clusterName}" has a successor, begun at ${address}; if this one is to go on in its place, stop that one and all nodes of this one, and then: ${nextEpochCommand(vault)}`;
+  const why = `cluster "${clusterName}" has a successor, started at ${address}; to keep this cluster instead, stop the successor and all nodes of this cluster, then run ${nextEpochCommand(vault)}`;
   return { epoch: successor.lineage.epoch, address, why };
 }

@@ -35,6 +35,6 @@ export function forkError(
   const command = restoreCommand(vault, clusterName);
   return new ClusterError(
     'ERR_BACKUP_CORRUPT',
-    `the backup and the cluster went different ways: the store has index ${stored.index} of term ${stored.term}, and here, where index ${committed.index} is committed, another entry stands there, since folders were put back from old copies; stop all nodes, and go on with the cluster's history: \`doozerd new-epoch DIR\`, or with that of the store: \`${command}\``,
+    `the backup and the cluster have diverged: the store has index ${stored.index} of term ${stored.term}, but this node, which has committed index ${committed.index}, has a different entry there because data directories were restored from old copies; stop all nodes, then keep the cluster's history with \`doozerd new-epoch DIR\`, or the backup's with \`${command}\``,
   );
 }

@@ -37,7 +37,7 @@ export async function storeFull(
   let bytes = 0;
   const put = async () => {
     const name = pieceName(full, pieces++);
-    progress?.(`uploading piece ${pieces} of the new full copy`);
+    progress?.(`uploading chunk ${pieces} of the new full copy`);
     await store.create(name, seal(name, joined(gathered), key));
     gathered = [];
     bytes = 0;
@@ -74,7 +74,7 @@ export async function readFullState(
   const decoder = snapshotDecoder();
   let next = pieceOf(vault, full, 0);
   for (let piece = 0; piece < pieces; piece++) {
-    vault.progress?.(`downloading piece ${piece + 1} of ${pieces} of the full copy`);
+    vault.progress?.(`downloading chunk ${piece + 1} of ${pieces} of the full copy`);
     const bytes = await next;
     if (piece + 1 < pieces) next = pieceOf(vault, full, piece + 1);
     // The next iteration awaits the promise. Avoid an unhandled rejection until then.
@@ -83,7 +83,7 @@ export async function readFullState(
   }
   const state = wrong(full, () => decoder.finish());
   if (digestText(state) === digest && state.appliedIndex === meta.index) return state;
-  throw corrupt(full, 'its pieces make another state');
+  throw corrupt(full, 'its chunks do not match its digest or index');
 }
 
 /** Reports a snapshot decoding error as corruption of the full copy. */

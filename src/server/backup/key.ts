@@ -22,7 +22,7 @@ export function keyOf(file: Uint8Array, path: string): BackupKey {
   if (bytes.length < bytesMin) {
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot use the key file "${path}": it holds ${bytes.length} bytes, at least ${bytesMin} are needed; for a new store make one with: openssl rand -base64 32`,
+      `Cannot use the key file "${path}": it contains ${bytes.length} bytes, but at least ${bytesMin} are required; for a new store, generate a key with: openssl rand -base64 32`,
     );
   }
   const fingerprint = createHash('sha256').update('fingerprint\0').update(bytes).digest('hex');

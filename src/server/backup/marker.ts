@@ -48,14 +48,14 @@ export async function checkReadable(vault: Vault): Promise<void> {
   const encryption = await encryptionOf(vault, clusters);
   if (encryption === 'locked') throw locked(vault);
   if (encryption === 'unencrypted' && vault.key !== null)
-    throw refused(`${vault.store.name} is not encrypted: leave out the key`);
+    throw refused(`${vault.store.name} is not encrypted: omit the key`);
 }
 
 const locked = ({ store, key }: Vault): ClusterError =>
   refused(
     key === null
-      ? `${store.name} contains encrypted backups, and no key was given: name its file with -backup-key`
-      : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: name the right file with -backup-key`,
+      ? `${store.name} contains encrypted backups, but no key was given: pass the key file with -backup-key`
+      : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: pass the correct key file with -backup-key`,
   );
 
 /** Explains a missing marker in a store that has data. */
@@ -81,17 +81,17 @@ export async function checkStore(vault: Vault): Promise<Marker> {
   if (bytes === null) {
     if ((await clustersWithData(store)).length > 0) throw refused(lostMarkerText(vault));
     throw refused(
-      `${store.name} holds no "${markerName}": is its name right, and a folder mounted? A new store is marked once: \`${initCommand(vault)}\``,
+      `${store.name} has no "${markerName}": check the name, and that the directory is mounted. Initialise a new store with \`${initCommand(vault)}\``,
     );
   }
   const marker = markerIn(bytes);
   if (marker === null) throw refused(`"${markerName}" in ${store.name} cannot be read`);
-  if (marker.format > format) throw refused(`a later release wrote ${store.name}`);
+  if (marker.format > format) throw refused(`${store.name} was written by a later release`);
   const { keyFingerprint } = marker;
   if (keyFingerprint === (key?.fingerprint ?? null)) return marker;
-  if (keyFingerprint === null) throw refused(`${store.name} is not encrypted: leave out the key`);
+  if (keyFingerprint === null) throw refused(`${store.name} is not encrypted: omit the key`);
   throw refused(
-    `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'and none was given: name its file with -backup-key' : `and the file given holds key ${key.fingerprint}: name the file of the first`}`,
+    `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'but no key was given: pass the key file with -backup-key' : `but the given file contains key ${key.fingerprint}: pass the correct key file`}`,
   );
 }
 

@@ -114,4 +114,7 @@ const taken = (state: TreeState, entry: Uint8Array): TreeState =>
   apply(state, changeOf(decodeEntry(entry))).state;
 
 const interrupted = (): ClusterError =>
-  new ClusterError('ERR_COMPACTED', 'the log went on without the snapshot that was read');
+  new ClusterError(
+    'ERR_COMPACTED',
+    'the log was compacted past the snapshot that was being copied',
+  );

@@ -108,7 +108,7 @@ async function restoreFrom(
   if (!isWhole && first !== undefined && damage.length > 0) {
     const { epoch } = lineage;
     const at = textOfMs(first.wallMs - 1);
-    if (epoch > 1) damage.push(`what was before epoch ${epoch} can be restored, with -at ${at}`);
+    if (epoch > 1) damage.push(`the states before epoch ${epoch} can be restored with -at ${at}`);
     throw new ClusterError('ERR_BACKUP_CORRUPT', damage.join('; '));
   }
   if (!isWhole) throw tooEarly(fulls, wanted);
@@ -151,7 +151,7 @@ function tooEarly(stored: readonly { readonly wallMs: number }[], wanted: Wanted
   const from =
     first === undefined
       ? 'nothing is stored yet'
-      : `what is stored begins later; the first moment is -at ${textOfMs(first.wallMs)}`;
+      : `the backup starts later; the earliest state is -at ${textOfMs(first.wallMs)}`;
   return new ClusterError('ERR_BAD_ARGUMENT', `Cannot restore ${what}: ${from}`);
 }
 
@@ -284,7 +284,7 @@ class Chain {
       this.#from = 0;
       return this.#next();
     }
-    const what = wrong.length === 0 ? `entry ${next} is missing in the backup` : wrong.join('; ');
+    const what = wrong.length === 0 ? `entry ${next} is missing from the backup` : wrong.join('; ');
     throw new ClusterError('ERR_BACKUP_CORRUPT', `${what}; ${this.#wayOut()}`);
   }
 
@@ -312,7 +312,7 @@ class Chain {
     const what = wantedText(wanted);
     return new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot restore ${what}: of that day only one state is kept; the last one before it: -at ${revision} (of ${textOfMs(this.#wallMs)})`,
+      `Cannot restore ${what}: only one state is kept for that day; the closest earlier state is -at ${revision} (from ${textOfMs(this.#wallMs)})`,
     );
   }
 
@@ -320,7 +320,7 @@ class Chain {
     if (this.#place.index === 0) return 'nothing is stored before it';
     const { revision } = this.#state;
     const at = textOfMs(this.#wallMs);
-    return `all before it can be restored, with -at ${revision} (revision ${revision}, of ${at})`;
+    return `everything before it can be restored with -at ${revision} (revision ${revision}, from ${at})`;
   }
 
   #read(name: string): Promise<Increment> {
@@ -367,14 +367,14 @@ class Chain {
     const next = this.#place.index + 1;
     // The object contradicts its name. Without this check it would be read again forever.
     if (increment.before.index + increment.entries.length < next) {
-      throw corrupt(name, `it does not hold entry ${next}`);
+      throw corrupt(name, `it does not contain entry ${next}`);
     }
     const there = placeIn(increment, this.#place.index);
     if (there !== null && isSame(there, this.#place)) return increment;
     const [here, other] = [this.#place, there ?? increment.before];
     throw corrupt(
       name,
-      `it follows index ${other.index} of term ${other.term}, and before it stands another entry (index ${here.index} of term ${here.term}): folders were put back from old copies`,
+      `it follows index ${other.index} of term ${other.term}, but the preceding object ends with a different entry (index ${here.index} of term ${here.term}): data directories were restored from old copies`,
     );
   }
 
@@ -415,7 +415,7 @@ class Chain {
     this.#expected.delete(index);
     if (expected.version !== this.#state.behaviourVersion) return;
     if (digestText(this.#state) !== expected.digest) {
-      const words = `at index ${index} the backup makes another state than a majority of the voters had; revision ${this.#provenRevision} is right, restore it with -at ${this.#provenRevision}`;
+      const words = `at index ${index} the restored state differs from that of a majority of the voters; revision ${this.#provenRevision} is verified, restore it with -at ${this.#provenRevision}`;
       throw new ClusterError('ERR_BACKUP_CORRUPT', words);
     }
     this.#provenIndex = index;

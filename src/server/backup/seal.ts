@@ -52,19 +52,20 @@ export function unseal(
 ): Uint8Array {
   const [head, body] = [bytes.subarray(0, headBytes), bytes.subarray(bodyAt)];
   if (bytes.length < bodyAt || !sameBytes(head.subarray(0, 8), magic)) {
-    throw corrupt(name, `${bytes.length} bytes that are no object of a backup`);
+    throw corrupt(name, `its ${bytes.length} bytes are not a backup object`);
   }
   const [found = 0, isHidden = 0] = head.subarray(8);
-  if (found > version) throw corrupt(name, 'it is damaged, or a later release wrote it');
+  if (found > version) throw corrupt(name, 'it is damaged, or was written by a later release');
   if (isHidden === 0) {
     // Only the key proves who wrote an object: anyone can compute a checksum.
     if (key !== null) throw corrupt(name, notEncrypted);
     if (!sameBytes(bytes.subarray(headBytes, bodyAt), sumOf(head, name, body))) {
-      throw corrupt(name, 'its checksum is that of other bytes');
+      throw corrupt(name, 'its checksum does not match');
     }
     return unpacked(name, body, bodyBytesMax);
   }
-  if (key === null) throw corrupt(name, 'it is encrypted (-backup-key names the key), or damaged');
+  if (key === null)
+    throw corrupt(name, 'it is encrypted (pass the key file with -backup-key), or damaged');
   const { secret, nonce } = derived(key, bytes.subarray(headBytes, headBytes + 16));
   const cipher = createDecipheriv('aes-256-gcm', secret, nonce, { authTagLength: 16 });
   cipher.setAAD(joined([head, utf8(name)]));
@@ -74,7 +75,10 @@ export function unseal(
     return unpacked(name, joined([packed, cipher.final()]), bodyBytesMax);
   } catch (error) {
     if (error instanceof ClusterError) throw error;
-    throw corrupt(name, `key ${key.fingerprint} does not open it: other bytes, or another key`);
+    throw corrupt(
+      name,
+      `key ${key.fingerprint} does not decrypt it: it is damaged, or was encrypted with another key`,
+    );
   }
 }
 
@@ -93,7 +97,7 @@ function unpacked(name: string, packed: Uint8Array, bodyBytesMax: number): Uint8
   try {
     return gunzipSync(packed, { maxOutputLength: bodyBytesMax });
   } catch (error) {
-    throw corrupt(name, `it cannot be unpacked (${String(error)})`);
+    throw corrupt(name, `it cannot be decompressed (${String(error)})`);
   }
 }
 

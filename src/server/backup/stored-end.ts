@@ -104,6 +104,6 @@ async function endOfLog(
   const increment = await readObject(vault, name, decodeIncrement);
   const place = increment && placeIn(increment, index);
   const before = increment && placeIn(increment, index - 1);
-  if (place === null || before === null) throw corrupt(name, `it does not hold entry ${index}`);
+  if (place === null || before === null) throw corrupt(name, `it does not contain entry ${index}`);
   return { place, before, wallMs, name };
 }

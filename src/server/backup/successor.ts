@@ -105,7 +105,7 @@ async function endClaim(vault: Vault, last: StoredEpoch, isGone: boolean): Promi
 const elsewhere = ({ clusterName, lineage, address }: EpochClaim): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot go on as cluster "${clusterName || lineage.clusterId}": at ${address || 'an unknown address'} its epoch ${epochText(lineage)} is being restored; wait for that node, or, if it is gone, add -force`,
+    `Cannot replace cluster "${clusterName || lineage.clusterId}": its epoch ${epochText(lineage)} is being restored at ${address || 'an unknown address'}; wait for that node, or add -force if it is gone`,
   );
 
 /**
@@ -140,6 +140,6 @@ export async function beginNextEpoch(
   }
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot go on as cluster "${cluster.clusterName}": it lives, and a copier of it objected; if it is to end all the same, add -force`,
+    `Cannot replace cluster "${cluster.clusterName}": it is still running, and one of its copiers objected; add -force to replace it anyway`,
   );
 }

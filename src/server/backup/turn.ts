@@ -75,7 +75,7 @@ class TurnTaken {
       return await run();
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      this.#parts.logger.info({ why: error.message }, 'the backup could not be looked after');
+      this.#parts.logger.info({ why: error.message }, 'backup maintenance failed');
       return null;
     }
   }
@@ -132,13 +132,16 @@ class TurnTaken {
     try {
       const { damage, index } = await prove(this.#parts, lineage);
       const tookMs = Math.round(clock.now() - beganMs);
-      for (const what of damage) logger.error({ what }, 'damaged in the backup, and gone around');
+      for (const what of damage) logger.error({ what }, 'worked around damage in the backup');
       logger.info({ index, tookMs }, 'the backup was verified by a test restore');
       return { atMs: null, tookMs };
     } catch (error) {
       if (!isCorrupt(error)) throw error;
       const trouble = error.message;
-      logger.error({ error: trouble }, 'the backup cannot be restored: it begins anew');
+      logger.error(
+        { error: trouble },
+        'the backup cannot be restored; storing a new full copy from the node',
+      );
       await this.attempt(() => beginAnew(this.#parts, this.#node, wallMs(), this.#never));
       return { failedMs: nowMs, trouble };
     }
@@ -157,14 +160,14 @@ class TurnTaken {
     if (known.failedMs !== null && known.failedMs >= (atMs ?? 0)) return { ...known, ...about };
     const sinceMs = atMs ?? (logs[0] ?? fulls[0])?.storedMs ?? nowMs;
     const isLate = nowMs - sinceMs >= limits.backupUnprovedMs;
-    const trouble = isLate ? `nothing was restored from it since ${textOfMs(sinceMs)}` : null;
+    const trouble = isLate ? `no test restore has succeeded since ${textOfMs(sinceMs)}` : null;
     return { ...about, failedMs: null, trouble };
   }
 
   /** Ignores a denied deletion. Some operators deliberately make their backup undeletable. */
   readonly #notAllowed = (error: unknown): void => {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_STORE_REFUSED') throw error;
-    this.#parts.logger.debug({ why: error.message }, 'what is old stays in the backup');
+    this.#parts.logger.debug({ why: error.message }, 'not permitted to prune the backup');
   };
 
   async #tidy({ epochs, held, lineage, nowMs, verifications }: Seen): Promise<void> {
@@ -189,6 +192,6 @@ class TurnTaken {
       if (state === 'begun') endMs = storedMs;
     }
     await this.#parts.store.remove(verifications.slice(0, -1).map(({ name }) => name));
-    if (removed > 0) logger.debug({ removed }, 'what is old was removed from the backup');
+    if (removed > 0) logger.debug({ removed }, 'pruned old objects from the backup');
   }
 }

@@ -65,7 +65,7 @@ export function publishedAddress(
   const hosts = [only, ...more].map(hostOf);
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot listen on "${address}": other nodes must reach this one at one address, and the machine has ${hosts.length}: ${hosts.join(', ')}; use one of them, or tell which with -advertise`,
+    `Cannot listen on "${address}": other nodes need a single address for this node, but the machine has ${hosts.length}: ${hosts.join(', ')}; listen on one of them, or choose one with -advertise`,
   );
 }
 
@@ -79,7 +79,7 @@ export function advertisedAddress(told: string, listen: string): string {
   if (address !== null && !isWildcard(hostOf(address))) return address;
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot advertise "${told}": others need HOST or HOST:PORT under which they reach this node`,
+    `Cannot advertise "${told}": expected a HOST or HOST:PORT at which other nodes can reach this node`,
   );
 }
 
@@ -101,15 +101,15 @@ export function whyUnreachable(
   const isMisled = !isLoopback(name) && !isWildcard(name);
   if (!isMisled && other === undefined) return null;
   const why = isMisled
-    ? `"${name}" is the loopback address on this machine, see /etc/hosts`
-    : `${other} is elsewhere, and this is the loopback address`;
+    ? `"${name}" resolves to the loopback address on this machine, see /etc/hosts`
+    : `${other} is on another machine, but this is the loopback address`;
   const port = portOf(address);
   const [only] = own;
   const way =
     only !== undefined && own.length === 1
       ? `-l ${formatHostPort(only, port)}`
       : `-l 0.0.0.0:${port} -advertise HOST`;
-  return `${why}; use ${way}, and -data with the same folder as now`;
+  return `${why}; use ${way}, and -data with the current data directory`;
 }
 
 /**

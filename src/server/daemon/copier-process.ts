@@ -114,7 +114,7 @@ export class CopierProcess {
       this.#flushed();
       if (this.#isStopped) return;
       const againMs = backoffMs(this.#restarts++, againMsMin, againMsMax);
-      logger.error({ how: String(how), againMs }, 'the copier ended: it is started again');
+      logger.error({ how: String(how), againMs }, 'the copier exited; restarting it');
       clock.after(againMs, () => {
         if (!this.#isStopped) this.start();
       });
@@ -150,7 +150,7 @@ export class CopierProcess {
     return new Promise((resolve) => {
       if (this.#child === null) return resolve();
       const timer = this.#parts.clock.after(limits.backupFlushMs, () => {
-        this.#parts.logger.error({}, 'the last writes could not be copied in time');
+        this.#parts.logger.error({}, 'timed out copying the last writes to the backup');
         resolve();
       });
       this.#flushed = () => {
@@ -209,16 +209,16 @@ export class CopierProcess {
     else {
       alarms.raise({
         name: 'superseded',
-        cause: `this cluster takes no writes: ${successor.why}`,
-        next: 'stop these nodes, unless they are the right ones',
+        cause: `this cluster accepts no writes: ${successor.why}`,
+        next: 'stop these nodes, unless this is the cluster that you want to keep',
       });
     }
     const isLate = successor === null && trouble !== null && behindMs >= limits.backupBehindMs;
     if (!isLate) return alarms.clear('backup-behind');
     alarms.raise({
       name: 'backup-behind',
-      cause: `nothing new gets into the backup from here: ${trouble}`,
-      next: 'do what the cause says, then look again: `doozer backup status`',
+      cause: `this node cannot update the backup: ${trouble}`,
+      next: 'fix the cause, then check `doozer backup status`',
     });
   }
 
@@ -227,8 +227,8 @@ export class CopierProcess {
     if (trouble === null) return alarms.clear('backup-unproved');
     alarms.raise({
       name: 'backup-unproved',
-      cause: `the last try to restore the backup failed, or is too long ago: ${trouble}`,
-      next: 'look at `doozer backup status`; the copiers try again within a day',
+      cause: `the last backup verification failed or is overdue: ${trouble}`,
+      next: 'check `doozer backup status`; the copiers retry within a day',
     });
   }
 }

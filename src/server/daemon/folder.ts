@@ -73,7 +73,7 @@ export async function refuseFolderOfFolders(folder: string): Promise<void> {
     ['node', 'state'].every((file) => existsSync(join(folder, name, file))),
   );
   if (nodes.length === 0) return;
-  const why = `it contains those of nodes, ${nodes.join(', ')}: name one of them, or an empty folder`;
+  const why = `it contains the data directories ${nodes.join(', ')}: choose one of them, or an empty directory`;
   throw noFolder(folder, why);
 }
 
@@ -85,4 +85,4 @@ export const oddName = (folder: string): string | null =>
   existsSync(folder) ? null : oddityOf(folder);
 
 const noFolder = (folder: string, why: string): ClusterError =>
-  new ClusterError('ERR_BAD_ARGUMENT', `Cannot use "${folder}" as a data folder: ${why}`);
+  new ClusterError('ERR_BAD_ARGUMENT', `Cannot use "${folder}" as a data directory: ${why}`);

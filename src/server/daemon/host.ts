@@ -38,7 +38,7 @@ export class ProcessHost implements Host {
     const { logger } = parts;
     this.alarms = new Alarms(({ name, cause, next }, state) => {
       if (state === 'raised') logger.error({ alarm: name, cause, next }, 'alarm');
-      else logger.info({ alarm: name }, 'alarm is over: nothing need be done');
+      else logger.info({ alarm: name }, 'alarm cleared');
     });
     logger.output.changed = (cause) => this.#logChanged(cause);
   }
@@ -66,14 +66,14 @@ export class ProcessHost implements Host {
     const name = 'log-lost';
     if (cause === null) {
       const { lost } = this.#parts.logger.output;
-      this.#parts.logger.error({ lost }, 'lines are missing here: they could not be written');
+      this.#parts.logger.error({ lost }, 'log lines were lost because they could not be written');
       this.alarms.clear(name);
       return;
     }
     this.alarms.raise({
       name,
-      cause: `lines of the log are lost: they cannot be written (${cause})`,
-      next: 'make room where the log goes, or start the node again with another place for it',
+      cause: `log lines are being lost: they cannot be written (${cause})`,
+      next: "free up space at the log's destination, or restart the node with a different destination",
     });
   }
 

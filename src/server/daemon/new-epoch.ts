@@ -106,7 +106,7 @@ async function knownIn(vault: Vault, from: Lineage, last: Position): Promise<Kno
         : '';
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot begin a new epoch with this folder: it ends at index ${last.index}, and the backup at index ${place.index}; take the folder of a node that has more, or the backup: ${command}${at}`,
+      `Cannot start a new epoch from this data directory: it ends at index ${last.index}, but the backup ends at index ${place.index}; use the directory of a node that is further ahead, or restore the backup: ${command}${at}`,
     );
   }
   const epochs = cluster?.epochs ?? [];
@@ -119,7 +119,7 @@ async function knownIn(vault: Vault, from: Lineage, last: Position): Promise<Kno
       if (lineage.epochId === claim.lineage.epochId) return given;
       throw new ClusterError(
         'ERR_BAD_ARGUMENT',
-        `Cannot begin a new epoch with this folder: at ${address} somebody just began epoch ${lineage.epoch}; if that one is not to go on, stop it and give the command again`,
+        `Cannot start a new epoch from this data directory: the node at ${address} has just started epoch ${lineage.epoch}; to use this directory instead, stop that node and run the command again`,
       );
     },
   };
@@ -128,7 +128,7 @@ async function knownIn(vault: Vault, from: Lineage, last: Position): Promise<Kno
 const stillThere = (there: readonly Answering[]): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot begin a new epoch while others are there: ${there.map(({ address, answers }) => `${address} (${answers})`).join(', ')}; if they are a majority, they still are the cluster; if not, stop them first`,
+    `Cannot start a new epoch while other members are running: ${there.map(({ address, answers }) => `${address} (${answers})`).join(', ')}; if they form a majority, the cluster still works; otherwise stop them first`,
   );
 
 /**

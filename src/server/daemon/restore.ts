@@ -90,7 +90,7 @@ export async function restoreInto(folder: string, asked: RestoreAsked): Promise<
   };
   const oddity = oddName(folder);
   if (oddity !== null) {
-    const words = `Cannot restore into "${folder}": ${oddity}; correct its name, or make the folder first`;
+    const words = `Cannot restore into "${folder}": ${oddity}; correct the name, or create the directory first`;
     throw new ClusterError('ERR_BAD_ARGUMENT', words);
   }
   try {
@@ -111,7 +111,7 @@ export async function restoreInto(folder: string, asked: RestoreAsked): Promise<
     };
   } catch (error) {
     if (!isDiskFull(error)) throw error;
-    const words = `Cannot restore into "${folder}": its disk is full; make room there, or name a folder elsewhere`;
+    const words = `Cannot restore into "${folder}": the disk is full; free up space, or choose a directory on another disk`;
     throw new ClusterError('ERR_DISK_FULL', words, { cause: error });
   }
 }
@@ -133,7 +133,7 @@ async function mustBeGone(
   );
   const there = answers.flatMap(([address, who]) => (who === null ? [] : [`${address} (${who})`]));
   if (there.length > 0 && !asked.isForced) {
-    throw stillThere(clusterName, `members answer: ${there.join(', ')}`);
+    throw stillThere(clusterName, `members are still responding: ${there.join(', ')}`);
   }
   // Check only increments, which only a running cluster stores. An epoch's first full copy may come
   // from an interrupted restore.
@@ -142,11 +142,11 @@ async function mustBeGone(
   const ageMs = (await vault.store.nowMs()) - storedMs;
   if (ageMs >= limits.backupFreshMs || asked.isForced) return;
   const seconds = Math.max(0, Math.round(ageMs / 1000));
-  throw stillThere(clusterName, `it stored something ${seconds} s ago`);
+  throw stillThere(clusterName, `it wrote to the backup ${seconds} s ago`);
 }
 
 const stillThere = (clusterName: string, why: string): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot replace cluster "${clusterName}": ${why}; without -replace you get a copy to look at. If the cluster is gone for good, stop what is left of it, and add -force`,
+    `Cannot replace cluster "${clusterName}": ${why}; omit -replace to restore a separate copy. If the cluster is permanently lost, stop its remaining nodes and add -force`,
   );

@@ -41,16 +41,21 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const logger = pinoLogger(options.logLevel, {}, options.logForm ?? 'json', output);
   for (const [name, secret] of Object.entries(options.secrets)) {
     const oddity = oddityOf(secret);
-    if (oddity !== null) logger.info({ secret: name, oddity }, 'all nodes need this very secret');
+    if (oddity !== null)
+      logger.info(
+        { secret: name, oddity },
+        'this secret looks unusual; all nodes must use exactly the same value',
+      );
   }
   const { rw, ro, oldRw, oldRo } = options.secrets;
   if ((rw !== '' && rw === oldRw) || (ro !== '' && ro === oldRo)) {
-    logger.info({}, 'an old secret is the same as the new one: no other is accepted');
+    logger.info({}, 'an old secret equals the new one, so no other secret is accepted');
   }
   if (options.dataFolder !== null) {
     const { dataFolder: data } = options;
     const oddity = oddName(data);
-    if (oddity !== null) logger.error({ data, oddity }, 'a new data folder is made of this name');
+    if (oddity !== null)
+      logger.error({ data, oddity }, 'creating a new data directory with an unusual name');
     await refuseFolderOfFolders(data);
   }
   const { web } = options;

@@ -32,7 +32,7 @@ export function turnElsewhere(
       if (how !== 0 && !signal.aborted) {
         logger.error(
           { how: String(how) },
-          'looking after the backup ended early: is there memory?',
+          'the backup maintenance process exited early; it may have run out of memory',
         );
       }
       resolve(proof);

@@ -59,8 +59,8 @@ function readKey(file: string): BackupKey {
   try {
     bytes = readFileSync(file);
   } catch (error) {
-    const why = codeOf(error) === 'ENOENT' ? 'there is none' : codeOf(error);
-    const words = `Cannot read the key file "${file}": ${why}; correct -backup-key, or put the copy there that was kept elsewhere`;
+    const why = codeOf(error) === 'ENOENT' ? 'it does not exist' : codeOf(error);
+    const words = `Cannot read the key file "${file}": ${why}; correct -backup-key, or restore the file from your saved copy`;
     throw new ClusterError('ERR_BAD_ARGUMENT', words, { cause: error });
   }
   return keyOf(bytes, file);

@@ -120,6 +120,6 @@ function gravest(error: unknown): never {
   const found = gravity.map((code) =>
     errors.find((each) => each instanceof ClusterError && each.code === code),
   );
-  const nobody = new ClusterError('ERR_UNREACHABLE', 'no address to ask');
+  const nobody = new ClusterError('ERR_UNREACHABLE', 'no address to connect to');
   throw found.find((each) => each !== undefined) ?? errors[0] ?? nobody;
 }

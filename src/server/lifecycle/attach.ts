@@ -65,7 +65,7 @@ export async function attach(
   for (let attempt = 0; ; attempt++) {
     const pauseMs = backoffMs(attempt, betweenMs, betweenMsMax);
     try {
-      if (plan.isOlderCopy()) throw new Error('its data folder is an older copy');
+      if (plan.isOlderCopy()) throw new Error("this node's data directory is an older copy");
       const leftMs = Math.ceil(endMs - clock.now());
       const timeoutMs = Math.max(attemptMsMin, Math.min(attemptMs, leftMs));
       return await join(life, plan, timeoutMs, signal);

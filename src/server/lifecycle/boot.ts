@@ -143,9 +143,9 @@ export function judgeNames(
     return wait(`for ${left.map((entry) => whyLeft(entry, answers)).join(', ')}`);
   if (names.founder === null) return { kind: 'claim', gone: others };
   const { id, isLeased } = names.founder;
-  if (isLeased) return wait(`for ${id}, which founds cluster "${clusterName}"`);
+  if (isLeased) return wait(`for ${id}, which is bootstrapping cluster "${clusterName}"`);
   return wait(
-    `for nobody: /ctl/boot/${clusterName} of the boot cluster names ${id}, and goes with no lease; delete it`,
+    `on a stale claim: /ctl/boot/${clusterName} in the boot cluster names ${id} and has no lease, so it never expires; delete it`,
     true,
   );
 }
@@ -158,9 +158,9 @@ function whyLeft(entry: NameEntry, answers: ReadonlyMap<string, Answer>): string
     answer?.kind === 'failed'
       ? answer.error.message
       : answer === undefined
-        ? 'its entry holds no address'
-        : 'it is founding the cluster';
-  const wayOut = isLeased ? '' : `; if it is gone for good, delete ${path} in the boot cluster`;
+        ? 'its entry has no address'
+        : 'it is bootstrapping the cluster';
+  const wayOut = isLeased ? '' : `; if it is permanently gone, delete ${path} in the boot cluster`;
   return `${id} at ${address ?? '?'} (${why}${wayOut})`;
 }
 
@@ -174,7 +174,7 @@ const mayPass = (error: unknown): boolean =>
 
 function outOfReach({ addresses }: BootCluster, self: string, error: unknown): string {
   const hint = addresses.includes(self)
-    ? '; this node is named in it itself: start the first node of a boot cluster without -b'
+    ? "; this node's own address is in the boot URI: start the first node of a boot cluster without -b"
     : '';
   const why = errorMessage(error);
   return `for the boot cluster at ${addresses.join(', ')} (${why})${hint}`;
@@ -183,8 +183,9 @@ function outOfReach({ addresses }: BootCluster, self: string, error: unknown): s
 function refusedBy({ addresses }: BootCluster, error: unknown): unknown {
   if (!(error instanceof ClusterError)) return error;
   const hint = {
-    ERR_ACCESS_DENIED: '; its secret is the sk of the URI, or else DOOZER_RWSECRET',
-    ERR_UNKNOWN_VERB: '; a boot cluster must know leases: it runs an older release',
+    ERR_ACCESS_DENIED:
+      "; the secret is taken from the URI's sk parameter, or else from DOOZER_RWSECRET",
+    ERR_UNKNOWN_VERB: '; it runs an older release without leases, which a boot cluster requires',
   }[error.code as string];
   if (hint === undefined) return error;
   const message = `Cannot use the boot cluster at ${addresses.join(', ')}: ${error.message}${hint}`;

@@ -143,7 +143,7 @@ export async function attempt(
 
 export function throwIfAborted(signal: AbortSignal): void {
   if (!signal.aborted) return;
-  throw new ClusterError('ERR_CANCELLED', 'Cannot go on waiting for a cluster: cancelled', {
+  throw new ClusterError('ERR_CANCELLED', 'Cannot wait for a cluster: cancelled', {
     cause: signal.reason,
   });
 }

@@ -180,16 +180,16 @@ export async function beginEpoch(
 
 async function ownerOf(wal: Wal): Promise<{ clusterName: string; nodeId: NodeId }> {
   const { identity } = wal;
-  if (identity === null) throw useless('no node ever lived in it');
+  if (identity === null) throw useless('no node has ever used it');
   const note = await wal.readRejoinNote();
   if (note !== null) {
-    throw useless(`its node is to come back to the cluster at ${note.addresses.join(', ')}`);
+    throw useless(`its node is waiting to rejoin the cluster at ${note.addresses.join(', ')}`);
   }
   return identity;
 }
 
 const useless = (why: string): ClusterError =>
-  new ClusterError('ERR_BAD_ARGUMENT', `Cannot begin a new epoch with this folder: ${why}`);
+  new ClusterError('ERR_BAD_ARGUMENT', `Cannot start a new epoch from this data directory: ${why}`);
 
 /**
  * Returns the state at the end of the log, including entries that may never have been committed.
@@ -201,7 +201,7 @@ async function stateOf(wal: Wal, recovered: Recovered): Promise<TreeState> {
 }
 
 function lineageOf({ lineage }: TreeState, membership: Membership, nodeId: NodeId): Lineage {
-  if (lineage === null) throw useless('it holds no data of a cluster');
+  if (lineage === null) throw useless('it contains no cluster data');
   if (!isMember(membership, nodeId)) throw useless('its node was removed from the cluster');
   return lineage;
 }

@@ -48,7 +48,7 @@ export async function withFirstEntry(life: LifeParts, store: Store): Promise<Rec
   if (store.lineage !== null) {
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot start from "${options.dataFolder}": it began to join cluster "${options.clusterName}" and holds no data yet; start it with -a and the address of a member`,
+      `Cannot start from "${options.dataFolder}": the node started to join cluster "${options.clusterName}" but has no data yet; start it with -a and the address of a member`,
     );
   }
   for (;;) {
@@ -72,7 +72,8 @@ async function waitForBackup(life: LifeParts, { nodeId }: Store): Promise<Return
     if (back === null || 'restored' in back) return back;
     throwIfAborted(life.stopping);
     if (back.kind === 'wait') awaited.tell(back.why, back.isWrong);
-    else awaited.tell(`to be started with -a ${back.through[0]}, where its cluster lives`, true);
+    else
+      awaited.tell(`to be started with -a ${back.through[0]}, where its cluster is running`, true);
     await pause(clock, limits.backupLookMs, life.stopping);
   }
 }
@@ -162,6 +163,6 @@ export function checkStillGood(permission: FoundingPermission | null): void {
   if (permission?.boot === undefined || permission.isGood()) return;
   throw new ClusterError(
     'ERR_NO_LEASE',
-    'Cannot found the cluster: this process stood still for so long that another node may have; start it again',
+    'Cannot bootstrap the cluster: this process was paused for so long that another node may have done so; restart it',
   );
 }

@@ -111,7 +111,7 @@ export class Joining {
       this.#attach(this.#patienceMs()).then(
         () => this.againLater(),
         (error: unknown) => {
-          life.logger.debug({ error: String(error) }, 'not attached again yet');
+          life.logger.debug({ error: String(error) }, 'failed to reattach, will retry');
           this.againLater(true);
         },
       );

@@ -311,7 +311,7 @@ export class Life {
     found(this.#node, this.#parts, () => this.#stopping !== null);
     await Promise.race([applied, this.ended]);
     const clusterId = this.#lineage?.clusterId ?? null;
-    logger.info({ cluster: options.clusterName, clusterId }, 'cluster founded');
+    logger.info({ cluster: options.clusterName, clusterId }, 'cluster bootstrapped');
   }
 
   /**
@@ -376,7 +376,7 @@ export class Life {
         signal,
       );
       if (removed !== null) {
-        logger.info({}, 'this node was removed: it comes back under a new id');
+        logger.info({}, 'this node was removed; rejoining under a new id');
         this.#stopping ??= this.#comeBack(through, removed);
       }
     } catch (error) {
@@ -395,13 +395,13 @@ export class Life {
     if (end === null || this.#stopping !== null) return;
     const { logger } = this.#parts;
     if (end.kind === 'leave') {
-      logger.info({}, 'its data folder is set aside: this node comes back under a new id');
+      logger.info({}, 'setting the data directory aside; rejoining under a new id');
       this.#stopping = this.#comeBack(end.through, end.lineage);
     } else {
       const { term, known } = end;
       logger.error(
         { term },
-        'the others cannot go on without this node: it goes on with an older copy of its data folder, in doubt of what it holds',
+        'the cluster needs this node for a quorum; continuing with an older copy of its data directory, which may lack acknowledged entries',
       );
       this.#stopping = this.#stop({ kind: 'again' }, () => this.#store.resumeAfter(term, known));
     }

@@ -46,20 +46,24 @@ export async function noteAfterLoss(
       if (lineage === null || !maySucceed(lineage, identity.lineage)) {
         const found =
           lineage === null ? 'unknown' : `${lineage.clusterId}, epoch ${epochText(lineage)}`;
-        throw unattended(options, cause, `${addresses.join(', ')} is of another cluster, ${found}`);
+        throw unattended(
+          options,
+          cause,
+          `${addresses.join(', ')} belongs to another cluster, ${found}`,
+        );
       }
       const others = [...membership.addresses].flatMap(([id, at]) => (id === was ? [] : at));
       const note = rejoinNote(life, lineage, others);
       logger.error(
         { error: cause.message, was, becomes: note.nodeId, kept: 'aside' },
-        'this node lost what it promised or held: it comes back under a new id',
+        'this node lost acknowledged or stored data; rejoining under a new id',
       );
       return note;
     } catch (error) {
       if (error instanceof ClusterError && error.code === 'ERR_DISK_CORRUPT') throw error;
       const last = errorMessage(error);
       if (clock.now() + betweenMs >= endMs) {
-        const why = `no majority answered at ${addresses.join(', ')}: ${last}`;
+        const why = `no majority responded at ${addresses.join(', ')}: ${last}`;
         throw unattended(options, cause, why);
       }
     }
@@ -77,6 +81,6 @@ const maySucceed = (found: Lineage, own: Lineage | null): boolean =>
 const unattended = (options: LifeOptions, cause: ClusterError, why: string): ClusterError =>
   new ClusterError(
     'ERR_DISK_CORRUPT',
-    `${cause.message}. It does so by itself once it is told where the cluster is (${why}): ${lineForShell(['doozerd', '-c', options.clusterName, '-data', `${options.dataFolder}`, '-a', 'HOST:PORT'])}`,
+    `${cause.message}. The node rejoins automatically once it is given the address of the cluster (${why}): ${lineForShell(['doozerd', '-c', options.clusterName, '-data', `${options.dataFolder}`, '-a', 'HOST:PORT'])}`,
     { cause },
   );

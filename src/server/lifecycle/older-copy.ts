@@ -64,11 +64,11 @@ export async function settleOlderCopy(
       case 'wait':
         if (plan.for === null) {
           awaited.tell(
-            'no other node votes, and this data folder is older than what the others saw: put the newer one back, or go on with this one by "doozerd new-epoch"',
+            'no other node is a voter, and this data directory is older than the state that the other nodes have seen: restore the newer directory, or run "doozerd new-epoch" to continue with this one',
             true,
           );
         } else if (plan.for.length > 0)
-          awaited.tell(`for ${plan.for.join(', ')} to say what they know`, false);
+          awaited.tell(`for ${plan.for.join(', ')} to report their state`, false);
     }
     await pause(world.clock, lookAgainMs, signal);
   }

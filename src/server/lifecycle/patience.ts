@@ -31,7 +31,7 @@ export class Awaited {
     if (this.#toldAtMs >= 0) this.#pauseMs = Math.min(2 * this.#pauseMs, tellAgainMsMax);
     this.#toldAtMs = nowMs;
     this.#wasWrong = isWrong;
-    if (isWrong) this.#logger.error({ why }, 'waiting, and nothing will come of it');
+    if (isWrong) this.#logger.error({ why }, 'waiting; operator action required');
     else this.#logger.info({ why }, 'waiting');
   }
 }

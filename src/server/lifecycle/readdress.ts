@@ -23,7 +23,7 @@ export async function readdress(node: Node, life: LifeParts, isOver: () => boole
         logger.info({ address, before }, 'address changed');
       });
     } catch (error) {
-      logger.debug({ error: String(error) }, 'address not changed yet');
+      logger.debug({ error: String(error) }, 'failed to update the address, will retry');
     }
   }
   world.clock.after(againMs, () => void readdress(node, life, isOver));

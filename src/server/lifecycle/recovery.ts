@@ -7,7 +7,7 @@ const snapshotReadBytes = 1024 * 1024;
 export async function loadState(store: Pick<Store, 'recovered' | 'snapshots'>): Promise<TreeState> {
   if (store.recovered.snapshot.index === 0) return emptyTree();
   const source = await store.snapshots.newest();
-  if (source === null) throw new TypeError('a recovered snapshot is there to be read');
+  if (source === null) throw new TypeError('the recovered snapshot is missing');
   try {
     const decoder = snapshotDecoder();
     for (let at = 0; at < source.bytes; ) {

@@ -37,7 +37,10 @@ export const confirmRemoved = (
     await client.rev({ timeoutMs });
     const { membership, lineage } = await client.members({ timeoutMs });
     if (known !== null && (lineage === null || !sameLineage(known, lineage))) {
-      throw new ClusterError('ERR_WRONG_CLUSTER', 'Cannot ask there: it is another cluster');
+      throw new ClusterError(
+        'ERR_WRONG_CLUSTER',
+        'Cannot confirm the removal: the address belongs to another cluster',
+      );
     }
     const isOut = membership.voters.length > 0 && !membership.addresses.has(self);
     return isOut ? lineage : null;

@@ -19,6 +19,6 @@ export async function learnOfSuccessor(
     if (successor !== null) node.superseded(successor.why);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    logger.debug({ error: error.message }, 'the backup could not be asked for a successor');
+    logger.debug({ error: error.message }, 'failed to check the backup store for a successor');
   }
 }

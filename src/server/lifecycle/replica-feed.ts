@@ -52,7 +52,7 @@ const askWithinMs = 3000;
 /** Interval for resending a chunk that the receiver had no capacity for. */
 const againMs = 1000;
 
-const nobody = 'no node to read from is known but this replica itself: name another one with -a';
+const nobody = 'the only known source is this replica itself: name another node with -a';
 
 /**
  * Replaces the peer links of a replica. It reads the log of one node at a time and gives the Raft
@@ -257,7 +257,7 @@ export class ReplicaFeed implements PeerLinks {
       } else if (atMs - ledMs >= this.#leaderlessMs) {
         // This source may be partitioned while others are not.
         this.#leaderlessMs = Math.min(2 * this.#leaderlessMs, limits.replicaLookMs);
-        throw unfit(`${address} knows of no leader`);
+        throw unfit(`${address} knows no leader`);
       }
       await this.#until(() => this.#held >= from.index && !this.#parts.node().status().isLogFull);
       if (isReplicaFull(this.#parts.node())) throw tooLargeFor(this.#parts.node());
@@ -290,7 +290,7 @@ export class ReplicaFeed implements PeerLinks {
     const { beginAnew, node, sources } = this.#parts;
     if (via?.includes(node().id)) {
       throw unfit(
-        `${address} reads from this replica: name a member with -a, or a replica nearer to one`,
+        `${address} reads from this replica: use -a to name a member, or a replica closer to a member`,
       );
     }
     this.#checkCluster(lineage, address);
@@ -300,7 +300,7 @@ export class ReplicaFeed implements PeerLinks {
     }
     // Require two sources to agree, because a single source may itself have diverged.
     this.#denials.add(address);
-    const why = `${address} holds another history than this replica`;
+    const why = `${address} has a different history from this replica`;
     if (this.#denials.size >= Math.min(2, sources.all.length)) beginAnew(why);
     throw unfit(why);
   }
@@ -389,7 +389,7 @@ export class ReplicaFeed implements PeerLinks {
   /** Picks a voter to present to the core as the sender when no leader is known. */
   #anybody(voters: readonly NodeId[]): NodeId {
     const [voter] = voters;
-    if (voter === undefined) throw unfit('the source knows of no members yet');
+    if (voter === undefined) throw unfit('the source knows no members yet');
     return voter;
   }
 
@@ -404,7 +404,7 @@ export class ReplicaFeed implements PeerLinks {
     while (!isSo()) {
       const nowMs = clock.now();
       if (this.#over.signal.aborted || nowMs >= endMs) {
-        throw unfit('what was read could not be saved in time');
+        throw unfit('the received data could not be saved in time');
       }
       if (nowMs - sentMs >= againMs) {
         sentMs = nowMs;

@@ -99,7 +99,7 @@ export class ReplicaLife {
       },
       this.#upstream,
     );
-    this.node.onDiverged(() => this.#beginAnew('its state differs from that of a majority'));
+    this.node.onDiverged(() => this.#beginAnew("its state differs from the majority's"));
     this.server = serverOf(parts, this.node, () => ({ belongs: true, seeds: [] }));
     this.#entrance = world.entrance({ server: this.server, logger });
     this.#watch = world.host ? new AlarmWatch({ node: this.node, clock, host: world.host }) : null;
@@ -186,7 +186,7 @@ export class ReplicaLife {
 
   #beginAnew(why: string): void {
     if (this.#stopping !== null) return;
-    this.#parts.logger.error({ why }, 'this replica sets its data aside, and begins anew');
+    this.#parts.logger.error({ why }, "setting this replica's data aside and reloading it");
     const lineage = this.#lineage;
     this.#stopping = this.#stop({ kind: 'again' }, async () => {
       if (lineage === null) return;

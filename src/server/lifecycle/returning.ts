@@ -62,7 +62,7 @@ export class BackupSearch {
       const command = restoreCommand(back.vault, clusterName);
       if (!back.holdsClaims) {
         return wait(
-          `for somebody to restore cluster "${clusterName}" from its backup, since this store cannot tell two that do so apart: ${command}`,
+          `for an operator to restore cluster "${clusterName}" from its backup, because this store cannot prevent two concurrent restores: ${command}`,
           true,
         );
       }
@@ -70,13 +70,13 @@ export class BackupSearch {
       if (through.length > 0) return { kind: 'attach', through };
       if (missing.length > 0) {
         return wait(
-          `for ${missing.join(', ')}: cluster "${clusterName}" is in the backup, and voted there; if it is gone for good: ${command}`,
+          `for ${missing.join(', ')}: the backup of cluster "${clusterName}" lists a voter at each of these addresses; if the cluster is permanently gone: ${command}`,
           true,
         );
       }
       if (!(await wasRefused(back))) return back;
       return wait(
-        `for cluster "${clusterName}" to end: a member of it lives, and objected; give these nodes another -backup, or, if they are to take its place: ${command} -force`,
+        `for cluster "${clusterName}" to stop: a running member objected to the restore; give these nodes another -backup, or, to replace that cluster: ${command} -force`,
         true,
       );
     } catch (error) {
@@ -178,7 +178,7 @@ export async function comeBack(
     beginNextEpoch({ ...vault, clock, progress }, cluster, restored, heir, firstState),
   ).catch((error: unknown) => {
     if (!(error instanceof ClusterError)) throw error;
-    logger.info({ why: error.message }, 'cluster not restored yet');
+    logger.info({ why: error.message }, 'failed to restore the cluster, will retry');
     return null;
   });
   if (state === null) {

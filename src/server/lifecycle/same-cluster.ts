@@ -55,13 +55,16 @@ export async function checkSameCluster(
   if (!isAlone || !errors.every(isOther)) {
     // Continue anyway: another cluster may have reused an old address, and the other members need
     // this node.
-    logger.error({ error: other.message }, 'told to look for its cluster where another one is');
+    logger.error(
+      { error: other.message },
+      'an address given with -a or -seed belongs to another cluster',
+    );
     return;
   }
   const move = `mv ${quoteForShell(`${dataFolder}`)} ${quoteForShell(`${dataFolder}.old`)}`;
   throw new ClusterError(
     'ERR_WRONG_CLUSTER',
-    `Cannot go on: data folder "${dataFolder}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that one with an empty folder, move this one away and start again: ${move}. To go on with this one, start without -a and -seed`,
+    `Cannot continue: data directory "${dataFolder}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that cluster, move this directory away and start again: ${move}. To keep this cluster, start without -a and -seed`,
     { cause: other },
   );
 }

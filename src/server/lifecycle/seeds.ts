@@ -43,7 +43,7 @@ export function discoverBySeeds(
     if (belongs()) return { kind: 'belongs' } as const;
     const verdict = judgeSeeds({ nodeId, address, seeds }, answers);
     if (verdict.kind !== 'found') return verdict;
-    if (!mayFound()) return wait('for the cluster that this node has heard of');
+    if (!mayFound()) return wait('for the cluster that has already contacted this node');
     const isGood = () => world.clock.now() < startMs + freshMs;
     return { kind: 'found', permission: { isGood } } as const;
   };
@@ -72,17 +72,20 @@ export function judgeSeeds(
   const missing = seeds.flatMap((address) => {
     const answer = answers.get(address);
     if (address === own || answer?.kind === 'home') return [];
-    return [`${address} (${answer === undefined ? 'not asked' : answer.error.message})`];
+    return [`${address} (${answer === undefined ? 'not queried' : answer.error.message})`];
   });
   if (missing.length > 0) {
     return { kind: 'wait', why: `for ${missing.join(', ')}`, isWrong: false, isSilent: true };
   }
   if (own === null) {
     const list = seeds.join(',');
-    return wait(`for a cluster to attach to: ${plan.address} is not in its own list ${list}`, true);
+    return wait(
+      `for a cluster to attach to: ${plan.address} is not in its own seed list ${list}`,
+      true,
+    );
   }
   // All seeds responded, are empty and have the same list.
-  return own === seeds[0] ? { kind: 'found' } : wait(`for ${seeds[0]} to found the cluster`);
+  return own === seeds[0] ? { kind: 'found' } : wait(`for ${seeds[0]} to bootstrap the cluster`);
 }
 
 const belongs = (answer: Answer | undefined, self: NodeId): boolean =>
@@ -105,15 +108,15 @@ function whyWrong(plan: SeedPlan, address: string, answer: Answer | undefined): 
   if (answer.kind === 'failed') {
     const { code, message } = answer.error;
     if (code === 'ERR_ACCESS_DENIED') {
-      return `${address} refuses: ${message}; DOOZER_RWSECRET must be the same on all nodes`;
+      return `${address} rejected this node: ${message}; DOOZER_RWSECRET must be the same on all nodes`;
     }
-    return code === 'ERR_WRONG_CLUSTER' ? `${address} refuses: ${message}` : null;
+    return code === 'ERR_WRONG_CLUSTER' ? `${address} rejected this node: ${message}` : null;
   }
   if (answer.nodeId === plan.nodeId) return null;
   const [ours, theirs] = [plan.seeds.join(','), answer.seeds.join(',')];
   if (ours === theirs) return null;
   const told = theirs === '' ? 'no -seed' : `-seed ${theirs}`;
-  return `the lists differ: this node was given -seed ${ours}, ${address} was given ${told}`;
+  return `the seed lists differ: this node was given -seed ${ours}, ${address} was given ${told}`;
 }
 
 /**
@@ -125,7 +128,7 @@ function whyTwice(answers: ReadonlyMap<string, Answer>): string | null {
   for (const [address, answer] of answers) {
     if (answer.kind !== 'home') continue;
     const other = at.get(answer.nodeId);
-    if (other !== undefined) return `${other} and ${address} in the list of -seed are one node`;
+    if (other !== undefined) return `${other} and ${address} in the -seed list are the same node`;
     at.set(answer.nodeId, address);
   }
   return null;

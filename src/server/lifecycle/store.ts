@@ -96,15 +96,15 @@ async function folderStore(folder: string, life: LifeParts): Promise<Store> {
 const inFolder = (folder: string, place: string, cause: ClusterError): ClusterError =>
   cause.message.includes(place)
     ? cause
-    : new ClusterError(cause.code, `Data folder "${folder}": ${cause.message}`, { cause });
+    : new ClusterError(cause.code, `Data directory "${folder}": ${cause.message}`, { cause });
 
 /** Checks the directory's role. Its first start fixes it as a member's or a replica's. */
 async function checkPart(wal: Wal, isReplica: boolean): Promise<void> {
   if (wal.identity === null) return wal.setReplica(isReplica);
   if (isReplica === (await wal.isReplica())) return;
   const why = isReplica
-    ? 'it is that of a member: a replica needs one of its own, which -data names'
-    : 'it is that of a replica: start with -replica, or with another folder, which -data names';
+    ? 'it belongs to a member: give the replica its own directory with -data'
+    : 'it belongs to a replica: start with -replica, or choose another directory with -data';
   throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot start: ${why}`);
 }
 
@@ -112,7 +112,7 @@ function refuseOtherName(kept: string, asked: string): void {
   if (kept === asked) return;
   throw new ClusterError(
     'ERR_WRONG_CLUSTER',
-    `Cannot start as cluster "${asked}": this folder belongs to cluster "${kept}"; start with -c ${kept}, or with another folder`,
+    `Cannot start as cluster "${asked}": this data directory belongs to cluster "${kept}"; start with -c ${kept}, or with another directory`,
   );
 }
 
@@ -131,7 +131,7 @@ function refuseAlone(id: NodeId, { suspect, snapshot, entries }: Recovered): voi
   const last = entries.at(-1) ?? snapshot;
   throw new ClusterError(
     'ERR_DISK_CORRUPT',
-    `Cannot start: this node alone votes, and of what it acknowledged up to index ${suspect.index} of term ${suspect.term} it can show no more than index ${last.index} of term ${last.term}; put the folder back from a copy, or give up the rest for good with "doozerd new-epoch DIR" ("doozerd check DIR" tells more)`,
+    `Cannot start: this node is the only voter, and it acknowledged entries up to index ${suspect.index} of term ${suspect.term} but its log ends at index ${last.index} of term ${last.term}; restore the data directory from a copy, or discard the missing entries permanently with "doozerd new-epoch DIR" (see "doozerd check DIR" for details)`,
   );
 }
 
@@ -168,7 +168,8 @@ async function recovered(wal: Wal, clusterName: string, random: Random): Promise
     await wal.createIdentity({ nodeId, lineage: null, clusterName, behaviourVersion: 0 });
   }
   const identity = wal.identity;
-  if (identity === null) throw new TypeError('a folder has an identity once it was given one');
+  if (identity === null)
+    throw new TypeError('the data directory has no identity after one was created');
   const found = await wal.recover();
   refuseAlone(identity.nodeId, found);
   return {

@@ -29,7 +29,7 @@ test('K2: keys issued through a follower and a replica while the store is unreac
   const post = ({ address }, count) =>
     fetch(`http://${address}/v1/keys/invoices?form=short&skip=10&n=${count}`, { method: 'POST' });
   const invoices = client.keys('invoices', { form: 'short', skip: 10 });
-  await until(async () => (await client.health()).backup.newestMs !== null, 'it is copied');
+  await until(async () => (await client.health()).backup.newestMs !== null, 'the backup has data');
   expect(await invoices.next()).toBe(1);
 
   renameSync(url, `${url}.away`);
@@ -72,7 +72,7 @@ test('a copier process that stops reporting counts as failing', async () => {
     told: ({ report }) => told.push(report),
   });
   copier.start();
-  await until(async () => told.length > 0, 'it has reported');
+  await until(async () => told.length > 0, 'the copier has reported');
   clock.pass(limits.backupBehindMs);
   copier.stop();
   expect(told[1]).toMatchObject({ state: 'failing', behindMs: limits.backupSilentMs });

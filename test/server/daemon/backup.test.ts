@@ -46,7 +46,7 @@ test('the copier connects to the listening address although the certificate name
   const { vault, backup } = await storeOf('store');
   const tls = nodeTls('elsewhere');
   await town.start('a', { backup, minVoters: 1, tls, advertise: 'elsewhere.example' });
-  await until(async () => (await findCluster(vault, null)) !== null, 'its cluster is in the store');
+  await until(async () => (await findCluster(vault, null)) !== null, 'the cluster is in the store');
 });
 
 test("a node reports its backup's state, its errors, and that its cluster was replaced", async () => {
@@ -54,11 +54,14 @@ test("a node reports its backup's state, its errors, and that its cluster was re
   const node = await town.start('a', { backup, minVoters: 1 });
   const client = await town.client(node);
   const health = async () => (await client.health()).backup;
-  await until(async () => (await health()).newestMs !== null, 'it is copied');
+  await until(async () => (await health()).newestMs !== null, 'the backup has data');
   expect(await health()).toMatchObject({ store: folder, state: 'copying', trouble: null });
 
   renameSync(folder, `${folder}.away`);
-  await until(async () => (await health()).state === 'failing', 'the folder is missed');
+  await until(
+    async () => (await health()).state === 'failing',
+    'the copier notices the missing directory',
+  );
   expect(await health()).toMatchObject({
     trouble: expect.stringContaining('mount it'),
     newestMs: expect.any(Number),
@@ -71,7 +74,10 @@ test("a node reports its backup's state, its errors, and that its cluster was re
   const found = await restore(parts, epoch.claim.lineage, { kind: 'newest' });
   const heir = { epochId: 'E', address: 'b:1', isForced: true };
   await beginNextEpoch(parts, cluster, found, heir, () => found.state);
-  await until(async () => (await health()).state === 'stopped', 'it knows its successor');
+  await until(
+    async () => (await health()).state === 'stopped',
+    'the copier has found the successor',
+  );
   await expect(client.set('/a', 'x', -1)).rejects.toMatchObject({ code: 'ERR_SUPERSEDED' });
   expect((await client.health()).alarms).toMatchObject([
     { name: 'superseded', cause: expect.stringContaining('begun at b:1') },
@@ -89,7 +95,7 @@ test('a maintenance process verifies the backup and stores a full copy', async (
   for (let i = 0; i < 3; i++) {
     const before = found('/log/').length;
     await client.set('/a', String(i), -1);
-    await until(async () => found('/log/').length > before, 'it is copied');
+    await until(async () => found('/log/').length > before, 'the write is copied');
   }
   const then = Date.now() / 1000 - 2 * 86_400;
   for (const name of found('/log/')) utimesSync(join(folder, name), then, then);
@@ -124,7 +130,7 @@ test('doozerd restore -replace replaces a cluster and can be repeated after an i
       name.includes('/log/'),
     );
   const node = await town.start('a', { backup, minVoters: 1 });
-  await until(() => found().length > 0, 'it is copied');
+  await until(() => found().length > 0, 'the backup has data');
   await node.stop();
   const then = Date.now() / 1000 - 3600;
   for (const name of found()) utimesSync(join(folder, name), then, then);
@@ -162,7 +168,7 @@ function copierThatTells(reports) {
   const next = async () => {
     const count = told.length;
     copier.send({ kind: 'tls', tls: null });
-    await until(async () => told.length > count, 'it is told');
+    await until(async () => told.length > count, 'the report has arrived');
     return told.at(-1).report;
   };
   return { copier, alarms, next };

@@ -52,7 +52,7 @@ test('rotates the secret of a running cluster node by node without a failed writ
       const users = told.flatMap((one) => one.users).filter(({ connections }) => connections > 0);
       const programs = users.map(({ program }) => program);
       return programs.includes(client) && !programs.some((one) => one.startsWith('doozerd'));
-    }, 'only clients show the old secret');
+    }, 'only clients use the old secret');
     expect(await stopFirst()).toBeGreaterThan(0);
 
     const second = await town.clientWith({ addresses, secret: 'new', client });

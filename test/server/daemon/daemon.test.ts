@@ -65,7 +65,7 @@ describe('a node without data and without an address to attach to', () => {
       const told = await Promise.all(places.map((path) => read(after, path)));
       return told.every((address) => address === second.address);
     };
-    await until(published, 'its new address is told');
+    await until(published, 'the new address is published');
   });
 });
 
@@ -77,7 +77,7 @@ describe('a node that attaches', () => {
     const self = await client.self();
     await until(
       async () => (await client.members()).membership.learners.includes(nodeId(self)),
-      'it hears of itself',
+      'the node sees itself as a learner',
     );
     expect(await slots(client)).toHaveLength(1);
     await client.set('/ctl/cal/1', '', 0);
@@ -121,8 +121,8 @@ describe('a node that attaches', () => {
 
   test.each([
     ['', 'no secret'],
-    ['wrong', 'the wrong one'],
-    ['to read', 'one to read with'],
+    ['wrong', 'a wrong secret'],
+    ['to read', 'the read-only secret'],
   ])('with the secret "%s" is told that the secrets must match', async (rw) => {
     const first = await town.start('a', { secrets: { rw: 'to write', ro: 'to read' } });
     const attach = [first.address];
@@ -240,7 +240,7 @@ describe('stopping a node', () => {
     const client = await town.client(first);
     const voter = await town.start('b', { attach, dataFolder: null });
     await client.set('/ctl/cal/1', '', 0);
-    await until(async () => (await slots(client))[1] !== '', 'it votes');
+    await until(async () => (await slots(client))[1] !== '', 'the node is a voter');
     const spare = await town.start('c', { attach, dataFolder: null });
     const members = async () => [...(await client.members()).membership.addresses.values()];
     expect(await members()).toHaveLength(3);
@@ -266,14 +266,14 @@ test('a removed node sets its data aside and rejoins as a spare under a new id',
   const old = await (await town.client(second)).self();
   await client.changeMembership({ kind: 'remove', id: nodeId(old) }, null);
   const learners = async () => (await client.members()).membership.learners;
-  await until(async () => (await learners()).some((id) => id !== old), 'it is back');
+  await until(async () => (await learners()).some((id) => id !== old), 'the node has rejoined');
   expect(await learners()).toHaveLength(1);
   expect(await learners()).not.toContain(old);
   expect(readdirSync(town.data('b'))).toContain('aside');
   await until(async () => {
     const again = await town.client(second);
     return (await again.self()) !== old;
-  }, 'it answers');
+  }, 'the node responds under its new id');
 });
 
 test('a removed node that cannot reach its cluster can still be stopped', async () => {
@@ -285,7 +285,7 @@ test('a removed node that cannot reach its cluster can still be stopped', async 
     null,
   );
   const note = join(town.data('b'), 'rejoin');
-  await until(async () => existsSync(note), 'it is on its way back');
+  await until(async () => existsSync(note), 'the rejoin note exists');
   await first.stop();
   await second.stop();
   await second.done;

@@ -56,7 +56,7 @@ describe('a node that lost its vote and term', () => {
     expect(existsSync(join(town.data('2'), 'aside/1/state'))).toBe(true);
     await until(
       async () => (await slots(client)).includes(own),
-      'it votes in the place of the one it was',
+      'the new id has replaced the old voter',
     );
     expect(await (await town.client(back)).get('/kept')).not.toBeNull();
   });

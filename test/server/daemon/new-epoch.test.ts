@@ -97,7 +97,7 @@ test('a replica follows its cluster into the new epoch, and not back', async () 
   const listen = first?.address ?? '';
   const survivor = await town.client(await town.start('0', { listen }));
   const write = () => survivor.set('/x', 'new', -1).then(Boolean, () => false);
-  await until(write, 'the survivor takes a write');
+  await until(write, 'the survivor accepts a write');
   const own = { addresses: [replica.address], onlyThese: true };
   const isNew = async () => {
     const reader = await town.clientWith(own).catch(() => null);

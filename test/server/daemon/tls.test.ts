@@ -173,9 +173,13 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
 
   it.each([
     ['no certificate', {}, 'This node wants a certificate of its clients'],
-    ['one of another CA', pemFiles('client2'), 'This node wants a certificate of its clients'],
-    ['an expired one', pemFiles('expired'), 'expired at 2021-01-01'],
-    ['one of its CA', pemFiles('client'), 'it is connected'],
+    [
+      'a certificate from another CA',
+      pemFiles('client2'),
+      'This node wants a certificate of its clients',
+    ],
+    ['an expired certificate', pemFiles('expired'), 'expired at 2021-01-01'],
+    ["a certificate from the node's CA", pemFiles('client'), 'it is connected'],
   ])('a client with %s at a node with -tlsclients', async (_, files, why) => {
     demanding ??= town.start('demanding', { tls: nodeTls('node', 'ca', true) });
     const { address } = await demanding;

@@ -59,7 +59,7 @@ class World {
   machineAt(address: string): Machine {
     const found = this.machines.find((machine) => machine.address === address);
     if (found === undefined || found.process === null) {
-      throw new ClusterError('ERR_UNREACHABLE', `nobody is at ${address}`);
+      throw new ClusterError('ERR_UNREACHABLE', `nothing listens at ${address}`);
     }
     return found;
   }
@@ -73,7 +73,8 @@ class World {
         : other.process?.certain() === true
           ? 'memory'
           : null;
-      if (holds !== null) this.wrongs.push(`${machine.address} founds ${cluster} beside ${holds}`);
+      if (holds !== null)
+        this.wrongs.push(`${machine.address} bootstraps ${cluster} although ${holds} exists`);
     }
     machine.data = cluster;
   }
@@ -180,7 +181,7 @@ async function live(world: World): Promise<void> {
 }
 
 test.each([
-  ['with folders', true],
+  ['with data directories', true],
   ['in memory', false],
 ])('%s: two nodes never both bootstrap, and one cluster results', async (_, keepsData) => {
   for (let seed = 1; seed <= 150; seed++) {

@@ -21,7 +21,8 @@ class Nodes {
     const kind = this.#kinds[address];
     if (kind === 'silent') return new Promise(() => {});
     if (kind === 'dead') throw new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}`);
-    if (kind === 'foreign') throw new ClusterError('ERR_WRONG_CLUSTER', `${address} is another's`);
+    if (kind === 'foreign')
+      throw new ClusterError('ERR_WRONG_CLUSTER', `${address} belongs to another cluster`);
     this.open.add(address);
     return {
       status: async () => ({ leader: kind === 'led' ? 'LLLLLLLLLLLLLLLL' : null }),

@@ -35,5 +35,5 @@ test('if -a names another cluster, a sole member fails but a member with peers c
   await expect(check(1, lines)).rejects.toMatchObject({ code: 'ERR_WRONG_CLUSTER' });
   expect(lines).toEqual([]);
   await check(2, lines);
-  expect(lines).toEqual([expect.stringContaining('another one is')]);
+  expect(lines).toEqual([expect.stringContaining('belongs to another cluster')]);
 });

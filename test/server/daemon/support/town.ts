@@ -112,7 +112,7 @@ async function started(options: DaemonOptions, tries = 3): Promise<Daemon> {
 export async function inFolder(...words: string[]) {
   const terminal = new FakeTerminal('', {});
   const status = await doozerd(words, terminal, async () => {
-    throw new Error('no node is started');
+    throw new Error('this command must not start a node');
   });
   return { status, output: terminal.output, errors: terminal.errors };
 }
