@@ -198,7 +198,7 @@ class Round {
     const log = readFileSync(this.#nodes[place]?.logFile ?? '', 'utf8');
     return log
       .split('\n')
-      .filter((line) => line.includes('"cluster founded"'))
+      .filter((line) => line.includes('"cluster bootstrapped"'))
       .map((line) => String(JSON.parse(line).clusterId));
   }
 

@@ -155,13 +155,13 @@ describe('doozer backup', () => {
     ['get :one config', 2, '"config" is no path and no glob'],
     ['get -at 2026-02-30 :one /x', 2, 'no time that there is'],
     ['get -at 2999-01-01 :one /x', 2, 'still to come'],
-    ['get -at 2025-01-01T00:00Z :one /x', 2, 'the first moment is -at 2025-01-02T10:00:0'],
+    ['get -at 2025-01-01T00:00Z :one /x', 2, 'the earliest state is -at 2025-01-02T10:00:0'],
     ['get -at 999 :one /x', 2, 'the store has epoch 1 up to revision'],
-    ['get -c other :one /x', 2, 'nothing of a cluster "other"; it has prod'],
+    ['get -c other :one /x', 2, 'nothing for cluster "other"; it contains prod'],
     ['get :two /x', 2, '2 clusters are in'],
-    ['get -c prod :two /x', 2, '2 clusters called "prod" are in'],
+    ['get -c prod :two /x', 2, '2 clusters named "prod" are in'],
     ['list :none', 2, 'does not exist: mount it'],
-    ['list -backup-key :key :one', 2, 'there is none'],
+    ['list -backup-key :key :one', 2, 'it does not exist'],
   ])('%s: what is wrong, and what to do', async (words, status, error) => {
     expect(await run(words)).toMatchObject({ status, output: '' });
     expect((await run(words)).errors).toContain(error);
@@ -197,7 +197,7 @@ describe('doozerd restore', () => {
     const terminal = new FakeTerminal();
     const words = ['restore', name, '-from', join(folder, 'one'), '-c', 'prod'];
     expect(await doozerd(words, terminal, async () => {})).toBeGreaterThan(0);
-    expect(terminal.errors).toMatch(/a folder, -from and -c are needed|correct its name/);
+    expect(terminal.errors).toMatch(/a folder, -from and -c are needed|correct the name/);
   });
 
   it('makes no copy for who says -force, and forgets -replace', async () => {

@@ -74,7 +74,7 @@ test("rejects a restored state that differs from the majority's digest", async (
   copier({ ...node, entries: wrong });
   await busy(100);
   await clock.advance(2000);
-  await expect(restored()).rejects.toThrow(/index 128 .* revision \d+ is right/);
+  await expect(restored()).rejects.toThrow(/index 128 .* revision \d+ is verified/);
 });
 
 test('reports an unreachable store and catches up afterwards', async () => {
@@ -160,7 +160,7 @@ test('stops at a forked history and explains how to recover', async () => {
   const { told } = copier();
   await clock.advance(1000);
   expect(told.at(-1).trouble).toMatch(
-    /different ways.*`doozerd new-epoch DIR`.*`doozerd restore DIR -from memory -c prod -replace`/,
+    /have diverged.*`doozerd new-epoch DIR`.*`doozerd restore DIR -from memory -c prod -replace`/,
   );
 });
 
@@ -177,7 +177,7 @@ test('detects a fork while the cluster is still behind the store', async () => {
   expect(told.at(-1)).toMatchObject({ state: 'copying', trouble: null });
   for (let i = 0; i < 5; i++) living.set('/other', String(i));
   await clock.advance(2000);
-  expect(told.at(-1).trouble).toContain('different ways');
+  expect(told.at(-1).trouble).toContain('have diverged');
 });
 
 test('fills a replaced store and registers the cluster in it', async () => {

@@ -15,7 +15,7 @@ test('a running cluster rejects an unforced claim but yields to a forced one', a
     await clock.advance(10_000);
     return done;
   };
-  await expect(replace(false, 'E2')).rejects.toThrow('it lives');
+  await expect(replace(false, 'E2')).rejects.toThrow('it is still running');
   await busy(2);
   expect(told.at(-1)).toMatchObject({ state: 'copying', successor: null });
   const [{ epochs }] = await storedClusters(vault);
@@ -53,7 +53,7 @@ test('rejects a claim in time regardless of how many were abandoned before', asy
   await clock.advance(20_000);
   const done = beginEpoch(cluster, { epochId: 'F' });
   await clock.advance(20_000);
-  await expect(done).rejects.toThrow('it lives');
+  await expect(done).rejects.toThrow('it is still running');
   expect(told.at(-1)).toMatchObject({ successor: null });
   expect(fullsIn(store)).toEqual([]);
 });
@@ -72,7 +72,7 @@ test('rejects a claim in time right after a start with many abandoned epochs, an
     store.fault = slow;
     const done = beginEpoch(cluster, { epochId });
     await clock.advance(10_000);
-    await expect(done).rejects.toThrow('it lives');
+    await expect(done).rejects.toThrow('it is still running');
     store.fault = async () => null;
     await clock.advance(100_000);
   }

@@ -17,7 +17,11 @@ function rewrite(store, name, change) {
 }
 
 test.each([
-  ['fewer entries than its name says', (entries) => entries.slice(0, -1), 'it does not hold entry'],
+  [
+    'fewer entries than its name says',
+    (entries) => entries.slice(0, -1),
+    'it does not contain entry',
+  ],
   ['a gap', (entries) => entries.slice(1), 'follows entry'],
   [
     'a truncated entry',
@@ -49,7 +53,7 @@ test('skips a full copy whose state does not match its recorded index', async ()
     return encodeFullCopy({ ...copy, meta: { ...copy.meta, index: copy.meta.index - 1 } });
   });
   const { damage, state } = await restored();
-  expect(damage).toEqual([expect.stringContaining('its pieces make another state')]);
+  expect(damage).toEqual([expect.stringContaining('its chunks do not match')]);
   expect(state.revision).toBe(living.state.revision);
 });
 

@@ -99,7 +99,7 @@ test.each([0, 50, 500, 950])(
     await clock.advance(1500);
     expect((await findCluster(vault, 'prod')).epochs.at(-1).state).toBe('given up');
     await clock.advance(2000);
-    await expect(takeover).rejects.toThrow('it lives');
+    await expect(takeover).rejects.toThrow('it is still running');
   },
 );
 

@@ -25,10 +25,10 @@ test('an automatic restore from a slow store logs each step, and stops logging w
 
   const found = new BackupSearch({ life, nodeId: idOf('N') }, signal).look();
   await clock.advance(60_000);
-  expect(steps.splice(0)).toEqual(Array(2).fill('downloading piece 1 of 1 of the full copy'));
+  expect(steps.splice(0)).toEqual(Array(2).fill('downloading chunk 1 of 1 of the full copy'));
 
   const ended = comeBack(await found, life, { nodeId: idOf('N') });
   await clock.advance(60_000);
   await ended;
-  expect(steps).toEqual(Array(2).fill('uploading piece 1 of the new full copy'));
+  expect(steps).toEqual(Array(2).fill('uploading chunk 1 of the new full copy'));
 });

@@ -28,7 +28,7 @@ describe('publishedAddress()', () => {
 
   it('rejects a wildcard if the machine has several addresses', () => {
     expect(() => publishedAddress('0.0.0.0:1', [], ['10.0.0.1', '172.17.0.1'])).toThrow(
-      /has 2: 10\.0\.0\.1, 172\.17\.0\.1; use one of them, or tell which with -advertise$/,
+      /has 2: 10\.0\.0\.1, 172\.17\.0\.1; listen on one of them, or choose one with -advertise$/,
     );
   });
 });
@@ -44,7 +44,13 @@ describe('whyUnreachable()', () => {
   const own = ['10.0.0.1'];
 
   it.each([
-    ['127.0.1.1:8046', 'db1', [], own, /^"db1" is the loopback .*; use -l 10[.]0[.]0[.]1:8046,/],
+    [
+      '127.0.1.1:8046',
+      'db1',
+      [],
+      own,
+      /^"db1" resolves to the loopback .*; use -l 10[.]0[.]0[.]1:8046,/,
+    ],
     [
       '127.0.1.1:8046',
       'db1:8046',
@@ -57,10 +63,10 @@ describe('whyUnreachable()', () => {
       '127.0.0.1:8046',
       ['10.0.0.2:8046'],
       own,
-      /^10[.]0[.]0[.]2:8046 is elsewhere/,
+      /^10[.]0[.]0[.]2:8046 is on another machine/,
     ],
-    ['127.0.0.1:8046', '0.0.0.0:8046', ['db2:8046'], [], /^db2:8046 is elsewhere/],
-    ['localhost:8046', 'localhost', ['[fd00::2]:8046'], own, /is elsewhere/],
+    ['127.0.0.1:8046', '0.0.0.0:8046', ['db2:8046'], [], /^db2:8046 is on another machine/],
+    ['localhost:8046', 'localhost', ['[fd00::2]:8046'], own, /is on another machine/],
   ])(
     'warns about %s, configured as %s, with members at %j',
     (address, told, members, hosts, why) => {

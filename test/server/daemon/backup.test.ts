@@ -80,7 +80,7 @@ test("a node reports its backup's state, its errors, and that its cluster was re
   );
   await expect(client.set('/a', 'x', -1)).rejects.toMatchObject({ code: 'ERR_SUPERSEDED' });
   expect((await client.health()).alarms).toMatchObject([
-    { name: 'superseded', cause: expect.stringContaining('begun at b:1') },
+    { name: 'superseded', cause: expect.stringContaining('started at b:1') },
   ]);
 });
 

@@ -118,7 +118,7 @@ describe('nodes started with one boot URI', () => {
       startAt(0, { bootUri: `${uri}&sk=wrong`, clusterName: 'x' }),
     ).rejects.toMatchObject({
       code: 'ERR_ACCESS_DENIED',
-      message: expect.stringContaining('its secret is the sk of the URI, or else DOOZER_RWSECRET'),
+      message: expect.stringContaining("the URI's sk parameter, or else from DOOZER_RWSECRET"),
     });
     const open = await startAt(0, { bootUri: `${uri}&sk=hush`, clusterName: 'x' });
     expect(await (await town.client(open)).rev()).toBeGreaterThan(0);

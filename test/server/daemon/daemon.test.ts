@@ -138,7 +138,7 @@ describe('startup errors', () => {
   test('rejects the parent of other data directories instead of bootstrapping a second cluster', async () => {
     await (await town.start('a')).stop();
     await expect(town.start('.')).rejects.toThrow(
-      'it contains those of nodes, a: name one of them, or an empty folder',
+      'it contains the data directories a: choose one of them, or an empty directory',
     );
   });
 
@@ -186,7 +186,7 @@ describe('startup errors', () => {
     await (await town.start('a')).stop();
     await expect(town.start('a', { clusterName: 'prod' })).rejects.toMatchObject({
       code: 'ERR_WRONG_CLUSTER',
-      message: `Data folder "${town.data('a')}": Cannot start as cluster "prod": this folder belongs to cluster "test"; start with -c test, or with another folder`,
+      message: `Data directory "${town.data('a')}": Cannot start as cluster "prod": this data directory belongs to cluster "test"; start with -c test, or with another directory`,
     });
   });
 

@@ -80,7 +80,7 @@ describe('a node that lost its vote and term', () => {
     flip(join(town.data('0'), 'state'), ...stateSlots);
     await expect(town.start('0', { attach: [other.address] })).rejects.toMatchObject({
       code: 'ERR_DISK_CORRUPT',
-      message: expect.stringContaining('is of another cluster'),
+      message: expect.stringContaining('belongs to another cluster'),
     });
     expect(existsSync(join(town.data('0'), 'aside'))).toBe(false);
   });
@@ -94,7 +94,7 @@ describe('a node that lost its vote and term', () => {
     flip(join(town.data('0'), 'state'), ...stateSlots);
     await expect(town.start('0', { attach: [earlier.address] })).rejects.toMatchObject({
       code: 'ERR_DISK_CORRUPT',
-      message: expect.stringMatching(/is of another cluster, \w+, epoch 1\b/),
+      message: expect.stringMatching(/belongs to another cluster, \w+, epoch 1\b/),
     });
     expect(existsSync(join(town.data('0'), 'aside'))).toBe(false);
   });
@@ -112,7 +112,7 @@ describe('a sole voter that lost acknowledged entries', () => {
     const commit = lastRecord(segment);
     flip(segment, commit - 400);
     const refusal = expect.stringMatching(
-      /this node alone votes, and of what it acknowledged up to index \d+ of term \d+ it can show no more than index \d+ .* "doozerd new-epoch DIR"/,
+      /this node is the only voter, and it acknowledged entries up to index \d+ of term \d+ but its log ends at index \d+ .* "doozerd new-epoch DIR"/,
     );
     await expect(town.start('0')).rejects.toMatchObject({ message: refusal });
     // The second start fails too, because the damage was recorded.

@@ -157,7 +157,7 @@ test('changes nothing while another member responds or a node is using the direc
   await ended([first, third]);
   const refused = await newEpoch('--yes', town.data('0'));
   expect(refused).toMatchObject({ status: 2, output: '' });
-  expect(refused.errors).toContain(`others are there: ${second.address} (`);
+  expect(refused.errors).toContain(`other members are running: ${second.address} (`);
   expect((await newEpoch(town.data('0'))).output).toMatch(
     /ANSWERS: .*; once those that answer are stopped, "doozerd new-epoch --yes/s,
   );
@@ -170,10 +170,10 @@ test('changes nothing while another member responds or a node is using the direc
 test('rejects an empty or missing directory with a reason', async () => {
   const missing = await newEpoch('--yes', town.data('nobody'));
   expect(missing).toMatchObject({ status: 2, output: '' });
-  expect(missing.errors).toMatch(/"\S+nobody" as a data folder: it does not exist/);
+  expect(missing.errors).toMatch(/"\S+nobody" as a data directory: it does not exist/);
   const empty = await newEpoch('--yes', town.folder);
   expect(empty).toMatchObject({ status: 2, output: '' });
   expect(empty.errors).toMatch(
-    /Cannot begin a new epoch with this folder: no node ever lived in it/,
+    /Cannot start a new epoch from this data directory: no node has ever used it/,
   );
 });

@@ -19,7 +19,7 @@ describe('a node inside a program', () => {
     await client.set('/kept', 'body', 0);
     await client.close();
     await expect(first.connect({ secert: 'x' })).rejects.toThrow('did you mean "secret"?');
-    expect(lines.map(({ msg }) => msg)).toContain('cluster founded');
+    expect(lines.map(({ msg }) => msg)).toContain('cluster bootstrapped');
 
     const twice = startNode(options);
     await expect(twice).rejects.toBeInstanceOf(ClusterError);

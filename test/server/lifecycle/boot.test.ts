@@ -49,7 +49,7 @@ describe('an empty node that consults the boot cluster', () => {
   test('waits for an unresponsive node and explains how to remove its entry', () => {
     expect(judged({ kept: [entry(a, 'a:1')] }, { 'a:1': silent })).toEqual({
       kind: 'wait',
-      why: `for ${a} at a:1 (Cannot reach it; if it is gone for good, delete /ctl/kept/x/${a} in the boot cluster)`,
+      why: `for ${a} at a:1 (Cannot reach it; if it is permanently gone, delete /ctl/kept/x/${a} in the boot cluster)`,
       isWrong: false,
     });
     const announced = { announced: [entry(a, 'a:1', 'ns')] };
@@ -57,7 +57,7 @@ describe('an empty node that consults the boot cluster', () => {
       why: `for ${a} at a:1 (Cannot reach it)`,
     });
     expect(judged({ kept: [entry(a, null)] })).toMatchObject({
-      why: expect.stringContaining('its entry holds no address'),
+      why: expect.stringContaining('its entry has no address'),
     });
   });
 
@@ -69,7 +69,7 @@ describe('an empty node that consults the boot cluster', () => {
   test('waits for a node that holds the right to bootstrap but has not used it yet', () => {
     expect(judged({ kept: [entry(a, 'a:1')] }, { 'a:1': home(a, false) })).toMatchObject({
       kind: 'wait',
-      why: expect.stringContaining('it is founding the cluster'),
+      why: expect.stringContaining('it is bootstrapping the cluster'),
     });
   });
 
@@ -79,11 +79,11 @@ describe('an empty node that consults the boot cluster', () => {
 
   test("waits for another node's claim, and reports a claim without a lease as an error", () => {
     expect(judged({ founder: { id: a, isLeased: true } })).toMatchObject({
-      why: `for ${a}, which founds cluster "x"`,
+      why: `for ${a}, which is bootstrapping cluster "x"`,
       isWrong: false,
     });
     expect(judged({ founder: { id: 'old', isLeased: false } })).toMatchObject({
-      why: expect.stringContaining('/ctl/boot/x of the boot cluster names old'),
+      why: expect.stringContaining('/ctl/boot/x in the boot cluster names old'),
       isWrong: true,
     });
   });
@@ -108,5 +108,5 @@ test('logs a wait immediately and then with backoff, but an error at once', asyn
   expect(told.length).toBeGreaterThan(8);
   expect(told.length).toBeLessThan(20);
   awaited.tell('the lists differ', true);
-  expect(told.at(-1)).toBe('waiting, and nothing will come of it');
+  expect(told.at(-1)).toBe('waiting; operator action required');
 });

@@ -25,7 +25,7 @@ test('a starting node learns from the backup that its cluster was replaced', asy
   await claimEpoch(vault, { clusterName: 'prod', lineage: next, ...place });
   await settleEpoch(vault, next, true);
   await learnOfSuccessor(life, node, lineage);
-  expect(told).toEqual([expect.stringContaining('begun at b:1')]);
+  expect(told).toEqual([expect.stringContaining('started at b:1')]);
   expect(told[0]).toContain("`doozerd new-epoch -backup '/mnt/our backup' DIR`");
   // If the successor was replaced too, the message names the latest one.
   const last = { ...next, epoch: 4, epochId: 'F' };
@@ -34,7 +34,7 @@ test('a starting node learns from the backup that its cluster was replaced', asy
   await claimEpoch(vault, { clusterName: 'prod', lineage: last, ...place, address: 'c:1' });
   await settleEpoch(vault, last, true);
   await learnOfSuccessor(life, node, lineage);
-  expect(told.at(-1)).toContain('begun at c:1');
+  expect(told.at(-1)).toContain('started at c:1');
   vault.store.fault = () => 'unreachable';
   await learnOfSuccessor(life, node, lineage);
   expect(told).toHaveLength(2);

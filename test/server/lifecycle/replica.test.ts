@@ -303,7 +303,7 @@ describe('a replica', () => {
     other.disk.names.putBack(hand.copy('C').disk);
     other.start(['b:1']);
     await hand.until(() => ends.length > 0);
-    expect(ends[0]).toMatch('it is that of a member: a replica needs one of its own');
+    expect(ends[0]).toMatch('it belongs to a member: give the replica its own directory');
     replica.kill();
     hand.stop('C');
     hand.machine('C').disk.names.putBack(replica.disk.names.copy(replica.disk.chance, 'all kept'));

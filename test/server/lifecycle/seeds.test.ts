@@ -37,7 +37,7 @@ describe('an empty node with a seed list', () => {
     );
     expect(judged(address, answers)).toEqual({
       kind: 'wait',
-      why: 'for a:1 to found the cluster',
+      why: 'for a:1 to bootstrap the cluster',
       isWrong: false,
     });
   });
@@ -57,14 +57,14 @@ describe('an empty node with a seed list', () => {
       isWrong: false,
       isSilent: true,
     });
-    expect(judged('a:1', { 'b:1': empty('b:1') })).toMatchObject({ why: 'for c:1 (not asked)' });
+    expect(judged('a:1', { 'b:1': empty('b:1') })).toMatchObject({ why: 'for c:1 (not queried)' });
   });
 
   test('reports differing seed lists and shows both', () => {
     const answers = { 'b:1': empty('b:1', ['a:1', 'b:1']), 'c:1': empty('c:1') };
     expect(judged('a:1', answers)).toEqual({
       kind: 'wait',
-      why: 'the lists differ: this node was given -seed a:1,b:1,c:1, b:1 was given -seed a:1,b:1',
+      why: 'the seed lists differ: this node was given -seed a:1,b:1,c:1, b:1 was given -seed a:1,b:1',
       isWrong: true,
     });
     const none = { 'b:1': empty('b:1', []), 'c:1': empty('c:1') };
@@ -92,7 +92,7 @@ describe('an empty node with a seed list', () => {
     const all = { 'a:1': empty('a:1'), 'b:1': empty('b:1'), 'c:1': empty('c:1') };
     expect(judged('x:9', all)).toMatchObject({
       isWrong: true,
-      why: 'for a cluster to attach to: x:9 is not in its own list a:1,b:1,c:1',
+      why: 'for a cluster to attach to: x:9 is not in its own seed list a:1,b:1,c:1',
     });
   });
 
@@ -100,7 +100,7 @@ describe('an empty node with a seed list', () => {
     const answers = { 'b:1': empty('b:1'), 'c:1': empty('b:1') };
     expect(judged('a:1', answers)).toMatchObject({
       isWrong: true,
-      why: 'b:1 and c:1 in the list of -seed are one node',
+      why: 'b:1 and c:1 in the -seed list are the same node',
     });
   });
 });
