@@ -26,7 +26,7 @@ const entryOf = (name: string) =>
   parseAccess(Buffer.from(cluster.textAt(`/ctl/access/${name}`) ?? ''));
 
 describe('doozer access add', () => {
-  it('prints a secret alone, and keeps its hash', async () => {
+  it('prints only the secret on standard output and stores its hash', async () => {
     const { status, output, errors } = await access('add', 'deploy', '-write', '/config/**');
     expect(status).toBe(0);
     expect(output).toMatch(/^deploy\.[0-9a-f]{32}\n$/);
@@ -53,7 +53,7 @@ describe('doozer access add', () => {
     ['/config/**/', ['/config/**']],
     [' “/a/**”\u00a0', ['/a/**']],
     ["'/a/** b/*'", ['/a/**', '/b/*']],
-  ])('takes %j as it is meant', async (typed, patterns) => {
+  ])('normalises the pattern %j', async (typed, patterns) => {
     expect(await access('add', ' “Deploy” ', '-read', typed)).toMatchObject({ status: 0 });
     expect(entryOf('deploy')).toMatchObject({ read: patterns, write: [] });
   });
@@ -81,7 +81,7 @@ describe('doozer access add', () => {
     ['change deploy', 2, 'deploy would have no right'],
     ['change deploy -read /a', 1, 'there is no client deploy'],
     ['list', 127, 'unknown action "list"; use add, change, remove, renew, drop-old, or none'],
-  ])('%s: refused, with the way out', async (words, status, errors) => {
+  ])('rejects "%s" and explains the fix', async (words, status, errors) => {
     expect(await access(...words.split(' '))).toMatchObject({
       status,
       output: '',
@@ -90,14 +90,14 @@ describe('doozer access add', () => {
     expect(cluster.events).toEqual([]);
   });
 
-  it('refuses more patterns than a client may have', async () => {
+  it('rejects more patterns than the limit', async () => {
     const paths = Array.from({ length: 33 }, (_, i) => `-read=/${i}`);
     const errors = expect.stringContaining('would have 66 patterns, and may have 64');
     expect(await access('add', 'deploy', ...paths)).toMatchObject({ status: 2, errors });
     expect(await access('add', 'deploy', ...paths.slice(1))).toMatchObject({ status: 0 });
   });
 
-  it('changes nothing for a name that is there', async () => {
+  it('leaves an existing client unchanged', async () => {
     await access('add', 'deploy', '-read', '/**', '-write', '/config/*');
     const before = cluster.textAt('/ctl/access/deploy');
     expect(await access('add', 'deploy', '-write', '/x')).toMatchObject({
@@ -109,7 +109,7 @@ describe('doozer access add', () => {
     expect(cluster.textAt('/ctl/access/deploy')).toBe(before);
   });
 
-  it('tells what a path may have been before the shell saw it, and what the first and the last name change', async () => {
+  it('warns about shell expansion, and when the first client is added or the last one removed', async () => {
     const first = await access('add', 'a', '-read', import.meta.dirname);
     expect(first.errors).toContain('it needs quotes, or the shell replaces it');
     expect(first.errors).toContain('clients that show none have no right any more');
@@ -121,7 +121,7 @@ describe('doozer access add', () => {
 });
 
 describe('doozer access remove', () => {
-  it('takes the name and what was seen of it', async () => {
+  it('deletes the client and its last-seen record', async () => {
     await access('add', 'deploy', '-read', '/**');
     cluster.set('/ctl/seen/deploy', '{"at":"2026-12-23T14:05:07Z","address":"10.0.0.7"}');
     const { status, output } = await access('remove', 'Deploy');
@@ -130,18 +130,18 @@ describe('doozer access remove', () => {
     expect(cluster.paths('/ctl/seen')).toEqual([]);
   });
 
-  it('names the nearest when there is none', async () => {
+  it('suggests the closest name for an unknown client', async () => {
     for (const name of ['web', 'deploy', 'backup']) await access('add', name, '-read', '/**');
     const errors = 'Error: there is no client depolyer; the nearest name is deploy\n';
     expect(await access('remove', 'depolyer')).toEqual({ status: 1, output: '', errors });
   });
 });
 
-describe('doozer access renew, and drop-old', () => {
+describe('doozer access renew and drop-old', () => {
   const secretsOf = (name: string) => entryOf(name)?.secrets ?? [];
   const seenAt = (agoMs: number) => new Date(Date.now() - agoMs).toISOString();
 
-  it('adds a secret with the same rights, and takes the old one away', async () => {
+  it('adds a secret with the same permissions, then revokes the old one', async () => {
     const first = await access('add', 'deploy', '-write', '/config/**');
     const { status, output, errors } = await access('renew', 'Deploy');
     expect(status).toBe(0);
@@ -163,7 +163,7 @@ describe('doozer access renew, and drop-old', () => {
     });
   });
 
-  it('keeps an old secret that is in use, unless it is forced', async () => {
+  it('keeps an old secret that is in use, unless -force is given', async () => {
     await access('add', 'deploy', '-read', '/**');
     const address = '10.0.0.7';
     cluster.set('/ctl/seen/deploy', JSON.stringify({ at: seenAt(86_400_000), address }));
@@ -188,7 +188,7 @@ describe('doozer access renew, and drop-old', () => {
     expect(await access('drop-old', 'deploy')).toMatchObject({ status: 0 });
   });
 
-  it('refuses a name that is not there, and more secrets than there may be', async () => {
+  it('rejects an unknown client, too many secrets and an invalid file', async () => {
     await access('add', 'deploy', '-read', '/**');
     expect(await access('renew', 'web')).toMatchObject({
       status: 1,
@@ -202,7 +202,7 @@ describe('doozer access renew, and drop-old', () => {
   });
 });
 
-it('a refusal tells which right is missing, behind the words of 2011', () => {
+it('names the missing permission after the legacy "permission denied"', () => {
   const told = (message: string) => errorText(new ClusterError('ERR_ACCESS_DENIED', message), true);
   const needed = 'permission denied: this needs permission to write "/config/x"';
   expect(told(needed)).toBe(`${needed} (OTHER, ERR_ACCESS_DENIED)`);
@@ -212,7 +212,7 @@ it('a refusal tells which right is missing, behind the words of 2011', () => {
 });
 
 describe('doozer access', () => {
-  it('prints who may do what, and who was seen when and from where', async () => {
+  it('lists the permissions of each client, and when and where it was last seen', async () => {
     expect(await access()).toMatchObject({ status: 0, output: '' });
     await access('add', 'web', '-write', '/services/web', '-read', '/config/**');
     await access('add', 'deploy', '-read', '/**');
@@ -236,7 +236,7 @@ web     /config/**  /services/web     2h5m ago   10.0.0.7
     ]);
   });
 
-  it('is completed: actions, options, paths behind them, names to remove', async () => {
+  it('completes actions, options, paths and client names', async () => {
     await access('add', 'deploy', '-read', '/**');
     cluster.set('/config/a');
     const offered = async (...words: string[]) =>
@@ -251,7 +251,7 @@ web     /config/**  /services/web     2h5m ago   10.0.0.7
   });
 });
 
-it('a real node honours what was added, until it is removed, and lets nobody add where nobody could remove', async () => {
+it('a real node enforces added permissions until removal, and rejects "add" without a read-write secret', async () => {
   const town = new Town();
   try {
     const [node, open] = await Promise.all([

@@ -1,4 +1,4 @@
-// What people give for an address, as they type or paste it.
+// Cluster addresses as users type or paste them.
 import { expect, test } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
@@ -11,13 +11,13 @@ const run = async (words) => {
   return { status, output: terminal.output, errors: terminal.errors };
 };
 
-test('a mere list of addresses is taken, with ports and blanks or without', async () => {
+test('accepts a bare address list with optional ports and whitespace', async () => {
   const { address } = await serve(new FakeCluster());
   const list = ` 127.0.99.99, ${address}\r\n`;
   expect(await run(['-a', list, 'rev'])).toEqual({ status: 0, output: '0\n', errors: '' });
 });
 
-test('quotes around a URI are named as the cause', async () => {
+test('reports quotes around a URI as the cause of the error', async () => {
   const { status, errors } = await run(['-a', '"doozer:?ca=h"', 'rev']);
   expect(status).toBe(2);
   expect(errors).toBe('Error: invalid uri: it stands in quotes, and they belong to it\n');

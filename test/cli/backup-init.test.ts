@@ -4,7 +4,7 @@ import { s3Env } from '../io/object-store/support/env.ts';
 import { s3Server } from '../io/object-store/support/s3-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
-it('does not mark a bucket whose listing omits new objects', async () => {
+it('does not initialise a bucket whose listing omits new objects', async () => {
   const server = await s3Server();
   onTestFinished(server.close);
   server.page = '<ListBucketResult></ListBucketResult>';

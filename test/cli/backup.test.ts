@@ -18,7 +18,10 @@ const odd = Uint8Array.of(32, 34, 92, 0, 255, 10);
 const folder = mkdtempSync(join(tmpdir(), 'doozer-backup-'));
 const at = (ms: number) => new Date(Date.UTC(2025, 0, 2, 10) + ms).toISOString();
 
-/** Two clusters: in `one` files are written, changed and deleted; `two` has no more than it needs. */
+/**
+ * Creates two stores: `one` has a cluster whose files are written, changed and deleted; `two` has
+ * two minimal clusters.
+ */
 beforeAll(async () => {
   await copied('one', 'C', async (living, clock) => {
     living.set('/config/colour', 'red');
@@ -80,7 +83,7 @@ async function run(words: string, input: string | Uint8Array = '') {
 }
 
 describe('doozer backup', () => {
-  it('lists what can be restored, from when to when', async () => {
+  it('lists the restorable period of each epoch', async () => {
     const { output } = await run('list :one');
     expect(output).toMatch(
       /^CLUSTER .*\nprod +\S+ +1 +begun +2025-01-02T10:00:0\S+ +2025-01-02T10:00:1/,
@@ -92,16 +95,16 @@ describe('doozer backup', () => {
     }
   });
 
-  it('does not look into what others keep beside it', async () => {
+  it('ignores unrelated directories in the store', async () => {
     const others = join(folder, 'one', 'others');
     mkdirSync(others);
-    // As a folder of another user, it cannot be read.
+    // A symlink loop is unreadable, like another user's directory.
     symlinkSync('loop', join(others, 'loop'));
     expect(await run('list :one')).toMatchObject({ status: 0, errors: '' });
     expect(await run('get :one /config/colour')).toMatchObject({ output: 'blue' });
   });
 
-  it('prints paths that a glob matches, or the file at a path, as they were', async () => {
+  it('prints a past file, or the past paths that match a glob', async () => {
     expect(await run(`get -at ${at(6000)} :one /config/**`)).toMatchObject({
       status: 0,
       output: '/config/colour\n/config/deep/x\n/config/odd\n',
@@ -116,7 +119,7 @@ describe('doozer backup', () => {
     expect((await run('get :one /config')).errors).toContain('what was below it: /config/**');
   });
 
-  it('puts back what is missing, and leaves what is there, what went with a lease, and /ctl', async () => {
+  it('writes missing files, and skips existing files, leased files and /ctl', async () => {
     const { output } = await run(`get -json -at ${at(6000)} :one /**`);
     const lock = '{"path":"/lock/a","revision":9,"created":9,"lease":7,"body":""}\n';
     cluster.set('/config/colour', 'green');
@@ -135,12 +138,12 @@ describe('doozer backup', () => {
     expect(bodies.filter(([path]) => path === '/config/colour')).toHaveLength(1);
   });
 
-  it('takes files from an editor that adds a byte order mark and carriage returns', async () => {
+  it('accepts input with a byte order mark and carriage returns', async () => {
     const line = '{"path":"/a","revision":9,"created":9,"lease":0,"body":"x"}';
     expect((await run('put', Buffer.from(`\uFEFF${line}\r\n`))).output).toBe('put /a\n');
   });
 
-  it('writes nothing when a line of what is to be put back cannot be read', async () => {
+  it('writes nothing if an input line is invalid', async () => {
     const good = '{"path":"/a","revision":9,"created":9,"lease":0,"body":""}\n';
     expect(await run('put', `${good}/b\n`)).toMatchObject({
       status: 2,
@@ -162,12 +165,12 @@ describe('doozer backup', () => {
     ['get -c prod :two /x', 2, '2 clusters named "prod" are in'],
     ['list :none', 2, 'does not exist: mount it'],
     ['list -backup-key :key :one', 2, 'it does not exist'],
-  ])('%s: what is wrong, and what to do', async (words, status, error) => {
+  ])('rejects "%s" and explains the fix', async (words, status, error) => {
     expect(await run(words)).toMatchObject({ status, output: '' });
     expect((await run(words)).errors).toContain(error);
   });
 
-  it('tells the zone that was taken where none was given', async () => {
+  it('reports the assumed time zone if none was given', async () => {
     const { errors } = await run('get -at 2025-01-03 :one /made');
     expect(errors).toMatch(
       /2025-01-03 is taken for 2025-01-03[+-]\d\d:\d\d, as this machine has it/,
@@ -183,7 +186,7 @@ describe('doozerd restore', () => {
     return { status, output: terminal.output, errors: terminal.errors };
   };
 
-  it('refuses a folder that is not empty, or is a file, and leaves it alone', async () => {
+  it('rejects a non-empty directory or a file, and leaves it unchanged', async () => {
     writeFileSync(join(folder, 'file'), 'x');
     expect(await restore(':one -from :one -c prod')).toMatchObject({
       status: 1,
@@ -193,21 +196,21 @@ describe('doozerd restore', () => {
     expect(readFileSync(join(folder, 'file'), 'utf8')).toBe('x');
   });
 
-  it.each(['', '"copy"', ' copy'])('makes no new folder that is called %j', async (name) => {
+  it.each(['', '"copy"', ' copy'])('does not create a directory named %j', async (name) => {
     const terminal = new FakeTerminal();
     const words = ['restore', name, '-from', join(folder, 'one'), '-c', 'prod'];
     expect(await doozerd(words, terminal, async () => {})).toBeGreaterThan(0);
     expect(terminal.errors).toMatch(/a folder, -from and -c are needed|correct the name/);
   });
 
-  it('makes no copy for who says -force, and forgets -replace', async () => {
+  it('rejects -force without -replace', async () => {
     expect(await restore(':copy -from :one -c prod -force')).toMatchObject({
       status: 2,
       errors: expect.stringContaining('-force needs -replace'),
     });
   });
 
-  it('prints the next command as a shell takes it', async () => {
+  it('quotes the suggested command for the shell', async () => {
     const { output } = await restore(':a&b -from :one -c prod');
     expect(output).toContain(`-data '${folder}/a&b' -l`);
   });

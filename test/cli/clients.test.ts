@@ -1,4 +1,4 @@
-// "Which client has 3,000 connections?", asked of two real nodes.
+// `doozer clients` against two real nodes.
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
@@ -31,7 +31,7 @@ const lines = ({ output }: { readonly output: string }) =>
     .filter(Boolean)
     .map((line) => JSON.parse(line) as Connected & { connections: number; nodes: string[] });
 
-/** Connects `counts` times to each node. */
+/** Opens `counts[i]` connections to node `i`. */
 async function connectAs(client: string, ...counts: number[]) {
   const addresses = counts.flatMap((count, i) =>
     Array<string>(count).fill(nodes[i]?.address ?? ''),
@@ -45,7 +45,7 @@ async function connectAs(client: string, ...counts: number[]) {
   return all;
 }
 
-test('the program with the most connections is found, on whichever nodes, and shown harmlessly', async () => {
+test('lists the program with the most connections across nodes first, and sanitises its name', async () => {
   const [first] = await connectAs('leaky\u001b[2J', 5, 4);
   const watch = first?.watch('/**');
   void watch?.next();
@@ -70,7 +70,7 @@ test('the program with the most connections is found, on whichever nodes, and sh
   );
 });
 
-test('one connection is closed, and the program goes on; or all of an address', async () => {
+test('closes one connection or all from an address, and the client reconnects', async () => {
   await connectAs('closed', 1);
   const found = lines(await run(['-json', 'clients', '127.0.0.1']));
   const one = found.find(({ program }) => program === 'closed');
@@ -84,11 +84,11 @@ test('one connection is closed, and the program goes on; or all of an address', 
   expect(await run(['clients', from])).toMatchObject({ status: 1, output: '' });
   const [client] = await connectAs('all', 1);
   expect((await run(['clients', '-close', '::ffff:127.0.0.1'])).output).toMatch(/^closed \d+ conn/);
-  // It has connected anew.
+  // The client has reconnected.
   expect(await client?.rev()).toBeGreaterThan(0);
 });
 
-test('what is no address, and who is no operator, is told', async () => {
+test('rejects an invalid address, and a client without the read-write secret', async () => {
   expect(await run(['clients', 'db1'])).toMatchObject({
     status: 2,
     errors: expect.stringContaining('"db1" is no address of a client') as string,
@@ -97,7 +97,7 @@ test('what is no address, and who is no operator, is told', async () => {
   expect((await run(['clients'], 'r')).errors).toContain('permission denied');
 });
 
-test('a node that is silent, or too old to tell, is named, and the others are counted', async () => {
+test('reports unresponsive and outdated nodes, and counts the others', async () => {
   const notes: string[] = [];
   const health = (i: number) => ({
     address: `n${i}:1`,
@@ -127,7 +127,7 @@ test('a node that is silent, or too old to tell, is named, and the others are co
   ]);
 });
 
-test('an address with many programs stands before one with a few more connections each', () => {
+test('sorts groups by the total connections of their address first', () => {
   const from = (address: string, program: string, port: number): Connected => ({
     ...{ address, port, program, protocol: 'native', name: '', openMs: port, requests: 0 },
     ...{ waits: 1, unsentBytes: 2, node: 'n0:1', requestsPerSecond: 0.5 },

@@ -20,7 +20,10 @@ beforeEach(async () => {
   server = await serve(cluster);
 });
 
-/** What is offered at the end of `line`, without what it means; a trailing blank begins a new word. */
+/**
+ * Returns the completions at the end of `line`, without descriptions. A trailing space starts a new
+ * word.
+ */
 async function offered(line: string, uri = `doozer:?ca=${server.address}`): Promise<string[]> {
   const terminal = new FakeTerminal('', { DOOZER_URI: uri });
   expect(await doozer(['completion', 'candidates', ...line.split(' ')], terminal)).toBe(0);
@@ -32,7 +35,7 @@ async function offered(line: string, uri = `doozer:?ca=${server.address}`): Prom
 }
 
 describe('completion', () => {
-  it('offers every command and every option there is', async () => {
+  it('offers every command and option', async () => {
     expect(await offered('doozer ')).toEqual(verbs.map(({ name }) => name));
     expect(await offered('doozer help ')).toEqual(verbs.map(({ name }) => name));
     const flags = await offered('doozer -');
@@ -71,12 +74,12 @@ describe('completion', () => {
     ['doozerd -l ', []],
     ['doozerd -log-level ', ['error', 'info', 'debug']],
     ['doozer log-level i', ['info']],
-  ])('of "%s" is %j', async (line, words) => {
+  ])('completes "%s" to %j', async (line, words) => {
     expect(await offered(line)).toEqual(words);
     expect(server.node.hellos).toBe(0);
   });
 
-  it('offers paths that the cluster holds, a level at a time', async () => {
+  it('offers cluster paths one level at a time', async () => {
     cluster.set('/ctl/cal/0');
     cluster.set('/ctl/name');
     cluster.set('/c');
@@ -87,7 +90,7 @@ describe('completion', () => {
     expect(await offered('doozer get /none/')).toEqual([]);
   });
 
-  it('asks the cluster that the line names', async () => {
+  it('queries the cluster given on the command line', async () => {
     const other = new FakeCluster();
     other.set('/there');
     const there = await serve(other);
@@ -95,7 +98,7 @@ describe('completion', () => {
     expect(await offered(`doozer get -a doozer:?ca=${there.address} /t`)).toEqual(['/there']);
   });
 
-  it('offers nothing, and soon, when the cluster does not answer', async () => {
+  it('offers nothing, without a long wait, if the cluster does not respond', async () => {
     const { address, close } = await silentPort();
     const startedAt = Date.now();
     expect(await offered('doozer get /', `doozer:?ca=${address}`)).toEqual([]);
@@ -104,7 +107,7 @@ describe('completion', () => {
     await close();
   });
 
-  it('has no script for other shells', async () => {
+  it('rejects an unsupported shell', async () => {
     const terminal = new FakeTerminal();
     expect(await doozer(['completion', 'ksh'], terminal)).toBe(127);
     expect(terminal.errors).toBe('doozer: completion knows bash, zsh, fish, not "ksh"\n');
@@ -113,7 +116,10 @@ describe('completion', () => {
 
 const hasShell = (name: string): boolean => spawnSync(name, ['-c', 'exit 0']).status === 0;
 
-/** A folder with a `doozer` in it, for a shell to find. What it is asked this process answers: node starts slowly. */
+/**
+ * A directory with a stub `doozer` for the shell to find. The stub forwards to this process,
+ * because Node starts slowly.
+ */
 let folder: string;
 let answering: Server;
 function withProgram(): void {
@@ -146,7 +152,7 @@ function withProgram(): void {
   });
 }
 
-/** What a shell that knows this `doozer` prints, a line each. */
+/** Runs a shell with the stub `doozer` in its PATH, and returns its output lines. */
 async function linesOf(shell: string, words: readonly string[]): Promise<string[]> {
   const env = { ...process.env, PATH: `${folder}:${process.env['PATH']}`, HOME: folder };
   const { stderr, stdout } = await promisify(execFile)(shell, words, { env });
@@ -157,7 +163,7 @@ async function linesOf(shell: string, words: readonly string[]): Promise<string[
 describe.runIf(hasShell('bash'))('in bash', () => {
   withProgram();
 
-  /** What bash would put in place of the last word of each line. */
+  /** Returns bash's completions for the last word of each line. */
   async function replies(...lines: string[]): Promise<string[]> {
     const script = `source <(doozer completion bash)
 for COMP_LINE in "$@"; do
@@ -206,7 +212,7 @@ end`;
 });
 
 describe.runIf(hasShell('zsh'))('in zsh', () => {
-  it('the script can be read', async () => {
+  it('the script has valid syntax', async () => {
     const terminal = new FakeTerminal();
     await doozer(['completion', 'zsh'], terminal);
     const { status, stderr } = spawnSync('zsh', ['-n'], { input: terminal.output });

@@ -75,7 +75,7 @@ it('escaped output still parses to the stored value', async () => {
   expect(unquote(quote(bytes), 0).bytes).toEqual(bytes);
 });
 
-it('a log line on a terminal has only its own colours', () => {
+it('a log line on a terminal contains no control characters except its own colours', () => {
   const line = prettyLine(JSON.stringify({ level: 'info', msg: text, reason: text }));
   expect(line.slice(line.indexOf('"'))).not.toMatch(control);
 });

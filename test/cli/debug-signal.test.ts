@@ -10,7 +10,7 @@ import { startProgram } from './program.ts';
 const NODE_OPTIONS = '--debug-port=0';
 const until = (check: () => void) => vi.waitFor(check, 20_000);
 
-test('doozerd', { timeout: 30_000 }, async () => {
+test('doozerd ignores SIGUSR1', { timeout: 30_000 }, async () => {
   const { child, said } = startProgram(
     ['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', 'none'],
     {
@@ -28,7 +28,7 @@ test('doozerd', { timeout: 30_000 }, async () => {
 });
 
 test.runIf(process.platform === 'linux')(
-  'doozer lock and its guard',
+  'doozer lock and its guard ignore SIGUSR1',
   { timeout: 30_000 },
   async () => {
     const { address } = await serve(new FakeCluster());

@@ -11,7 +11,7 @@ beforeEach(async () => {
   server = await serve(cluster);
 });
 
-/** `answer`: what the user types when asked; absent: there is no terminal. */
+/** `answer` simulates the user's reply to a prompt. Without it, the session is not interactive. */
 async function run(words: string[], answer?: (question: string) => string) {
   const terminal = Object.assign(
     new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` }),
@@ -27,7 +27,7 @@ const fill = (count: number): void => {
 const deletions = () => cluster.events.filter(({ kind }) => kind === 'delete').length;
 
 describe('doozer del -recursive', () => {
-  it('asks with the number of files, and deletes them at one moment', async () => {
+  it('asks for confirmation with the file count, and deletes the files atomically', async () => {
     fill(20);
     cluster.set('/e');
     const questions: string[] = [];
@@ -47,12 +47,12 @@ describe('doozer del -recursive', () => {
     expect(await run(['/d/'], answer('y\n'))).toEqual(yes);
     expect(questions).toEqual(new Array(2).fill('Delete 20 files at /d? [y/N] '));
     expect(deletions()).toBe(20);
-    // A session has a beginning and an end.
+    // One entry deletes the files, and two open and close the session.
     expect(cluster.state.appliedIndex - entries).toBe(3);
     expect(cluster.textAt('/e')).toBe('');
   });
 
-  it('is refused where nobody can be asked, unless -yes says it', async () => {
+  it('requires -yes without a terminal', async () => {
     fill(300);
     const refused = await run(['/d']);
     expect(refused).toMatchObject({ status: 2, output: '' });
@@ -69,7 +69,7 @@ describe('doozer del -recursive', () => {
     });
   });
 
-  it('leaves what somebody wrote meanwhile, and names it', async () => {
+  it('keeps and reports files that were written concurrently', async () => {
     fill(5);
     const left = await run(['/d'], () => {
       cluster.set('/d/3/3', 'new');
@@ -86,7 +86,7 @@ describe('doozer del -recursive', () => {
     expect(added.errors).toContain('"doozer find /d" shows what is there');
   });
 
-  it('takes a revision that no file may be newer than', async () => {
+  it('deletes nothing if a file is newer than the given revision', async () => {
     fill(5);
     const newer = await run(['-yes', '/d', '4']);
     expect(newer).toMatchObject({ status: 1, errors: expect.stringContaining('REV_MISMATCH') });
@@ -94,7 +94,7 @@ describe('doozer del -recursive', () => {
     expect(await run(['-yes', '/d', '5'])).toMatchObject({ status: 0 });
   });
 
-  it("never touches what is the cluster's own", async () => {
+  it('never deletes files in /ctl', async () => {
     cluster.set('/ctl/x');
     cluster.set('/a');
     expect(await run(['-yes', '/ctl'])).toMatchObject({ status: 2 });

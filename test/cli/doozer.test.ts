@@ -13,7 +13,7 @@ beforeEach(async () => {
   server = await serve(cluster);
 });
 
-/** What a command said, and how it ended. */
+/** Runs a command and returns its output and exit status. */
 async function run(words: string[], input: string | Uint8Array = '', env = {}) {
   const uri = `doozer:?ca=${server.address}`;
   const terminal = new FakeTerminal(input, { DOOZER_URI: uri, ...env });
@@ -21,7 +21,7 @@ async function run(words: string[], input: string | Uint8Array = '', env = {}) {
   return { status, output: terminal.output, errors: terminal.errors, terminal };
 }
 
-/** What standard error ends with: the code, behind words. */
+/** Matches an error message that ends with `code` in parentheses. */
 const ending = (code: string): string =>
   expect.stringMatching(new RegExp(`^.+ \\(${code}\\)\n$`)) as string;
 
@@ -33,25 +33,25 @@ describe('doozer add', () => {
     expect(cluster.events[0]).toMatchObject({ path: '/a', body: utf8('body') });
   });
 
-  it('creates an empty one from empty input', async () => {
+  it('creates an empty file from empty input', async () => {
     expect(await run(['add', '/ctl/cal/1'])).toMatchObject(said(0, '1\n'));
     expect(cluster.events[0]?.body.length).toBe(0);
   });
 
-  it('fails with status 1 when there is one', async () => {
+  it('fails with status 1 if the file exists', async () => {
     cluster.set('/a');
     expect(await run(['add', '/a'])).toMatchObject(said(1, '', ending('REV_MISMATCH')));
   });
 });
 
 describe('doozer set', () => {
-  it('writes bytes as they are', async () => {
+  it('writes binary input unchanged', async () => {
     const body = Uint8Array.of(0, 10, 255, 13, 10);
     expect(await run(['set', '/a', '0'], body)).toMatchObject(said(0, '1\n'));
     expect([...(cluster.events[0]?.body ?? [])]).toEqual([...body]);
   });
 
-  it('takes negative revisions as arguments', async () => {
+  it('accepts negative revisions as arguments', async () => {
     cluster.set('/a');
     expect(await run(['set', '/a', '-1'], 'x')).toMatchObject(said(0, '2\n'));
     expect(await run(['set', '/a', '-2'], 'x')).toMatchObject(said(1, '', ending('REV_MISMATCH')));
@@ -64,14 +64,14 @@ describe('doozer set', () => {
     ['a', 'BAD_PATH'],
     ['/', 'ISDIR'],
     ['/a b', 'BAD_PATH'],
-  ])('of %s fails with %s', async (path, name) => {
+  ])('fails on %s with %s', async (path, name) => {
     cluster.set('/a');
     cluster.set('/d/x');
     expect(await run(['set', path, '-1'], 'x')).toMatchObject(said(2, '', ending(name)));
   });
 
   it.each(['x', '', '1.5', '1e3', '0x10', '99999999999999999999', ' 1'])(
-    'refuses revision %j before it reads anything',
+    'rejects revision %j before reading the input',
     async (rev) => {
       const { terminal, ...rest } = await run(['set', '/a', rev]);
       expect(rest).toMatchObject({ status: 2, output: '' });
@@ -84,25 +84,25 @@ describe('doozer set', () => {
 });
 
 describe('doozer get', () => {
-  it('prints the body and not a byte more', async () => {
+  it('prints exactly the body', async () => {
     cluster.set('/a', Uint8Array.of(1, 0, 255, 10));
     expect(await run(['get', '/a'])).toMatchObject(said(0, '\x01\x00\xff\n'));
     cluster.set('/a', 'no line feed');
     expect(await run(['get', '/a'])).toMatchObject(said(0, 'no line feed'));
   });
 
-  it('prints nothing for what is missing, status 0', async () => {
+  it('prints nothing and exits with 0 for a missing file', async () => {
     expect(await run(['get', '/none'])).toMatchObject(said(0, ''));
   });
 
-  it('of a directory is an error', async () => {
+  it('fails on a directory', async () => {
     cluster.set('/d/a');
     expect(await run(['get', '/d'])).toMatchObject(said(2, '', ending('ISDIR')));
   });
 });
 
 describe('doozer del', () => {
-  it('deletes, and prints nothing', async () => {
+  it('deletes the file and prints nothing', async () => {
     cluster.set('/a');
     expect(await run(['del', '/a', '1'])).toMatchObject(said(0, ''));
     expect(cluster.textAt('/a')).toBe(null);
@@ -117,7 +117,7 @@ describe('doozer del', () => {
 });
 
 describe('doozer touch', () => {
-  it('writes what is there, and creates what is not', async () => {
+  it('rewrites an existing file and creates a missing one', async () => {
     cluster.set('/a', 'kept');
     expect(await run(['touch', '/a'])).toMatchObject(said(0, ''));
     expect(cluster.events[1]).toMatchObject({ path: '/a', body: utf8('kept') });
@@ -128,7 +128,7 @@ describe('doozer touch', () => {
 });
 
 describe('doozer stat', () => {
-  it('prints revision and length of a file, d and count of a directory', async () => {
+  it('prints the revision and length of a file, and "d" and the entry count of a directory', async () => {
     cluster.set('/d/a', 'abc');
     cluster.set('/d/b');
     expect(await run(['stat', '/d/a'])).toMatchObject(said(0, '1 3\n'));
@@ -136,7 +136,7 @@ describe('doozer stat', () => {
     expect(await run(['stat', '/'])).toMatchObject(said(0, 'd 1\n'));
   });
 
-  it.each(['/none', 'a bad path', ''])('of %j says that nothing is there', async (path) => {
+  it.each(['/none', 'a bad path', ''])('reports that %j does not exist', async (path) => {
     const hint =
       path === 'a bad path' ? `: paths begin with a slash; did you mean "/${path}"?` : '';
     const errors = `No such file or directory: ${path}${hint}\n`;
@@ -150,7 +150,7 @@ describe('doozer find', () => {
       cluster.set(path);
   });
 
-  it('prints parents before what is in them, names by their bytes', async () => {
+  it('prints directories before their contents, with names in byte order', async () => {
     const all = '/\n/B\n/a\n/a/b\n/a/x\n/a/x/y\n/a/x/y/z\n/a/x/y2\n/a-b\n/a.b\n/c\n';
     expect(await run(['find', '/'])).toMatchObject(said(0, all));
     const some = '/a/x\n/a/x/y\n/a/x/y/z\n/a/x/y2\n';
@@ -173,7 +173,7 @@ describe('doozer find', () => {
 });
 
 describe('doozer rev, self and nop', () => {
-  it('print the revision, the id, nothing', async () => {
+  it('rev prints the revision, self the node id, and nop nothing', async () => {
     expect(await run(['rev'])).toMatchObject(said(0, '0\n'));
     expect(await run(['nop'])).toMatchObject(said(0, ''));
     expect(await run(['rev'])).toMatchObject(said(0, '1\n'));
@@ -182,7 +182,7 @@ describe('doozer rev, self and nop', () => {
 });
 
 describe('doozer wait', () => {
-  it('prints one record: set, del, or two blanks for a nop', async () => {
+  it('prints one record, with set, del, or an empty word for a nop', async () => {
     cluster.set('/a', 'two\nlines');
     cluster.delete('/a');
     cluster.nop();
@@ -194,13 +194,13 @@ describe('doozer wait', () => {
     );
   });
 
-  it('counts the current revision in by default', async () => {
+  it('includes the current revision by default', async () => {
     cluster.set('/a', '1');
     cluster.set('/a', '2');
     expect(await run(['wait', '/a'])).toMatchObject(said(0, '/a 2 set 1\n2\n'));
   });
 
-  it('waits for what is to come', async () => {
+  it('waits for a future change', async () => {
     const waiting = run(['wait', '/a']);
     await until(() => server.node.count('watch') === 1, 'the wait');
     cluster.set('/b');
@@ -221,7 +221,7 @@ describe('doozer wait', () => {
     expect(await run(['wait', '-t', '0', '/a'])).toMatchObject(said(0, '/a 1 set 0\n\n'));
   });
 
-  it('says TOO_LATE when the revision is forgotten, and what is wrong with a glob', async () => {
+  it('reports a compacted revision and an invalid glob', async () => {
     cluster.set('/a');
     cluster.set('/a');
     cluster.oldest = 2;
@@ -232,7 +232,7 @@ describe('doozer wait', () => {
 });
 
 describe('doozer watch', () => {
-  it('prints records for ever, from the current revision on, until Ctrl-C', async () => {
+  it('prints records from the current revision until Ctrl-C', async () => {
     cluster.set('/old', 'x');
     cluster.set('/a', '1');
     const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });
@@ -247,7 +247,7 @@ describe('doozer watch', () => {
     expect(terminal.errors).toBe('');
   });
 
-  it('goes on over another node without a gap or a repeat', async () => {
+  it('continues on another node without missing or repeating a record', async () => {
     const _other = await serve(cluster);
     const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });
     const watching = doozer(['watch', '-r', '1', '/**'], terminal);
@@ -262,7 +262,7 @@ describe('doozer watch', () => {
     expect(revisions).toEqual(Array.from({ length: 40 }, (_, i) => i + 1));
   });
 
-  it('ends quietly when nobody reads any more', async () => {
+  it('exits quietly when standard output is closed', async () => {
     cluster.set('/a');
     const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });
     terminal.closed = true;
@@ -271,8 +271,8 @@ describe('doozer watch', () => {
   });
 });
 
-describe('where doozer connects to', () => {
-  it('is -a, else DOOZER_URI', async () => {
+describe('connecting to a cluster', () => {
+  it('uses -a, or else DOOZER_URI', async () => {
     const other = await serve(new FakeCluster());
     other.node.cluster.set('/a');
     const uri = `doozer:?ca=${other.address}`;
@@ -284,7 +284,7 @@ describe('where doozer connects to', () => {
     expect(await run(['rev'], '', { DOOZER_URI: uri })).toMatchObject(said(0, '1\n'));
   });
 
-  it('is looked up by name with -b, else DOOZER_BOOT_URI', async () => {
+  it('looks up a cluster name in -b, or else in DOOZER_BOOT_URI', async () => {
     cluster.set('/ctl/ns/prod/X', server.address);
     cluster.name = 'prod';
     const boot = `doozer:?ca=${server.address}`;
@@ -308,11 +308,11 @@ describe('where doozer connects to', () => {
     ],
     [['-a', 'doozer:?cn=x', 'rev'], 'invalid uri: "cn" without "ca" needs -b or DOOZER_BOOT_URI'],
     [['-b', 'http://x', 'rev'], noUri],
-  ])('%j is refused in one line', async (words, line) => {
+  ])('rejects %j with a one-line error', async (words, line) => {
     expect(await run(words)).toMatchObject(said(2, '', `Error: ${line}\n`));
   });
 
-  it('is said when nobody is there, in one line, within some seconds', async () => {
+  it('reports an unreachable cluster in one line within a few seconds', async () => {
     const { address } = await silentPort();
     const env = { DOOZER_URI: `doozer:?ca=${address}` };
     const { address: refusing, close: closeOther } = await silentPort();
@@ -335,14 +335,14 @@ describe('where doozer connects to', () => {
     expect(Date.now() - startedAt).toBeLessThan(6000);
   });
 
-  it('needs the right secret', async () => {
+  it('requires the correct secret', async () => {
     cluster.secret = 'sesame';
     const right = `doozer:?ca=${server.address}&sk=sesame`;
     expect(await run(['rev'], '', { DOOZER_URI: right })).toMatchObject(said(0, '0\n'));
     expect(await run(['rev'])).toMatchObject(said(2, '', ending('OTHER, ERR_ACCESS_DENIED')));
   });
 
-  it('is left at once on Ctrl-C', async () => {
+  it('stops connecting immediately on Ctrl-C', async () => {
     const { address } = await silentPort();
     const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${address}` });
     const running = doozer(['rev'], terminal);
@@ -352,7 +352,7 @@ describe('where doozer connects to', () => {
   });
 });
 
-describe('how doozer is called', () => {
+describe('the doozer command line', () => {
   it.each(['-v', '--version'])('prints its version for %s', async (word) => {
     const { output, status } = await run([word]);
     expect([status, output]).toEqual([0, expect.stringMatching(/^doozer \d+\.\d+\.\d+\n$/)]);
@@ -371,7 +371,7 @@ describe('how doozer is called', () => {
     ['-r', '1', 'set', '-h=true'],
     ['set', '--help'],
     ['help', 'set'],
-  ])('explains a command on standard output for %s %s', async (...words) => {
+  ])("prints a command's help on standard output for %s %s", async (...words) => {
     const { errors, output, status } = await run(words);
     expect([status, errors]).toEqual([0, '']);
     expect(output).toMatch(/^Usage: doozer \[options\] set \[options\] <path> <rev>\n\n/);
@@ -379,17 +379,20 @@ describe('how doozer is called', () => {
     expect(server.node.hellos).toBe(0);
   });
 
-  it('has nothing to say about a command it does not know', async () => {
+  it('prints only a usage line as help for an unknown command', async () => {
     const usage = 'Usage: doozer [options] frobnicate [options]\n\n';
     expect(await run(['help', 'frobnicate'])).toMatchObject(said(0, usage));
   });
 
-  it.each([[[]], [['-r', '5']], [['--']]])('explains itself for %j, status 127', async (words) => {
-    const { errors, output, status } = await run(words);
-    expect([status, output]).toEqual([127, '']);
-    expect(errors).toMatch(/^doozer: missing command\nUsage: doozer /);
-    expect(server.node.hellos).toBe(0);
-  });
+  it.each([[[]], [['-r', '5']], [['--']]])(
+    'prints the usage and exits with 127 for %j',
+    async (words) => {
+      const { errors, output, status } = await run(words);
+      expect([status, output]).toEqual([127, '']);
+      expect(errors).toMatch(/^doozer: missing command\nUsage: doozer /);
+      expect(server.node.hellos).toBe(0);
+    },
+  );
 
   const wrongNumber = (use: string) => `doozer: wrong number of arguments; use: doozer ${use}\n`;
 
@@ -405,26 +408,26 @@ describe('how doozer is called', () => {
     [['stat', '/a', '/b'], wrongNumber('stat [options] <path>')],
     [['rev', 'x'], wrongNumber('rev [options]')],
     [['set', '/a'], wrongNumber('set [options] <path> <rev>')],
-    // After the first argument everything is one.
+    // Everything after the first argument is an argument, even `--`.
     [['set', '/a', '--', '-1'], wrongNumber('set [options] <path> <rev>')],
     [
       ['stat', '/a', '-h'],
       'doozer: wrong number of arguments; use: doozer stat [options] <path>; options stand before the first argument\n',
     ],
     [['get', '/a', '-h'], 'doozer: "-h" is no path; options stand before the first argument\n'],
-  ])('ends with 127 and one line for %j', async (words, line) => {
+  ])('exits with 127 and a one-line error for %j', async (words, line) => {
     expect(await run(words)).toMatchObject(said(127, '', line));
     expect(server.node.hellos).toBe(0);
   });
 
-  it('says of an option that it has no effect, and goes on', async () => {
+  it('warns about an option that has no effect, and continues', async () => {
     cluster.set('/a', 'x');
     const errors = 'doozer: -r has no effect on get\n';
     expect(await run(['get', '-r', '1', '/a'])).toMatchObject(said(0, 'x', errors));
     expect(await run(['-r', '1', 'get', '-r', '2', '/a'])).toMatchObject(said(0, 'x', errors));
   });
 
-  it('takes -- before the arguments for their beginning', async () => {
+  it('treats -- as the end of the options', async () => {
     cluster.set('/a', 'x');
     expect(await run(['--', 'get', '--', '/a'])).toMatchObject(said(0, 'x'));
   });
@@ -438,12 +441,12 @@ describe('how doozer is called', () => {
     ],
     [['set', '-1', '/a'], 'flag provided but not defined: -1'],
     [['get', '-a'], 'flag needs an argument: -a'],
-  ])('ends with 2 for %j', async (words, line) => {
+  ])('exits with 2 for %j', async (words, line) => {
     const errors = `doozer: ${line}${line.endsWith('?') ? '' : ';'} "doozer -h" explains\n`;
     expect(await run(words)).toMatchObject(said(2, '', errors));
   });
 
-  it('says what is wanted of an option with a number', async () => {
+  it('names the expected format of a numeric option', async () => {
     const line = 'invalid value "5" for flag -t: a duration is wanted, such as 300ms or 1m30s';
     expect(await run(['wait', '-t', '5', '/a'])).toMatchObject(said(2, '', `doozer: ${line}\n`));
   });

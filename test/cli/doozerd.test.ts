@@ -20,13 +20,13 @@ const backupKeeping = (every: number, daily: number) =>
   });
 
 describe('doozerd', () => {
-  it.each(['-h', '--help'])('explains itself for %s', async (word) => {
+  it.each(['-h', '--help'])('prints its usage for %s', async (word) => {
     const { output, errors, status } = await run([word]);
     expect(status).toBe(0);
     expect(output + errors).toContain('Usage: doozerd [options]');
   });
 
-  it('wants a backup for the key to it', async () => {
+  it('rejects -backup-key without -backup', async () => {
     const { errors, status } = await run(['new-epoch', '-backup-key', 'key', 'folder']);
     expect(status).toBe(2);
     expect(errors).toContain('-backup-key needs -backup');
@@ -36,25 +36,28 @@ describe('doozerd', () => {
     ['check', '-json'],
     ['new-epoch', '--yes'],
     ['new-epoch', '-yes'],
-  ])('takes the option of "%s" as %s', async (command, option) => {
+  ])('accepts "%s" with %s', async (command, option) => {
     const { errors } = await run([command, option, '/nowhere/at/all']);
     expect(errors).toContain('it does not exist');
   });
 
-  it.each(['check', 'new-epoch'])('says how "%s" is called, without a folder', async (command) => {
-    expect(await run([command, '-h'])).toMatchObject({
-      status: 0,
-      errors: '',
-      output: expect.stringContaining('doozerd check [--json] DIR'),
-    });
-    expect(await run([command])).toMatchObject({
-      status: 2,
-      output: '',
-      errors: expect.stringContaining('usage: doozerd check'),
-    });
-  });
+  it.each(['check', 'new-epoch'])(
+    'prints the usage of "%s" if no directory is given',
+    async (command) => {
+      expect(await run([command, '-h'])).toMatchObject({
+        status: 0,
+        errors: '',
+        output: expect.stringContaining('doozerd check [--json] DIR'),
+      });
+      expect(await run([command])).toMatchObject({
+        status: 2,
+        output: '',
+        errors: expect.stringContaining('usage: doozerd check'),
+      });
+    },
+  );
 
-  it('runs by its defaults when nothing is said', async () => {
+  it('uses the defaults if no flags are given', async () => {
     const { errors, options, status } = await run([]);
     expect([status, errors]).toEqual([0, '']);
     expect(options).toEqual({
@@ -148,13 +151,13 @@ describe('doozerd', () => {
         },
       },
     ],
-  ])('reads %j', async (words, said) => {
+  ])('parses %j', async (words, said) => {
     const { errors, options, status } = await run(words);
     expect([status, errors]).toEqual([0, '']);
     expect(options).toMatchObject(said);
   });
 
-  it('reads the environment, which -b beats', async () => {
+  it('reads the environment, and lets -b override it', async () => {
     const env = { DOOZER_BOOT_URI: 'doozer:?ca=a', DOOZER_RWSECRET: 'rw', DOOZER_ROSECRET: 'ro' };
     const secrets = { rw: 'rw', ro: 'ro' };
     expect((await run([], env)).options).toMatchObject({ bootUri: 'doozer:?ca=a', secrets });
@@ -251,7 +254,7 @@ describe('doozerd', () => {
       '-tlsclients requires -tlsca: client certificates are verified against that CA',
     ],
     [['-tlscert', '', '-tlskey', 'b'], '-tlscert "": must be the name of a file'],
-  ])('refuses %j in one line, status 1', async (words, line) => {
+  ])('rejects %j with a one-line error and status 1', async (words, line) => {
     expect(await run(words)).toEqual({
       status: 1,
       errors: `doozerd: ${line}\n`,
@@ -260,20 +263,20 @@ describe('doozerd', () => {
     });
   });
 
-  it.each(['', 'a/b', 'a b', 'x'.repeat(256)])('refuses the cluster name %j', async (name) => {
+  it.each(['', 'a/b', 'a b', 'x'.repeat(256)])('rejects the cluster name %j', async (name) => {
     const { errors, status } = await run(['-c', name]);
     expect(status).toBe(1);
     expect(errors).toContain(`-c "${name}": must be 1 to 255 letters`);
   });
 
-  it('refuses a read-only secret without the other, and says why', async () => {
+  it('rejects a read-only secret without a read-write secret, and explains why', async () => {
     const { errors, status } = await run([], { DOOZER_ROSECRET: 'hush' });
     expect(status).toBe(1);
     expect(errors).toContain('would let everyone write');
     expect(errors).not.toContain('hush');
   });
 
-  it('takes old secrets beside the new ones, as they are written', async () => {
+  it('accepts old secrets alongside the new ones, verbatim', async () => {
     const env = {
       DOOZER_RWSECRET: 'new, "w" ',
       DOOZER_RWSECRET_OLD: 'a,b ',
@@ -298,14 +301,14 @@ describe('doozerd', () => {
       { DOOZER_RWSECRET: 'w', DOOZER_RWSECRET_OLD: 'hush', DOOZER_ROSECRET: 'hush' },
       'choose another DOOZER_ROSECRET',
     ],
-  ])('refuses old secrets that cannot be meant: %j', async (env, why) => {
+  ])('rejects an invalid combination of old secrets: %j', async (env, why) => {
     const { errors, status } = await run([], env);
     expect(status).toBe(1);
     expect(errors).toContain(why);
     expect(errors).not.toContain('hush');
   });
 
-  it('refuses a boot URI of the environment without repeating its secret', async () => {
+  it('rejects an invalid DOOZER_BOOT_URI without printing its secret', async () => {
     const { errors, status } = await run([], { DOOZER_BOOT_URI: 'ca=h&sk=hush' });
     expect(status).toBe(1);
     expect(errors).toBe(
@@ -334,7 +337,7 @@ describe('doozerd', () => {
     ]),
     [['start'], 'unexpected argument "start"'],
     [['-v=perhaps'], 'invalid boolean value "perhaps" for -v'],
-  ])('takes %j for a wrong command line, status 2', async (words, line) => {
+  ])('treats %j as a usage error with status 2', async (words, line) => {
     expect(await run(words)).toEqual({
       status: 2,
       errors: `doozerd: ${line}; "doozerd -h" explains\n`,
@@ -360,7 +363,7 @@ describe('doozerd', () => {
     [new ClusterError('ERR_ADDRESS_IN_USE', 'Cannot listen on "127.0.0.1:8046": it is taken')],
     [new AssertionError('R1: applied <= committed')],
     [Object.assign(new Error('EACCES: permission denied, mkdir "/x"'), { syscall: 'mkdir' })],
-  ])('says what ended it in one line, status 1: %s', async (error) => {
+  ])('reports a fatal error in one line with status 1: %s', async (error) => {
     const terminal = new FakeTerminal();
     const status = await doozerd([], terminal, () => Promise.reject(error));
     expect(status).toBe(1);

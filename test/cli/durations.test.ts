@@ -21,7 +21,7 @@ describe('parseDuration()', () => {
     ['-0', -0],
     ['1s1s', 2000],
     ['2562047h', 2_562_047 * 3_600_000],
-  ])('reads %s', (text, ms) => {
+  ])('parses %s', (text, ms) => {
     expect(parseDuration(text)).toBeCloseTo(ms, 6);
   });
 
@@ -44,11 +44,11 @@ describe('parseDuration()', () => {
     '1m30',
     '3000000h',
     '1s,5s',
-  ])('refuses %j', (text) => {
+  ])('rejects %j', (text) => {
     expect(parseDuration(text)).toBe(null);
   });
 
-  it('is written for people', () => {
+  it('formats durations for display', () => {
     expect([300, 1000, 1500].map(durationText)).toEqual(['300 ms', '1 s', '1.5 s']);
   });
 });

@@ -26,7 +26,7 @@ async function run(line: string, input = '') {
 }
 
 describe('doozer set with an empty body', () => {
-  it.each(['/port', '/new'])('rejects a revision that is not reached, at %s', async (path) => {
+  it.each(['/port', '/new'])('rejects a future revision for %s', async (path) => {
     const { errors, ...result } = await run(`set ${path} 3`);
     expect(result).toEqual({ status: 2, output: '' });
     expect(errors).toContain(`printf 3 | doozer set ${path} -1`);
@@ -77,7 +77,7 @@ it('warns when "backup put" receives no files', async () => {
 // The `script` of util-linux provides the terminal.
 const hasScript = spawnSync('script', ['--version']).status === 0;
 
-it.runIf(hasScript)('says on a terminal that input is expected', async () => {
+it.runIf(hasScript)('prints a prompt when it reads from a terminal', async () => {
   const line = `"${process.execPath}" "${launcher}" doozer -a ${server.address} set /port -1`;
   const child = spawn('script', ['-qec', line, '/dev/null']);
   onTestFinished(() => void child.kill('SIGKILL'));

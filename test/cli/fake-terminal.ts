@@ -2,7 +2,7 @@ import type { Child } from '../../src/cli/child.ts';
 import type { EndingSignal } from '../../src/cli/signals.ts';
 import { ClosedOutput, type Terminal } from '../../src/cli/terminal.ts';
 
-/** A program that ends when the test says so. */
+/** A fake program that exits when the test calls `end`. */
 export class FakeChild implements Child {
   readonly identity = null;
   readonly running = (): readonly number[] => [];
@@ -27,23 +27,22 @@ export class FakeChild implements Child {
   };
 }
 
-/** A terminal whose screen can be read, and whose keys tests press. */
+/** A fake terminal that records output and lets tests send input and signals. */
 export class FakeTerminal implements Terminal {
   readonly env: Record<string, string | undefined>;
   readonly #input: Uint8Array;
   readonly #output: Uint8Array[] = [];
-  /** Each line of standard error, or explanation that was told as one. */
+  /** The messages written to standard error. A message may span several lines. */
   readonly complaints: string[] = [];
   readonly #interruption = new AbortController();
-  /** Standard error is a terminal; `undefined`: a file or pipe. */
+  /** Set this to `undefined` to simulate standard error being a file or pipe. */
   showLine: Terminal['showLine'] = () => undefined;
-  /** Nobody reads standard output any more. */
+  /** Simulates a closed standard output. */
   closed = false;
   inputsRead = 0;
-  /** Programs that were started. */
   readonly children: FakeChild[] = [];
   #taker: ((signal: EndingSignal) => void) | null = null;
-  /** What starting a program fails with. */
+  /** If set, `start` throws this error. */
   startFailure: Error | null = null;
 
   constructor(input: string | Uint8Array = '', env: Record<string, string | undefined> = {}) {
@@ -93,7 +92,7 @@ export class FakeTerminal implements Terminal {
     return child;
   };
 
-  /** A signal to the process. */
+  /** Simulates a signal to the process. */
   receive(signal: EndingSignal): void {
     if (this.#taker !== null) this.#taker(signal);
     else if (signal === 'SIGINT') this.pressCtrlC();

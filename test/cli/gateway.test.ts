@@ -5,7 +5,7 @@ import { silentPort } from '../client/fake-server.ts';
 import { pemFile } from '../support/certificates.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
-it('says which option moves its own port, which nobody may have typed', async () => {
+it('suggests -admin if the admin address is in use', async () => {
   const { address } = await silentPort();
   const terminal = new FakeTerminal('', {});
   expect(await doozer(['gateway', '-admin', address], terminal)).toBe(2);
@@ -29,7 +29,7 @@ it.each([
   expect(terminal.errors).toContain(message);
 });
 
-it('has an example whose ports are free beside the nodes of "npm start"', () => {
+it('the documented example uses no port that "npm start" occupies', () => {
   const [, example = ''] =
     /```sh\n(.*?)```/s.exec(readFileSync('docs/guides/services.md', 'utf8')) ?? [];
   const portsIn = (text: string) => text.match(/(?<=:)[0-9]{4}\b/g) ?? [];

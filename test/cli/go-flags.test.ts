@@ -23,7 +23,7 @@ describe('parseGoFlags()', () => {
     // A value may look like a flag.
     [['-a', '-v'], [['a', '-v']], []],
     [['-a', '--'], [['a', '--']], []],
-    // Given twice: both stand.
+    // A repeated flag is recorded twice.
     [
       ['-a', '1', '-a', '2'],
       [
@@ -32,20 +32,20 @@ describe('parseGoFlags()', () => {
       ],
       [],
     ],
-    // A switch takes the next word for no value of its own.
+    // A switch does not consume the next argument.
     [['-v', 'false'], [['v', 'true']], ['false']],
     [['-v=false'], [['v', 'false']], []],
     [['-v=1'], [['v', 'true']], []],
-    // The first word that is no flag ends them.
+    // Parsing stops at the first non-flag argument.
     [['set', '-a', 'x'], [], ['set', '-a', 'x']],
     [['/x', '-1'], [], ['/x', '-1']],
     [['-', '-a'], [], ['-', '-a']],
     [['', '-a'], [], ['', '-a']],
-    // So does --, which is dropped, once.
+    // Parsing also stops at the first --, which is dropped.
     [['--', '-a'], [], ['-a']],
     [['-v', '--', '--', 'x'], [['v', 'true']], ['--', 'x']],
     [['/x', '--', '-1'], [], ['/x', '--', '-1']],
-  ])('reads %j', (words, given, rest) => {
+  ])('parses %j', (words, given, rest) => {
     expect(parseGoFlags(words, kinds)).toEqual({ kind: 'parsed', given, rest });
   });
 
@@ -61,11 +61,11 @@ describe('parseGoFlags()', () => {
     [['-=x'], 'bad flag syntax: -=x'],
     [['--=x'], 'bad flag syntax: --=x'],
     [['-v=maybe'], 'invalid boolean value "maybe" for -v'],
-  ])('refuses %j', (words, reason) => {
+  ])('rejects %j', (words, reason) => {
     expect(parseGoFlags(words, kinds)).toMatchObject({ kind: 'bad', reason });
   });
 
-  it('lets the last one count', () => {
+  it('uses the last value of a repeated flag', () => {
     const flags = parseGoFlags(['-a', '1', '-a', '2', '-v', '-v=0'], kinds);
     if (flags.kind === 'bad') throw new Error(flags.reason);
     expect(lastGiven(flags, 'a')).toBe('2');
@@ -74,7 +74,7 @@ describe('parseGoFlags()', () => {
     expect(isOn(flags, 'h')).toBe(false);
   });
 
-  it('knows the words Go takes for booleans', () => {
+  it('accepts the same booleans as Go', () => {
     expect(['1', 't', 'T', 'TRUE', 'true', 'True'].map(parseGoBoolean)).not.toContain(false);
     expect(['0', 'f', 'F', 'FALSE', 'false', 'False'].map(parseGoBoolean)).not.toContain(true);
     expect(['', 'yes', 'tRUE', '2', '127.0.0.1:80'].map(parseGoBoolean)).toEqual(

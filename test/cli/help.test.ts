@@ -8,7 +8,7 @@ async function help(...words: string[]) {
   return terminal.output;
 }
 
-test('the options of a command are in its own help, and those of all in the general one', async () => {
+test("lists a command's options in its own help, and global options in the general help", async () => {
   expect(await help('set')).toContain('\nOptions:\n  --lease <id> ');
   expect(await help('get')).not.toContain('Options:');
   expect(await help()).toContain('-a <uri>');

@@ -21,7 +21,7 @@ async function run(words: string[]) {
 const said = (status: number, output: string, errors = '') => ({ status, output, errors });
 
 describe('doozer history', () => {
-  it('prints what happened to a file and below it, and how far back that goes', async () => {
+  it('prints the changes at and below a path, and the start of the retained history', async () => {
     server.node.marksProgress = true;
     for (const path of ['/a/b', '/ab', '/a/b']) cluster.set(path, 'x');
     cluster.delete('/a/b');
@@ -37,7 +37,7 @@ describe('doozer history', () => {
     });
   });
 
-  it('prints what somebody did, or what was done lately', async () => {
+  it('filters changes with -by and -since', async () => {
     server.node.marksProgress = true;
     const hour = 3600;
     const now = Math.floor(Date.now() / 1000);
@@ -59,7 +59,7 @@ describe('doozer history', () => {
     expect((await run(['history', '/a'])).errors).toMatch(/revision 2 are forgotten: 3h0m ago, at/);
   });
 
-  it('prints files as they were, and how to have back what was deleted', async () => {
+  it('prints past versions of files, and the command that restores deleted ones', async () => {
     server.node.marksProgress = true;
     cluster.authorship = { by: authorOf('ann', '10.0.0.7'), wallSeconds: 1_700_000_000 };
     for (const path of ['/a/b', '/a/c', '/a/b', '/a/d']) cluster.set(path, `${path} then`);
@@ -81,7 +81,7 @@ describe('doozer history', () => {
     expect((await run(['history', '-at', '2', '/a/b'])).errors).toContain('(TOO_LATE)');
   });
 
-  it('does not take the oldest state that is known for an older one', async () => {
+  it('fails for a time before the retained history instead of printing the oldest state', async () => {
     server.node.marksProgress = true;
     const minutesAgo = (minutes: number) => Math.floor(Date.now() / 1000) - minutes * 60;
     for (const [body, ago] of Object.entries({ old: 50, new: 40, newer: 10 })) {
@@ -97,7 +97,7 @@ describe('doozer history', () => {
     expect(await run(['history', '-at', '1', '/a'])).toEqual(said(0, 'old'));
   });
 
-  it('says what is no path', async () => {
+  it('rejects a relative path with a suggestion', async () => {
     expect(await run(['history', 'a'])).toMatchObject(
       said(2, '', expect.stringMatching('did you mean "/a"')),
     );

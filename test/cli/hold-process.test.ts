@@ -1,4 +1,5 @@
-// `doozer lock` with programs that are processes; where its own process matters, it is one, too.
+// `doozer lock` with real child processes. Where it matters, doozer itself also runs as a separate
+// process.
 
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,13 +24,13 @@ beforeEach(async () => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-/** `doozer lock WORDS` as a process. */
+/** Starts `doozer lock` as a separate process. */
 const start = (...words: string[]) =>
   startProgram(['doozer', 'lock', ...words], {
     env: { DOOZER_URI: `doozer:?ca=${server.address}` },
   });
 
-/** The same in this process, with a program that is one of its own. */
+/** Runs `doozer lock` in this process, with a real child process. */
 async function run(...words: string[]) {
   const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });
   const started = { start: (program: readonly string[]) => startChild(program, {}, 'ignore') };
@@ -49,7 +50,7 @@ const isAlive = (pid: number): boolean => {
 const isFree = async (): Promise<boolean> => (await client.stat('/lock/a')) === null;
 
 describe('doozer lock, as a process', () => {
-  it('gives the program its arguments, streams and environment, and its status to the caller', async () => {
+  it('passes arguments, streams and environment to the program, and returns its exit status', async () => {
     const script = 'read line; echo "$line $1 $2 $DOOZER_LOCK_TOKEN"; echo said >&2; exit 7';
     const { exit, input, said } = start('a', '--', 'sh', '-c', script, 'sh', '--', '-t 1');
     input.end('heard\n');
@@ -59,7 +60,7 @@ describe('doozer lock, as a process', () => {
     expect(await isFree()).toBe(true);
   });
 
-  it('passes on every signal that would end it', async () => {
+  it('forwards every terminating signal', async () => {
     const traps = ['INT', 'TERM', 'HUP'].map((name) => `trap 'echo ${name}' ${name}`).join('; ');
     const script = `${traps}; trap 'exit 5' QUIT; echo ready; while :; do sleep 0.02; done`;
     const { child, exit, said } = start('a', '--', 'sh', '-c', script);
@@ -73,12 +74,12 @@ describe('doozer lock, as a process', () => {
     expect(await isFree()).toBe(true);
   });
 
-  it('takes the program along when it is killed, and only then what the program has left', async () => {
+  it('kills the program when doozer is killed, but leaves descendants after a normal exit', async () => {
     const stubborn = 'trap "" TERM; echo $$; while :; do sleep 0.02; done';
     const killed = start('-grace', '1s', 'a', '--', 'sh', '-c', stubborn);
     await until(() => killed.said.output.endsWith('\n'), 'the program');
     const pid = Number(killed.said.output);
-    // What stays behind when a program ends in order is not touched.
+    // Descendants of a program that exits normally keep running.
     const leaves = start('b', '--', 'sh', '-c', 'sleep 60 >/dev/null 2>&1 & echo $!');
     expect(await leaves.exit).toMatchObject({ code: 0 });
     killed.child.kill('SIGKILL');
@@ -88,7 +89,7 @@ describe('doozer lock, as a process', () => {
     process.kill(left, 'SIGKILL');
   });
 
-  it('is kept from writing by the token when it stood still and lost the lock', async () => {
+  it('the token blocks a late write after doozer was paused and lost the lock', async () => {
     const txn = '"created $DOOZER_LOCK_PATH = $DOOZER_LOCK_TOKEN" then \'set /result "late"\'';
     const late = `printf '%s\\n' ${txn} | ${process.execPath} ${launcher} doozer txn`;
     const script = `echo in; read line; ${late}; echo "status $?"`;
@@ -108,20 +109,20 @@ describe('doozer lock, as a process', () => {
 });
 
 describe('the program under a lock', () => {
-  it('tells by the status which signal it died of', async () => {
+  it('reports death by a signal in the exit status', async () => {
     expect(await run('a', '--', 'sh', '-c', 'kill -9 $$')).toEqual({ status: 137, errors: '' });
   });
 
   it.each([
     ['/nowhere/to/be/found', 127, 'no such program'],
     ['/etc/passwd', 126, 'EACCES'],
-  ])('gives a shell’s status when it is %s', async (program, status, reason) => {
+  ])('exits with the status that a shell uses for %s', async (program, status, reason) => {
     const errors = `doozer: cannot start "${program}": ${reason}\n`;
     expect(await run('a', '--', program)).toEqual({ status, errors });
     expect(await isFree()).toBe(true);
   });
 
-  it('is ended with all that it has started when the lock is lost', async () => {
+  it('is terminated with all its descendants when the lock is lost', async () => {
     const file = join(folder, 'pids');
     const stubborn = 'sh -c "trap \'\' TERM; while :; do sleep 0.02; done"';
     const script = `${stubborn} & echo $! $$ > ${file}.new; mv ${file}.new ${file}; wait; sleep 60`;

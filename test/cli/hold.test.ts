@@ -1,4 +1,4 @@
-// `doozer lock` and `doozer elect` with a made-up terminal, and programs that end when told.
+// `doozer lock` and `doozer elect` with a fake terminal and fake programs.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { textOf } from '../../src/base/index.ts';
@@ -21,7 +21,7 @@ beforeEach(async () => {
 
 const uri = (): string => `doozer:?ca=${address}`;
 
-/** A command that was begun. */
+/** Starts a command without waiting for it. */
 function begin(...words: string[]) {
   const terminal = new FakeTerminal('', { DOOZER_URI: uri() });
   let status: number | null = null;
@@ -52,7 +52,7 @@ async function soon(what: string, holds: () => Promise<boolean>): Promise<void> 
 }
 
 describe('doozer lock', () => {
-  it('runs the program with the token in its environment, and ends as it ends', async () => {
+  it('runs the program with the token in its environment, and returns its exit status', async () => {
     const { child, ended, terminal } = begin('lock', 'a', '--', 'make', '-j', '--', '-t', 'x y');
     const program = await child();
     expect(program.words).toEqual(['make', '-j', '--', '-t', 'x y']);
@@ -70,7 +70,7 @@ describe('doozer lock', () => {
     expect([terminal.output, terminal.errors]).toEqual(['', '']);
   });
 
-  it('gives the program whole URIs where addresses were typed', async () => {
+  it('expands bare addresses to full URIs for the program', async () => {
     const { child, ended } = begin('-a', address, '-b', address, 'lock', 'b', '--', 'true');
     const program = await child();
     expect(program.env).toMatchObject({ DOOZER_URI: uri(), DOOZER_BOOT_URI: uri() });
@@ -78,7 +78,7 @@ describe('doozer lock', () => {
     expect(await ended).toBe(0);
   });
 
-  it('takes a path as it is, and a cluster from the command line', async () => {
+  it('accepts an absolute lock path, and a cluster given with -a', async () => {
     const given = `doozer:?ca=${address}&x=1`;
     const { child, ended } = begin('-a', given, '-b', uri(), 'lock', '/deep/lock', '--', 'true');
     const program = await child();
@@ -88,7 +88,7 @@ describe('doozer lock', () => {
     expect(await ended).toBe(0);
   });
 
-  it('waits for others, and gives up after -t without a trace', async () => {
+  it('waits for the holder, and removes its lock file when -t expires', async () => {
     const held = await client.lock('/lock/a');
     const { ended, terminal } = begin('lock', '-t', '100ms', 'a', '--', 'true');
     expect(await ended).toBe(2);
@@ -102,7 +102,7 @@ describe('doozer lock', () => {
   it.each([
     ['SIGINT', 130],
     ['SIGTERM', 143],
-  ] as const)('gives up waiting at %s, without a trace', async (signal, status) => {
+  ] as const)('stops waiting on %s and removes its lock file', async (signal, status) => {
     const held = await client.lock('/lock/a');
     const { ended, terminal } = begin('lock', 'a', '--', 'true');
     await soon('two places', async () => (await places('/lock/a')).length === 2);
@@ -112,7 +112,7 @@ describe('doozer lock', () => {
     expect(terminal.errors).toBe('');
   });
 
-  it('passes signals on to the program, and waits for what it makes of them', async () => {
+  it('forwards signals and holds the lock until the program exits', async () => {
     const { child, ended, terminal } = begin('lock', 'a', '--', 'sleep', '9');
     const program = await child();
     terminal.receive('SIGINT');
@@ -124,20 +124,20 @@ describe('doozer lock', () => {
     expect(await places('/lock/a')).toEqual([]);
   });
 
-  it('kills the program after the grace for SIGINT, but not for SIGHUP or SIGQUIT', async () => {
+  it('kills the program after the grace period for SIGINT, but not for SIGHUP or SIGQUIT', async () => {
     const { child, ended, terminal } = begin('lock', '-grace', '0s', 'a', '--', 'server');
     const program = await child();
     program.onSignal = (name) => name === 'SIGKILL' && program.end(137);
     terminal.receive('SIGHUP');
     terminal.receive('SIGQUIT');
-    // This timer fires after that of the grace would.
+    // This timer fires later than a grace timer would.
     await new Promise((resolve) => setTimeout(resolve, 20));
     terminal.receive('SIGINT');
     expect(await ended).toBe(137);
     expect(program.signals).toEqual(['SIGHUP', 'SIGQUIT', 'SIGINT', 'SIGKILL']);
   });
 
-  it('asks the program to end when the lock is lost, and ends with 123', async () => {
+  it('sends SIGTERM when the lock is lost, and exits with 123', async () => {
     const { child, ended, terminal } = begin('lock', 'a', '--', 'work');
     const program = await child();
     program.onSignal = (name) => {
@@ -151,7 +151,7 @@ describe('doozer lock', () => {
     expect(terminal.errors).toBe(`doozer: lock "/lock/a" is lost: ${why}; ending "work"\n`);
   });
 
-  it('kills a program that does not end within the grace', async () => {
+  it('kills a program that does not exit within the grace period', async () => {
     const { child, ended } = begin('lock', '-grace', '50ms', 'a', '--', 'work');
     const program = await child();
     program.onSignal = (name) => {
@@ -163,7 +163,7 @@ describe('doozer lock', () => {
     expect(program.signals).toEqual(['SIGTERM', 'SIGCONT', 'SIGKILL']);
   });
 
-  it('ends the program before the lease does when the cluster is gone', async () => {
+  it('terminates the program before the lease expires if the cluster is unreachable', async () => {
     const { child, ended, terminal } = begin('lock', '-length', '1s', 'a', '--', 'work');
     const program = await child();
     const signalledAt: Record<string, number> = {};
@@ -180,7 +180,7 @@ describe('doozer lock', () => {
     expect(terminal.errors).toMatch(/could not be let go .* it ends within 1 s\n$/);
   });
 
-  it('lets go when the program cannot be started', async () => {
+  it('releases the lock if the program cannot be started', async () => {
     const terminal = new FakeTerminal('', { DOOZER_URI: uri() });
     terminal.startFailure = new Complaint('doozer: cannot start "nothing": no such program', 127);
     expect(await doozer(['lock', 'a', '--', 'nothing'], terminal)).toBe(127);
@@ -197,7 +197,7 @@ describe('doozer lock', () => {
     [['lock', '-length', '-5s', 'a', '--', 'x'], 2, '-length -5 s: must be from 1 s to 24 h'],
     [['lock', '-grace', '15s', 'a', '--', 'x'], 2, '-grace 15 s: must be less than -length, 15 s'],
     [['lock', '-grace', 'soon', 'a', '--', 'x'], 2, 'invalid value "soon" for flag -grace'],
-  ])('refuses %j before anything is sent', async (words, status, said) => {
+  ])('rejects %j before sending a request', async (words, status, said) => {
     const { ended, terminal } = begin(...words);
     expect(await ended).toBe(status);
     expect(terminal.errors).toContain(said);
@@ -206,7 +206,7 @@ describe('doozer lock', () => {
 });
 
 describe('doozer locks', () => {
-  it('shows who holds a lock, and who waits', async () => {
+  it('lists holders and waiters', async () => {
     const nobody = begin('locks');
     expect(await nobody.ended).toBe(1);
     expect(nobody.terminal.errors).toContain('nobody holds a lock below /lock');
@@ -232,7 +232,7 @@ describe('doozer locks', () => {
 });
 
 describe('doozer elect', () => {
-  it('runs the program as leader, whom everybody can read', async () => {
+  it('runs the program as leader and publishes its value', async () => {
     const { child, ended } = begin('elect', '-value', '10.0.0.1:80', 'web', '--', 'serve');
     const program = await child();
     const leader = await client.leader('/election/web');
@@ -253,7 +253,7 @@ describe('doozer elect', () => {
     ]);
   });
 
-  it('lets the next candidate run when the leader’s program ends', async () => {
+  it("runs the next candidate when the leader's program exits", async () => {
     const first = begin('elect', 'web', '--', 'one');
     const one = await first.child();
     const second = begin('elect', 'web', '--', 'two');
@@ -275,7 +275,7 @@ describe('doozer lease', () => {
     return { status: await ended, output: terminal.output, errors: terminal.errors };
   };
 
-  it('grants, shows and revokes one, with the files that were written with it', async () => {
+  it('grants, shows and revokes a lease, which deletes its files', async () => {
     const granted = await said('lease', 'grant', '30s');
     const id = granted.output.trim();
     expect(granted).toEqual({ status: 0, output: `${id}\n`, errors: '' });
@@ -292,7 +292,7 @@ describe('doozer lease', () => {
     }
   });
 
-  it('keeps one alive until it is interrupted, and leaves it there', async () => {
+  it('keeps a lease alive until interrupted, and does not revoke it', async () => {
     const id = (await said('lease', 'grant', '1s')).output.trim();
     const kept = begin('lease', 'keep', id);
     const renewed = () => server.node.of('keepAlive').filter(({ renew }) => renew).length;
@@ -302,7 +302,7 @@ describe('doozer lease', () => {
     expect(await client.lease(Number(id))).not.toBeNull();
   });
 
-  it('ends with 1 when the lease that it keeps is revoked', async () => {
+  it('"lease keep" exits with 1 when the lease is revoked', async () => {
     const id = (await said('lease', 'grant', '1s')).output.trim();
     const kept = begin('lease', 'keep', id);
     await client.revoke(Number(id));
@@ -319,7 +319,7 @@ describe('doozer lease', () => {
       'lease has no "extend"; there are grant, keep, revoke and show',
     ],
     [['add', '-lease', 'x', '/a'], 2, 'invalid value "x" for flag -lease'],
-  ])('refuses %j', async (words, status, errors) => {
+  ])('rejects %j', async (words, status, errors) => {
     expect(await said(...words)).toMatchObject({ status, errors: expect.stringContaining(errors) });
   });
 });
@@ -331,7 +331,7 @@ describe('doozer txn', () => {
     return { status, output: terminal.output, errors: terminal.errors };
   };
 
-  it('does the first operations when the compares hold, and says what became of each', async () => {
+  it('runs the "then" operations if the comparisons hold, and prints each result', async () => {
     const lines = ['set /a "x"', 'create /q/ "y"', 'count /n +5', 'get /a', 'get /none', 'del /a'];
     const { status, output } = await txn('absent /a', 'then', ...lines);
     expect(status).toBe(0);
@@ -348,7 +348,7 @@ describe('doozer txn', () => {
     );
   });
 
-  it('does the others when they do not, with status 1', async () => {
+  it('runs the "else" operations and exits with 1 if a comparison fails', async () => {
     await client.set('/a', Uint8Array.of(0, 255), -1);
     const { revision = 0 } = (await client.get('/a')) ?? {};
     const said = await txn('absent /a', 'then', 'set /b ""', 'else', 'get /a');
@@ -357,7 +357,7 @@ describe('doozer txn', () => {
     expect(await client.get('/b')).toBeNull();
   });
 
-  it('does nothing of one that is refused in part', async () => {
+  it('applies nothing if one operation is rejected', async () => {
     await client.set('/a', '', -1);
     const said = await txn('then', 'set /b ""', 'set /a 0 ""');
     expect(said).toMatchObject({
@@ -368,7 +368,7 @@ describe('doozer txn', () => {
     expect(await client.get('/b')).toBeNull();
   });
 
-  it('tells where a mistake is, before anything is sent', async () => {
+  it('reports the position of a syntax error before sending a request', async () => {
     expect(await txn('absent /a', 'then', 'set a "x"')).toEqual({
       status: 2,
       output: '',

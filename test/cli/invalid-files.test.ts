@@ -26,7 +26,7 @@ async function invalidFiles() {
   return invalid.map(({ cause }) => cause.split(' ')[0]);
 }
 
-it('replaces all rights of a client and keeps its secret', async () => {
+it('replaces all permissions of a client and keeps its secret', async () => {
   const secret = (await run('access add deploy -write /a/**')).output.trim();
   expect(await run('access change deploy -read /a/** -write /b/**')).toMatchObject({
     status: 0,

@@ -12,7 +12,7 @@ beforeEach(async () => {
   server = await serve(cluster);
 });
 
-/** What a command says with -json: each line of both streams is one value. */
+/** Runs a command and parses each line of both output streams as JSON. */
 async function run(words: string[], input: string | Uint8Array = '') {
   const terminal = new FakeTerminal(input, { DOOZER_URI: `doozer:?ca=${server.address}` });
   const status = await doozer(words, terminal);
@@ -29,7 +29,7 @@ const values = (text: string): unknown[] =>
 const done = (...printed: unknown[]) => ({ status: 0, printed, wrong: [] });
 
 describe('with -json', () => {
-  it('revisions and ids are values', async () => {
+  it('prints revisions and ids as JSON', async () => {
     expect(await run(['-json', 'add', '/a'], 'x')).toEqual(done({ path: '/a', revision: 1 }));
     expect(await run(['set', '--json', '/a', '1'], 'y')).toEqual(done({ path: '/a', revision: 2 }));
     expect(await run(['rev', '-json'])).toEqual(done({ revision: 2 }));
@@ -37,13 +37,13 @@ describe('with -json', () => {
     expect(await run(['-json', '-v'])).toMatchObject({ printed: [{ program: 'doozer' }] });
   });
 
-  it('what prints nothing else prints nothing', async () => {
+  it('prints nothing for commands that have no output', async () => {
     expect(await run(['-json', 'touch', '/a'])).toEqual(done());
     expect(await run(['-json', 'del', '/a', '-1'])).toEqual(done());
     expect(await run(['-json', 'nop'])).toEqual(done());
   });
 
-  it('a body is text, base64, or null where there is no file', async () => {
+  it('prints a body as text, as base64, or as null for a missing file', async () => {
     cluster.set('/text', '\ufeff"two"\nlines\u2028');
     cluster.set('/bytes', Uint8Array.of(0, 255));
     cluster.set('/empty', '');
@@ -58,7 +58,7 @@ describe('with -json', () => {
     );
   });
 
-  it('a listing says what is what', async () => {
+  it('distinguishes files from directories', async () => {
     cluster.set('/d/a', 'abc');
     expect(await run(['-json', 'find', '/d'])).toEqual(
       done({ path: '/d', kind: 'directory' }, { path: '/d/a', kind: 'file', revision: 1, size: 3 }),
@@ -78,7 +78,7 @@ describe('with -json', () => {
     );
   });
 
-  it('changes are told by kind, and only a set has a body', async () => {
+  it('prints the kind of each change, with a body only for a set', async () => {
     cluster.set('/a', 'x');
     cluster.delete('/a');
     cluster.nop();
@@ -96,7 +96,7 @@ describe('with -json', () => {
     ]);
   });
 
-  it('who wrote something, and when, is told where it is known', async () => {
+  it('includes the writer and time if they are known', async () => {
     const by = { name: 'deploy', address: '10.0.0.7' };
     cluster.authorship = { by, wallSeconds: 1_798_034_707 };
     cluster.set('/a', 'x');
@@ -122,7 +122,7 @@ describe('with -json', () => {
     expect(await outputOf(forPeople)).toBe(`1 1\n${line}`);
   });
 
-  it('help stays text', async () => {
+  it('prints help as plain text', async () => {
     const terminal = new FakeTerminal();
     expect(await doozer(['-json', 'help', 'get'], terminal)).toBe(0);
     expect(terminal.output).toMatch(/^Usage: /);
@@ -183,7 +183,7 @@ describe('with -json', () => {
       },
     ],
     [['-json'], expect.objectContaining({ message: 'missing command', status: 127 })],
-  ])('%j goes wrong in one value', async (words, wrong) => {
+  ])('prints the error for %j as one JSON value', async (words, wrong) => {
     cluster.set('/a', 'x');
     cluster.set('/d/a', 'x');
     const said = await run(words);
@@ -191,22 +191,22 @@ describe('with -json', () => {
     expect(said.status).toBe(said.wrong.map((line) => (line as { status: number }).status)[0]);
   });
 
-  it('a forgotten revision comes with the oldest that is left', async () => {
+  it('includes the oldest available revision in a TOO_LATE error', async () => {
     for (let i = 0; i < 5; i++) cluster.set('/a', 'x');
     cluster.oldest = 3;
     const { wrong } = await run(['-json', '-r', '1', 'watch', '/**']);
     expect(wrong).toMatchObject([{ error: 'TOO_LATE', oldestRevision: 3 }]);
   });
 
-  it('a write of which nobody knows says that its effect is unknown', async () => {
+  it('reports the effect "unknown" for a write with an unknown outcome', async () => {
     server.node.refuse = ({ kind }) => (kind === 'set' ? 'ERR_REQUEST_NUMBER' : null);
     const { wrong } = await run(['-json', 'add', '/a'], 'x');
     expect(wrong).toMatchObject([{ error: 'OTHER', effect: 'unknown' }]);
   });
 });
 
-describe('get of several paths', () => {
-  it('prints the bodies one after the other, with nothing between and for none', async () => {
+describe('doozer get with several paths', () => {
+  it('concatenates the bodies and prints nothing for a missing file', async () => {
     cluster.set('/a', 'one');
     cluster.set('/b', Uint8Array.of(0, 255));
     const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });
@@ -214,7 +214,7 @@ describe('get of several paths', () => {
     expect(terminal.output).toBe('\x00\xffoneone');
   });
 
-  it('ends with the first that cannot be read, and names it', async () => {
+  it('stops at the first unreadable path and names it', async () => {
     cluster.set('/a', 'one');
     cluster.set('/d/x', 'two');
     const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });

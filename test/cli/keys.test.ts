@@ -20,7 +20,7 @@ async function run(line: string) {
 const output = async (line: string): Promise<string> => (await run(line)).output;
 
 describe('doozer keys', () => {
-  it('prints a key a line', async () => {
+  it('prints one key per line', async () => {
     expect(await output('keys orders')).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab]/);
     expect(await output('keys -form number tickets')).toBe('1000000000001\n');
     expect(await output('keys -n 2 tickets')).toBe('1000000000002\n1000000000003\n');
@@ -30,7 +30,7 @@ describe('doozer keys', () => {
     expect([many.length, many.at(-2)]).toEqual([25_001, '1000000025003']);
   });
 
-  it('tells what was given, of one space or of all', async () => {
+  it('prints the status of one space or of all spaces', async () => {
     expect((await run('keys')).errors).toContain('there is no key space');
     await run('keys orders');
     await run('keys -form short -n 5 invoices');
@@ -48,7 +48,7 @@ orders    uuid   1     -     no end
     expect(none.errors).toContain('there is no key space order; there are invoices, orders');
   });
 
-  it('shows what is held, and lets an operator say where it goes on', async () => {
+  it('shows a held space, and resumes it with -begin', async () => {
     await run('keys -form short -n 5 invoices');
     cluster.state = keysInNextEpoch(cluster.state, 2, null);
     expect(await output('keys')).toMatch(/^invoices +short +1 +held/m);
@@ -69,7 +69,7 @@ orders    uuid   1     -     no end
     ['Orders', 'take "orders"'],
     ['orders/eu', 'take "orders-eu"'],
     ['orders 5', 'use: doozer keys [options] [space]'],
-  ])('%s: says what to do instead', async (words, expected) => {
+  ])('rejects "%s" and explains the fix', async (words, expected) => {
     await run('keys orders');
     const { errors, output, status } = await run(`keys ${words}`);
     expect(errors).toContain(expected);
@@ -77,7 +77,7 @@ orders    uuid   1     -     no end
     expect(status).toBeGreaterThan(1);
   });
 
-  it('completes spaces and forms', async () => {
+  it('completes space names and formats', async () => {
     await run('keys orders');
     const words = (line: string) => output(`completion candidates doozer keys ${line}`);
     expect(await words('-form s')).toBe('short\n');

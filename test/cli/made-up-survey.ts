@@ -1,4 +1,4 @@
-// What the nodes of a cluster of three may answer.
+// Fake health responses for a three-node cluster.
 import { logIndex, nodeId, revision, term } from '../../src/base/index.ts';
 import type { Answer, ClockSeen } from '../../src/cli/operators/survey.ts';
 import type { Health } from '../../src/client/index.ts';
@@ -53,7 +53,7 @@ export const health = (i: number, changes: Partial<Health> = {}): Health => ({
   ...changes,
 });
 
-/** Of each node that answers, if it tells. */
+/** The clock offset of each responding node, by index. Empty by default. */
 export const clocks: ClockSeen[] = [];
 
 export const surveyOf = (...healths: (Health | string)[]) => {

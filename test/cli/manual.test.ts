@@ -13,7 +13,7 @@ const top = fileURLToPath(new URL('../..', import.meta.url));
 const written = pages(releaseVersion());
 const read = (file: string): string => readFileSync(`${top}${folder}/${file}`, 'utf8');
 
-/** As a reader sees the words. */
+/** Strips the troff markup. */
 const plain = (text: string): string =>
   text
     .replaceAll(/\\f[BIR]/g, '')
@@ -22,7 +22,7 @@ const plain = (text: string): string =>
     .replaceAll(/\s+/g, ' ');
 
 describe('the man pages', () => {
-  it.each(Object.keys(written))('%s is what the tables say; else: npm run docs', (file) => {
+  it.each(Object.keys(written))('%s is up to date (run "npm run docs")', (file) => {
     expect(read(file)).toBe(written[file]);
   });
 
@@ -36,7 +36,7 @@ describe('the man pages', () => {
     expect(files).toContain(folder);
   });
 
-  it('doozer(1) holds every command, option and exit status', () => {
+  it('doozer(1) documents every command, option and exit status', () => {
     const page = plain(read('doozer.1'));
     for (const verb of verbs) {
       expect(page).toContain(`.SS ${verb.name}`);
@@ -47,34 +47,23 @@ describe('the man pages', () => {
     for (const n of new Set(Object.values(status))) expect(page).toContain(`.TP ${n} `);
   });
 
-  it('doozerd(8) holds every option', () => {
+  it('doozerd(8) documents every option', () => {
     const page = plain(read('doozerd.8'));
     for (const { name } of doozerdFlagTable) expect(page).toContain(`.TP -${name} `);
   });
 
-  it.runIf(spawnSync('man', ['--version']).status === 0)(
-    'man has nothing to say against them',
-    () => {
-      for (const file of Object.keys(written)) {
-        const words = [
-          '--warnings',
-          '-E',
-          'UTF-8',
-          '-l',
-          '-Tutf8',
-          '-Z',
-          `${top}${folder}/${file}`,
-        ];
-        const { status: ended, stderr } = spawnSync('man', words, {
-          env: { ...process.env, MANROFFSEQ: '' },
-        });
-        expect([file, ended, stderr.toString()]).toEqual([file, 0, '']);
-      }
-    },
-  );
+  it.runIf(spawnSync('man', ['--version']).status === 0)('render in man without warnings', () => {
+    for (const file of Object.keys(written)) {
+      const words = ['--warnings', '-E', 'UTF-8', '-l', '-Tutf8', '-Z', `${top}${folder}/${file}`];
+      const { status: ended, stderr } = spawnSync('man', words, {
+        env: { ...process.env, MANROFFSEQ: '' },
+      });
+      expect([file, ended, stderr.toString()]).toEqual([file, 0, '']);
+    }
+  });
 
   it.runIf(spawnSync('mandoc', ['-Tlint', '/dev/null']).error === undefined)(
-    'mandoc neither',
+    'pass the mandoc linter',
     () => {
       for (const file of Object.keys(written)) {
         const { stdout } = spawnSync('mandoc', ['-Tlint', '-Wwarning', `${top}${folder}/${file}`]);
@@ -84,18 +73,18 @@ describe('the man pages', () => {
   );
 });
 
-describe('plain text set for man', () => {
-  it('fills what stands at the margin, and keeps what is indented', () => {
+describe('converting plain text to man markup', () => {
+  it('fills unindented lines and keeps indented ones verbatim', () => {
     expect(body('one\ntwo\n\n  a -b\n  c')).toBe('one two\n.PP\n.RS 4\n.nf\na \\-b\nc\n.fi\n.RE');
   });
 
-  it('takes terms with meanings for a list', () => {
+  it('turns terms with descriptions into a list', () => {
     expect(body('Such:\n  a <b>  means\n         much\n  c      little')).toBe(
       'Such:\n.TP\n\\fBa <b>\\fR\nmeans much\n.TP\n\\fBc\\fR\nlittle',
     );
   });
 
-  it('shows what a shell would take as it is', () => {
+  it('escapes characters so that they can be pasted into a shell', () => {
     expect(escaped(".a\\n 'x' ~ `y` -z")).toBe('\\&.a\\en \\(aqx\\(aq \\(ti \\(gay\\(ga \\-z');
   });
 });

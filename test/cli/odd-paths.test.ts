@@ -11,7 +11,7 @@ test.each([
   ['/a//b', `"/a//b" names no file; ${pathForm}`],
   ['"/a"', 'did you mean "/a"?'],
   ['\ufeff/a', 'did you mean "/a"?'],
-])('doozer get of %j, which no file can be called, says so', async (path, errors) => {
+])('doozer get warns about the invalid path %j', async (path, errors) => {
   const cluster = new FakeCluster();
   cluster.set('/a', 'x');
   const { address } = await serve(cluster);

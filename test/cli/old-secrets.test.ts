@@ -8,7 +8,7 @@ const user = (program: string, address: string, connections: number, agoMs: numb
   return { program, address, connections, agoMs };
 };
 
-test('who asked several nodes is named once, and who is there now first', () => {
+test('lists a client of several nodes once, with connected clients first', () => {
   const found = oldSecretsOfNodes(
     healths(
       [{ secret: 'rw', users: [user('job', 'b', 0, 185_000), user('shop 1.2', 'a', 1, 0)] }],
@@ -28,7 +28,7 @@ test('who asked several nodes is named once, and who is there now first', () => 
   ]);
 });
 
-test('one that nobody shows is to go; where none is accepted, there is nothing to say', () => {
+test('advises removing an unused old secret, and reports nothing if there is none', () => {
   const [unused] = oldSecretsOfNodes(healths([{ secret: 'ro', users: [] }], null), []);
   expect(unused && oldSecretText(unused)).toBe(
     'DOOZER_ROSECRET_OLD, not used so far; start the nodes again without DOOZER_ROSECRET_OLD, one after the other',
@@ -36,7 +36,7 @@ test('one that nobody shows is to go; where none is accepted, there is nothing t
   expect(oldSecretsOfNodes(healths(null, undefined as never), [])).toEqual([]);
 });
 
-test('nodes that know only the old one come before the clients', () => {
+test('advises updating the nodes that lack the new secret before the clients', () => {
   const users = [user('doozerd B', 'b:1', 1, 0), user('job', 'a', 0, 0)];
   const [found] = oldSecretsOfNodes(healths([{ secret: 'rw', users }]), ['a:1', 'b:1']);
   expect(found?.next).toBe(

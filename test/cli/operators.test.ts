@@ -1,4 +1,5 @@
-// What an operator types, against a real cluster of three in this process.
+// The operator commands, tested with fake responses and against a real three-node cluster in this
+// process.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bytesText, logIndex } from '../../src/base/index.ts';
@@ -14,24 +15,24 @@ import { Town } from '../server/daemon/support/town.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 import { clocks, health, idA, idB, idC, idD, member, surveyOf, three } from './made-up-survey.ts';
 
-describe('a status', () => {
-  test('is healthy when a leader and all members answer and nothing is the matter', () => {
+describe('cluster status', () => {
+  test('is healthy if there is a leader, all members respond and no alarm is raised', () => {
     const found = clusterStatusOf(surveyOf(health(0), health(1), health(2)));
     expect(found).toMatchObject({ verdict: 'healthy', why: [], leader: idA });
     expect(found.members.map(({ part }) => part)).toEqual(['leader', 'voter', 'voter']);
   });
 
-  test('is healthy, too, while an upgrade is to be finished', () => {
+  test('is healthy while an upgrade is waiting to be finished', () => {
     const found = clusterStatusOf(
       surveyOf(health(0, { upgradeWaits: true }), health(1), health(2)),
     );
     expect(found).toMatchObject({ verdict: 'healthy', upgradeWaits: true });
-    // Nodes of before say nothing of it.
+    // Older nodes do not report this field.
     const before = surveyOf(health(0, { upgradeWaits: null }), health(1), health(2));
     expect(clusterStatusOf(before)).toMatchObject({ verdict: 'healthy', upgradeWaits: false });
   });
 
-  test('shows each replica below the node that feeds it', () => {
+  test('lists each replica below its source', () => {
     const reader = (address: string, index: number) => ({ address, index: logIndex(index) });
     const alarm = { name: 'no-leader', cause: 'it finds no source', next: 'start it with -a' };
     const replica = (i: number, source: string, readers: Health['replicas'] = []) =>
@@ -64,7 +65,7 @@ describe('a status', () => {
     ]);
   });
 
-  test('is degraded by a member that does not answer, whose lag is what the leader knows', () => {
+  test('is degraded if a member does not respond, and takes its lag from the leader', () => {
     const found = clusterStatusOf(surveyOf(health(0), health(1), 'connection refused'));
     expect(found.verdict).toBe('degraded');
     expect(found.why).toEqual([`${idC} does not answer`]);
@@ -76,7 +77,7 @@ describe('a status', () => {
   });
 
   test.each([[{ silentMs: 3000 }], [{ silentMs: null }], [{ behindMs: 3000 }]])(
-    'is degraded by a voter that was just started, until it keeps up: %j',
+    'is degraded until a restarted voter has caught up: %j',
     (changes) => {
       const members = [...three.slice(0, 2), member(idC, 2, changes)];
       const found = clusterStatusOf(surveyOf(health(0, { members }), health(1), health(2)));
@@ -86,7 +87,7 @@ describe('a status', () => {
     },
   );
 
-  test('is degraded by an alarm, an empty slot, and a stranger at an address of old', () => {
+  test("is degraded by an alarm, an empty slot, and a different node at a member's address", () => {
     const alarm = { name: 'disk-full', cause: 'no room', next: 'make room' };
     const found = clusterStatusOf(
       surveyOf(health(0, { emptySlots: ['3'] }), health(1, { alarms: [alarm] }), health(1)),
@@ -100,13 +101,13 @@ describe('a status', () => {
     expect(found.members[2]?.reason).toBe(`${idB} answers there`);
   });
 
-  test('is unhealthy when nobody who answers leads', () => {
+  test('is unhealthy if no responding node is the leader', () => {
     const found = clusterStatusOf(surveyOf('no answer', health(1), 'no answer'));
     expect(found).toMatchObject({ verdict: 'unhealthy', leader: null });
     expect(found.why[0]).toBe('nobody who answers leads');
   });
 
-  test('leads to the logs while the first nodes wait for each other', () => {
+  test('points to the logs while the initial nodes are waiting for each other', () => {
     const waiting = { role: 'follower', leader: null, life: 'joining', members: [] } as const;
     const found = clusterStatusOf(surveyOf(health(0, waiting), health(1, waiting)));
     expect(found).toMatchObject({ verdict: 'unhealthy', problems: [{ name: 'no-leader' }] });
@@ -114,7 +115,7 @@ describe('a status', () => {
   });
 });
 
-describe('the status of a backup', () => {
+describe('backup status', () => {
   const backup = (changes: Partial<NonNullable<Health['backup']>> = {}) => ({
     store: 's3://b/p',
     keyFingerprint: null,
@@ -137,7 +138,7 @@ describe('the status of a backup', () => {
       ),
     );
 
-  test('is healthy when one copies and the others stand by', () => {
+  test('is healthy if one node writes the backup and the others stand by', () => {
     const proof = { provedMs: 900_000, restoreMs: 4000 };
     expect(statusOf(copying, backup(), backup(proof))).toMatchObject({
       verdict: 'healthy',
@@ -150,7 +151,7 @@ describe('the status of a backup', () => {
     });
   });
 
-  test('asks for somebody when a node does not copy, copies elsewhere, or a proof failed', () => {
+  test('is degraded if a node lacks -backup, uses another store, or failed a verification', () => {
     expect(statusOf(copying, null, 'no answer')).toMatchObject({
       verdict: 'degraded',
       problems: [{ at: ['n1:1'], what: expect.stringContaining('without -backup') }],
@@ -165,7 +166,7 @@ describe('the status of a backup', () => {
     expect(statusOf({ ...copying, behindMs: 20_000 }).verdict).toBe('degraded');
   });
 
-  test('asks nothing of replicas, which have no -backup', () => {
+  test('ignores replicas, which have no -backup', () => {
     const replica = { source: 'n0:1', ageMs: 300 };
     const one = health(1, { replica, protocol: 6 });
     const member = health(0, { backup: copying, protocol: 6 });
@@ -176,7 +177,7 @@ describe('the status of a backup', () => {
     });
   });
 
-  test('is unhealthy when nobody copies, and tells once what is wrong everywhere', () => {
+  test('is unhealthy if no node writes the backup, and reports a shared problem once', () => {
     const failing = backup({ state: 'failing', trouble: 'mount it', behindMs: 5000 });
     expect(statusOf(failing, failing)).toMatchObject({
       verdict: 'unhealthy',
@@ -189,7 +190,7 @@ describe('the status of a backup', () => {
   });
 });
 
-test('a status tells what no member can know: clocks that differ, and who does not answer', () => {
+test('status reports clock skew and members that do not respond to the survey', () => {
   const seen = (aheadMs) => ({ aheadMs, withinMs: 100 });
   clocks.push(seen(0), seen(42_200), seen(-150));
   const found = clusterStatusOf(surveyOf(health(0), health(1), health(2)));
@@ -203,7 +204,7 @@ test('a status tells what no member can know: clocks that differ, and who does n
   expect(missing.problems).toMatchObject([{ name: 'no-answer' }]);
 });
 
-test('a status says why somebody does not answer, and what brings him back', () => {
+test('status explains why a node does not respond and how to bring it back', () => {
   const silent = three.map((one, i) => (i === 2 ? { ...one, silentMs: 9000 } : one));
   const leader = health(0, {
     members: silent,
@@ -218,7 +219,7 @@ test('a status says why somebody does not answer, and what brings him back', () 
     },
     { name: 'no-answer', cause: 'the replica at n3:1 does not answer: no answer' },
   ]);
-  // Its folder was lost, and it came back.
+  // The node lost its data directory and rejoined under a new id.
   const anew = member(idD, 2, { part: 'spare', slot: null });
   const itself = health(2, { nodeId: idD });
   for (const members of [
@@ -228,12 +229,12 @@ test('a status says why somebody does not answer, and what brings him back', () 
     const { problems } = clusterStatusOf(surveyOf(health(0, { members }), health(1), itself));
     expect(problems).toMatchObject([{ next: `if it is gone for good: \`doozer kick ${idC}\`` }]);
   }
-  // Its leader hears it: it runs.
+  // The leader still hears from the node, so it is running.
   const heard = clusterStatusOf(surveyOf(health(0), health(1), 'network is unreachable'));
   expect(heard.problems[0]?.next).toContain('its address cannot be reached');
 });
 
-test('two clusters of one name are no healthy one', () => {
+test('status is degraded if two clusters have the same name', () => {
   const other = health(1, { nodeId: idD, members: [member(idD, 1)], commitIndex: logIndex(900) });
   const best = health(0, { members: [member(idA, 0)] });
   const found = clusterStatusOf(surveyOf(best, other));
@@ -241,7 +242,7 @@ test('two clusters of one name are no healthy one', () => {
   expect(found.problems[0]?.cause).toContain('another one called "t" answers at n1:1');
 });
 
-test('a cluster that another one has taken the place of writes nothing', () => {
+test('status is unhealthy for a superseded cluster', () => {
   const superseded = { name: 'superseded', cause: 'c', next: 'n' };
   const found = clusterStatusOf(
     surveyOf(health(0, { alarms: [superseded] }), health(1), health(2)),
@@ -249,14 +250,14 @@ test('a cluster that another one has taken the place of writes nothing', () => {
   expect(found).toMatchObject({ verdict: 'unhealthy', writes: false, problems: [superseded] });
 });
 
-test('a leader whose entries are not committed does not make a cluster healthy', () => {
+test('status is unhealthy if the leader cannot commit its entries', () => {
   const stuck = health(0, { uncommittedMs: 12_000 });
   const found = clusterStatusOf(surveyOf(stuck, health(1), health(2)));
   expect(found).toMatchObject({ verdict: 'unhealthy', writes: false, leader: idA });
   expect(found.why).toEqual(['writes are not being committed']);
 });
 
-test('text fits a terminal of 80 columns, and commands stay whole', () => {
+test('wraps text to 80 columns without breaking commands', () => {
   const command = `doozerd ${'x'.repeat(90)}`;
   const text = wrapped(`${'word '.repeat(30)}: \`${command}\`; and more`, 10);
   const lines = text.split('\n').map((line) => line.trimEnd());
@@ -264,8 +265,8 @@ test('text fits a terminal of 80 columns, and commands stay whole', () => {
   expect(lines.at(-1)).toBe(`${' '.repeat(10)}and more`);
 });
 
-describe('the name of a member', () => {
-  test('is an id, the only beginning of one, or an address', () => {
+describe('finding a member', () => {
+  test('accepts an id, a unique id prefix, or an address', () => {
     expect(memberNamed(idB, three).id).toBe(idB);
     expect(memberNamed('ab', three).id).toBe(idB);
     expect(memberNamed('n2:1', three).id).toBe(idC);
@@ -273,7 +274,7 @@ describe('the name of a member', () => {
     expect(memberNamed('DB1.example', [...three, usual]).id).toBe(idD);
   });
 
-  test('of two at one address it is the one that is likely', () => {
+  test('prefers the likely member if two share an address', () => {
     const gone = member(idC, 1, { part: 'spare', silentMs: 7000 });
     const both = [gone, ...three.slice(0, 2)];
     expect(memberNamed('n1:1', both, (one) => !isSilent(one)).id).toBe(idB);
@@ -286,12 +287,12 @@ describe('the name of a member', () => {
     ['A', `"A" may be any of ${idA} at n0:1, ${idB} at n1:1`],
     ['', 'may be any of'],
     ['X', `no member "X"; there are ${idA} at n0:1`],
-  ])('%j is refused with those it may mean', (text, words) => {
+  ])('rejects %j and lists the candidates', (text, words) => {
     expect(() => memberNamed(text, three)).toThrow(words);
   });
 });
 
-test('a majority of those who would vote has to answer, unless it is forced', () => {
+test('requires a majority of the resulting voters to respond, unless forced', () => {
   const silent = [member(idA, 0), member(idB, 1, { silentMs: 5000 })];
   expect(() => checkQuorum('kick X', silent, false)).toThrow(
     `cannot kick X: of the 2 voters then 2 must answer, and ${idB} at n1:1 is silent; -force`,
@@ -301,7 +302,7 @@ test('a majority of those who would vote has to answer, unless it is forced', ()
   expect(() => checkQuorum('kick X', [], true)).toThrow('nobody would vote any more');
 });
 
-test('numbers are told for people', () => {
+test('formats sizes, times and tables for display', () => {
   expect([null, 0, 1023, 1536, 200 * 2 ** 30].map(bytesText)).toEqual([
     '-',
     '0 B',
@@ -350,7 +351,7 @@ describe('on a real cluster', () => {
       .map((line) => JSON.parse(line));
   };
 
-  test('spares are promoted, lead, lose their vote and are kicked, each seen to be so', async () => {
+  test('promote, transfer, demote and kick each take effect before they return', async () => {
     const [own] = await json('members');
     expect(own).toMatchObject({ part: 'leader', slot: '0' });
     const typo = await run('-t', '2s', 'promote', '127.0.0.1:1');
@@ -379,7 +380,7 @@ describe('on a real cluster', () => {
       /^cluster test is healthy\n\nwrites +are committed, .*\nmay be lost +1 of 3 voters/,
     );
 
-    // The leader itself hands over first.
+    // Demoting the leader transfers its leadership first.
     expect(await json('demote', led.leader)).toEqual([
       expect.objectContaining({ demoted: led.leader, slot: '1', voters: 2 }),
     ]);
@@ -388,7 +389,7 @@ describe('on a real cluster', () => {
       status: 2,
       errors: `Error: ${led.leader} does not vote; only a voter can lead\n`,
     });
-    // In a slot that somebody holds.
+    // Promote into an occupied slot.
     const [instead] = await json('promote', led.leader, '2');
     expect(instead).toMatchObject({ slot: '2', voters: 2 });
     expect(instead.instead).not.toBeNull();
@@ -397,7 +398,7 @@ describe('on a real cluster', () => {
     expect(kicked.errors).toContain('If its process still runs');
   });
 
-  test('the log level of one node, of all, and of nobody', async () => {
+  test('sets the log level of one node or all nodes, and rejects an invalid level', async () => {
     expect(await json('log-level', 'debug', addressOf(0))).toEqual([
       expect.objectContaining({ address: addressOf(0), level: 'debug' }),
     ]);
@@ -412,7 +413,7 @@ describe('on a real cluster', () => {
   });
 });
 
-test('with a secret the tools of operators need the right to write, and status that to read', async () => {
+test('with secrets, changes need write permission and status needs read permission', async () => {
   const town = new Town();
   try {
     const node = await town.start('0', { secrets: { rw: 'w', ro: 'r' } });

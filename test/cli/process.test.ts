@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 
 const start = (...words: string[]) => startWith('pipe', words);
-/** The same with its input or output elsewhere. */
+/** Like `start`, but with redirected input or output. */
 const startWith = (
   stdout: 'pipe' | number,
   words: readonly string[],
@@ -27,7 +27,7 @@ const startWith = (
   });
 
 describe('the doozer process', () => {
-  it('reads a body of the greatest length to the end of input', async () => {
+  it('reads a body of the maximum size from standard input', async () => {
     const { exit, input, said } = start('doozer', 'add', '/a');
     input.write('one ');
     await until(() => server.node.hellos === 1, 'the connection');
@@ -39,20 +39,20 @@ describe('the doozer process', () => {
     expect([...body.slice(0, 5)]).toEqual([...Buffer.from('one '), 255]);
   });
 
-  it('takes a closed input for an empty body', async () => {
+  it('treats closed input as an empty body', async () => {
     const { exit } = startWith('pipe', ['doozer', 'add', '/empty'], 'ignore');
     expect(await exit).toEqual({ code: 0, signal: null });
     expect(cluster.events.map(({ body }) => body.length)).toEqual([0]);
   });
 
-  it('prints a large body whole', async () => {
+  it('prints a large body completely', async () => {
     cluster.set('/a', new Uint8Array(1_000_000).fill(97));
     const { exit, said } = start('doozer', 'get', '/a');
     expect(await exit).toEqual({ code: 0, signal: null });
     expect(said.output.length).toBe(1_000_000);
   });
 
-  it('does not wait for the end of a body that no file may have, and sends none of it', async () => {
+  it('rejects an oversized body without waiting for its end or sending it', async () => {
     const { exit, input, said } = start('doozer', 'add', '/a');
     input.on('error', () => {});
     input.write(new Uint8Array(limits.valueBytesMax + 1));
@@ -63,7 +63,7 @@ describe('the doozer process', () => {
     expect(cluster.events).toEqual([]);
   });
 
-  it('says in one line that its input cannot be read', async () => {
+  it('reports unreadable input in one line', async () => {
     const folder = openSync('/', 'r');
     const { exit, said } = startWith('pipe', ['doozer', 'add', '/a'], folder);
     expect(await exit).toEqual({ code: 2, signal: null });
@@ -71,7 +71,7 @@ describe('the doozer process', () => {
     closeSync(folder);
   });
 
-  it('shows its arguments under its own name, and ends by SIGTERM without a word', async () => {
+  it('sets its process name, keeps its arguments visible, and exits silently on SIGTERM', async () => {
     const { child, exit, said } = start('doozer', 'watch', '/some/**');
     await until(() => server.node.sessions.size === 1, 'the connection');
     if (process.platform === 'linux') {
@@ -83,7 +83,7 @@ describe('the doozer process', () => {
     expect(said).toEqual({ output: '', errors: '' });
   });
 
-  it.runIf(process.platform === 'linux')('tells when its output cannot be written', async () => {
+  it.runIf(process.platform === 'linux')('reports a failure to write its output', async () => {
     cluster.set('/a', 'x');
     const full = openSync('/dev/full', 'w');
     const { exit, said } = startWith(full, ['doozer', 'get', '/a']);
@@ -92,7 +92,7 @@ describe('the doozer process', () => {
     closeSync(full);
   });
 
-  it('ends with 130 on Ctrl-C, quickly, also while its input is open', async () => {
+  it('exits promptly with 130 on Ctrl-C, even while its input is open', async () => {
     const watch = start('doozer', 'watch', '/**');
     const add = start('doozer', 'add', '/a');
     await until(() => server.node.sessions.size === 2, 'both connections');
@@ -105,7 +105,7 @@ describe('the doozer process', () => {
     expect([watch.said.errors, add.said.errors]).toEqual(['', '']);
   });
 
-  it('ends quietly when nobody reads its output any more', async () => {
+  it('exits quietly when its output is closed', async () => {
     cluster.set('/a', 'x');
     const { child, exit, said } = start('doozer', 'watch', '/**');
     await until(() => said.output !== '', 'the first record');
@@ -118,12 +118,12 @@ describe('the doozer process', () => {
 });
 
 describe('the doozerd process', () => {
-  // That SIGTERM ends it, too, the test of secrets shows.
-  it('runs until SIGINT, not until SIGHUP, and ends with 0', async () => {
+  // SIGTERM is covered by secrets-process.test.ts.
+  it('ignores SIGHUP, and exits with 0 on SIGINT', async () => {
     const words = ['-l', '127.0.0.1:0', '-w', 'false', '-data', 'none'];
     const { child, exit, said } = start('doozerd', ...words);
     await until(() => said.errors.includes('listening'), 'the node');
-    // There is no terminal that could have been closed.
+    // The process has no terminal, so SIGHUP does not stop it.
     child.kill('SIGHUP');
     child.kill('SIGINT');
     expect(await exit).toEqual({ code: 0, signal: null });
@@ -131,7 +131,7 @@ describe('the doozerd process', () => {
     expect(JSON.parse(last)).toMatchObject({ level: 'info', msg: 'stopped' });
   });
 
-  it('answers a wrong command line in one line, with the status', async () => {
+  it('reports an invalid option in one line and exits with 1', async () => {
     const { exit, said } = start('doozerd', '-timeout', '0.1');
     expect(await exit).toEqual({ code: 1, signal: null });
     const line = 'doozerd: -timeout 0.1: must be 0 (never) or from 1s to 365d\n';

@@ -4,10 +4,15 @@ import { PassThrough } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
 
-/** Runs `doozer` or `doozerd` as they were built: its words follow. */
+/**
+ * A script that runs the built `doozer` or `doozerd`. Its arguments are the program name and that
+ * program's arguments.
+ */
 export const launcher = fileURLToPath(new URL('launch.mjs', import.meta.url));
 
-/** A program in a process of its own, with what it said so far. It is gone when the test ends. */
+/**
+ * Starts a program as a separate process and collects its output. It is killed when the test ends.
+ */
 export function startProgram(words: readonly string[], { env, ...options }: SpawnOptions = {}) {
   const given = { stdio: 'pipe', ...options, env: { ...process.env, ...env } } as const;
   const child = spawn(process.execPath, [launcher, ...words], given);

@@ -9,18 +9,18 @@ import { Town } from '../server/daemon/support/town.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 import { doozerdLines, doozerLines, traces } from './random-lines.ts';
 
-/** `npm run test:random-lines` tries ten thousand. */
+/** `npm run test:random-lines` raises this to ten thousand. */
 const numRuns = Number(process.env['RANDOM_LINES'] ?? 200);
 const timeoutMs = 60_000 + numRuns * 400;
-/** What has not ended by then waits for something, and Ctrl-C is pressed. */
+/** A command that is still running after this long is assumed to be blocking, and gets Ctrl-C. */
 const waitMs = 60;
-/** Above what a request may take, with a node to be found before. */
+/** Longer than connecting plus one request timeout. */
 const endMs = 15_000;
 
 let town: Town;
 let uri: string;
 let folder: string;
-/** Any word may name a file to be written: it lands here. */
+/** The working directory, since any argument may name a file to write. */
 let home: string;
 const cwd = process.cwd();
 beforeAll(async () => {
@@ -37,10 +37,10 @@ afterAll(async () => {
   for (const made of [folder, home]) rmSync(made, { recursive: true, force: true });
 });
 
-/** Told beside what went wrong. */
+/** Matches warnings, which may accompany an error. */
 const notes = /doozer: (-\S+ has no effect on|waiting for|nobody leads|"[^\n]*" names no file)/;
 
-/** How many ended how, for whoever runs many. */
+/** Counts the exit statuses, which are printed after a long run. */
 class Tally {
   readonly #counts = new Map<number, number>();
 
@@ -60,7 +60,7 @@ class Tally {
   }
 }
 
-/** Programs under a lock end at once, or by the signal they get. */
+/** A terminal whose programs exit immediately or at the first signal. */
 class ShortTerminal extends FakeTerminal {
   override readonly start: FakeTerminal['start'] = async (words, env) => {
     const child = await new FakeTerminal().start(words, env);
@@ -85,9 +85,9 @@ async function statusOf(words: readonly string[], terminal: FakeTerminal): Promi
   }
 }
 
-describe('whatever stands on the command line', () => {
+describe('random command lines', () => {
   it(
-    'doozer ends, with a status that is documented and one complaint at most',
+    'doozer exits with a documented status and at most one error',
     async () => {
       const tally = new Tally();
       const began = performance.now();
@@ -112,7 +112,7 @@ describe('whatever stands on the command line', () => {
   );
 
   it(
-    'doozerd reads it or refuses it in one complaint, and writes nothing',
+    'doozerd accepts the line or rejects it with one error, and writes no files',
     async () => {
       const tally = new Tally();
       const began = performance.now();
@@ -129,7 +129,7 @@ describe('whatever stands on the command line', () => {
         expect(terminal.complaints.length).toBeLessThanOrEqual(1);
         if (status === 0) return;
         expect(started).toBe(0);
-        // A report of what is wrong is no complaint.
+        // A damage report goes to standard output instead of standard error.
         expect(terminal.complaints.length === 1 || terminal.output !== '').toBe(true);
       });
       await fc.assert(lines, { numRuns });

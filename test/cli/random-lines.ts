@@ -5,7 +5,7 @@ import type { Flag } from '../../src/cli/flag-table.ts';
 import type { Verb } from '../../src/cli/verb.ts';
 import { doozerFlagTable, verbs } from '../../src/cli/verbs.ts';
 
-/** Whatever a keyboard, a script gone wrong, or malice may put in a word; systems end words at NUL. */
+/** Arbitrary argument text, as a typo, a broken script or an attacker might produce. */
 const anything = fc.oneof(
   fc.string({ unit: 'grapheme', maxLength: 12 }),
   fc.string({ unit: 'binary', maxLength: 12 }),
@@ -46,7 +46,7 @@ const rights: Readonly<Record<string, fc.Arbitrary<string>>> = {
   text: anything,
   glob: path,
 };
-/** What a flag takes, most of the time. Never an absolute path where files are written: the tests' folder has to hold them. */
+/** Generates a usually valid value for a flag. File names never leave the test's directory. */
 const valueOfKind = (kind: string | null): fc.Arbitrary<string> =>
   fc
     .oneof({ weight: 9, arbitrary: rights[kind ?? ''] ?? anything }, wrong)
@@ -55,7 +55,7 @@ const valueOfKind = (kind: string | null): fc.Arbitrary<string> =>
 const namesFiles = new Set<string | null>(['file', 'folder', 'dir=store']);
 const staysInside = (value: string): boolean => !/(^|=)\/|\.\./.test(value);
 
-/** Where a cluster is: the one that is there, or nothing that can be read. Never one that is not ours. */
+/** Generates the test cluster's URI or an invalid one, but never that of another cluster. */
 const uriArbitrary = (uri: string) =>
   fc.oneof(
     { weight: 12, arbitrary: fc.constant(uri) },
@@ -70,12 +70,15 @@ const uriArbitrary = (uri: string) =>
     ),
   );
 
-/** Where a gateway listens: on loopback, or nothing that can be read. */
+/** Generates a loopback or invalid listen address for a gateway. */
 const ownAddress = fc.constantFrom('127.0.0.1:0', '', '127.0.0.1:99999', 'a:b:c');
 
 type Shape = Pick<Flag, 'name' | 'value'>;
 
-/** A flag in one of its spellings, nearly always right. Help and version end a line early, and are rare. */
+/**
+ * Generates a flag in any spelling, usually a valid one. Help and version are rare, because they
+ * skip the command.
+ */
 const flagArbitrary = (
   flags: readonly Shape[],
   valueFor: (flag: Shape) => fc.Arbitrary<string>,
@@ -104,11 +107,11 @@ const flagArbitrary = (
 const some = (words: fc.Arbitrary<string[]>, maxLength: number): fc.Arbitrary<string[]> =>
   fc.array(words, { maxLength }).map((lists) => lists.flat());
 
-/** As the system hands words over: text, without NUL. */
+/** Converts arguments to what the OS can pass: valid UTF-8 without NUL. */
 const asArgv = (words: readonly string[]): string[] =>
   words.map((word) => Buffer.from(word.replaceAll('\u0000', '')).toString());
 
-/** Command lines of `doozer`, most of them right or nearly so. */
+/** Generates `doozer` command lines, most of them valid or nearly so. */
 export function doozerLines(uri: string): fc.Arbitrary<string[]> {
   const where = uriArbitrary(uri);
   const flag = flagArbitrary(doozerFlagTable, ({ value }) => {
@@ -126,10 +129,10 @@ export function doozerLines(uri: string): fc.Arbitrary<string[]> {
   return fc.oneof({ weight: 15, arbitrary: line }, nonsense).map(asArgv);
 }
 
-/** An argument as its name says, most of the time. */
+/** Generates an argument that usually fits its name. */
 function argumentOf(verb: Verb, name: string): fc.Arbitrary<string> {
   const bare = name.replace(/^\[|\.{3}\]?$|\]$/g, '');
-  // The node is in this process, and its log is the test's.
+  // Avoid the debug level, because the node runs in this process and logs to the test's output.
   const words = bare === 'level' ? ['error', 'loud'] : verb.words?.[bare];
   const right: Readonly<Record<string, fc.Arbitrary<string>>> = {
     path,
@@ -149,7 +152,7 @@ function argumentOf(verb: Verb, name: string): fc.Arbitrary<string> {
   return fc.oneof({ weight: 9, arbitrary: known }, anything, number);
 }
 
-/** Command lines of `doozerd`; folders are names in `folder`, which is empty. */
+/** Generates `doozerd` command lines whose directories are inside the empty directory `folder`. */
 export function doozerdLines(folder: string): fc.Arbitrary<string[]> {
   const addresses = '127.0.0.1:0 :8046 h h:1 [::1]:1 h:99999 false a:1,b:2 ,'.split(' ');
   const address = fc.constantFrom(...addresses);
@@ -168,11 +171,11 @@ export function doozerdLines(folder: string): fc.Arbitrary<string[]> {
   const line = fc
     .tuple(some(flag, 4), fc.array(anything, { maxLength: 1 }))
     .map(([given, rest]) => [...given, ...rest]);
-  // A word of chance may name a command, and then a folder that is not ours.
+  // A random argument could name a subcommand, followed by a directory outside the test's own.
   const isSafe = ([first = '']: readonly string[]): boolean => !folderCommands.has(first);
   return fc.oneof({ weight: 4, arbitrary: line.filter(isSafe) }, folderCommand).map(asArgv);
 }
 
-/** Nothing of this may be told to anybody: a trace of a program that is wrong. */
+/** Matches signs of a bug, such as a stack trace, which users must never see. */
 export const traces =
   /\n\s+at \S.*:\d+:\d+|\bTypeError\b|\bReferenceError\b|AssertionError|\[object /;

@@ -7,8 +7,8 @@ import { type FakeServer, serve } from '../client/fake-server.ts';
 import { until } from '../support/until.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
-describe('what is noted beside a watch', () => {
-  it('says once that nobody is there, and once that somebody is again', async () => {
+describe('reachability reports during a watch', () => {
+  it('reports an outage once and the recovery once', async () => {
     const notes: string[] = [];
     let asked = 0;
     let isThere = true;
@@ -21,7 +21,7 @@ describe('what is noted beside a watch', () => {
     const over = new AbortController();
     const note = (what: unknown): void => void notes.push(String(what));
     const noting = noteWhetherReachable({ client, note, everyMs: 1 }, over.signal);
-    /** Long enough for what would be said to be said, twice. */
+    /** Waits for enough checks that a repeated report would have appeared. */
     const someTime = async (): Promise<void> => {
       const then = asked;
       await until(() => asked > then + 3, 'some more questions');
@@ -41,7 +41,7 @@ describe('what is noted beside a watch', () => {
   });
 });
 
-describe('watch and wait, when nodes are lost', () => {
+describe('watch and wait during node failures', () => {
   let cluster: FakeCluster;
   let first: FakeServer;
   let second: FakeServer;
@@ -54,7 +54,7 @@ describe('watch and wait, when nodes are lost', () => {
     terminal = new FakeTerminal('', { DOOZER_URI: uri });
   });
 
-  /** Stops the node that serves; says which is left, and `mood` it is in. */
+  /** Stops the connected node and returns the other one, after setting it to `mood`. */
   async function loseTheOne(mood: 'up' | 'down' = 'up'): Promise<FakeServer> {
     const [lost, left] = first.node.sessions.size > 0 ? [first, second] : [second, first];
     left.node.mood = mood;
@@ -62,7 +62,7 @@ describe('watch and wait, when nodes are lost', () => {
     return left;
   }
 
-  it('print every change once', async () => {
+  it('watch prints every change exactly once', async () => {
     cluster.set('/a', '1');
     const watching = doozer(['watch', '/a'], terminal);
     await until(() => terminal.output !== '', 'the first record');
@@ -74,7 +74,7 @@ describe('watch and wait, when nodes are lost', () => {
     expect(terminal.output).toBe([1, 2, 3, 4, 5].map((i) => `/a ${i} set 1\n${i}\n`).join(''));
   });
 
-  it('wait with the next node', async () => {
+  it('wait continues on the next node', async () => {
     cluster.nop();
     const waiting = doozer(['-r', '2', 'wait', '/a'], terminal);
     const waits = () =>
@@ -86,7 +86,7 @@ describe('watch and wait, when nodes are lost', () => {
     expect(terminal.output).toBe('/a 2 set 1\nx\n');
   });
 
-  it('say after which revision changes were forgotten', async () => {
+  it('watch reports the revision after which changes were compacted', async () => {
     cluster.set('/a', '1');
     const watching = doozer(['watch', '/a'], terminal);
     await until(() => terminal.output !== '', 'the first record');

@@ -18,7 +18,7 @@ function start(words: readonly string[]) {
 }
 
 describe('doozer register', () => {
-  it('keeps a service registered until it is told to end', async () => {
+  it('keeps a service registered until SIGTERM', async () => {
     const { address } = await silentPort();
     const words = ['-id', 'i-7', '-tag', 'blue', '-port', 'metrics=9090', '-meta', 'zone=a=b'];
     const { ended, terminal } = start([...words, '-advertise', '10.0.0.5:80', 'web', address]);
@@ -40,7 +40,7 @@ describe('doozer register', () => {
     expect(kinds.at(-1)).toMatch(/^delete/);
   });
 
-  it('shows what does not answer yet as failing, and says who cannot reach it', async () => {
+  it('registers an unresponsive server as failing, and warns about a loopback address', async () => {
     const { address, close } = await silentPort();
     await close();
     const { ended, terminal } = start(['web', address]);
@@ -52,7 +52,7 @@ describe('doozer register', () => {
     expect(cluster.events.map(({ body }) => String(Buffer.from(body))).join()).toContain('failing');
   });
 
-  it('ends at once where it may not write', async () => {
+  it('exits immediately without write permission', async () => {
     server.node.refuse = ({ kind }) => (kind === 'set' ? 'ERR_ACCESS_DENIED' : null);
     const { ended, terminal } = start(['-check', 'none', 'web', '10.0.0.5:80']);
     expect(await ended).toBe(2);
@@ -68,7 +68,7 @@ describe('doozer register', () => {
     [['-port', '9090', 'web', '80'], '-port wants NAME=VALUE, not "9090"'],
     [['-port', 'a=0', 'web', '80'], '"0" is no port: use 1 to 65535'],
     [['-length', '5ms', 'web', '80'], '-length 5 ms: must be from 1 s'],
-  ])('%j: says what to do instead', async (words, expected) => {
+  ])('rejects %j and explains the fix', async (words, expected) => {
     const { ended, terminal } = start(['-advertise', '10.0.0.5', ...words]);
     expect(await ended).toBe(2);
     expect(terminal.errors).toContain(expected);

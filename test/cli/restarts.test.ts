@@ -3,7 +3,7 @@ import { obeyRestarts, restartAll } from '../../src/cli/run/restarts.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { connected, serve } from '../client/fake-server.ts';
 
-it('says what the service tells of an instance that does not get well in time', async () => {
+it('reports the registered failure reason if an instance does not recover in time', async () => {
   const cluster = new FakeCluster();
   const server = await serve(cluster);
   const client = await connected({ addresses: [server.address] });

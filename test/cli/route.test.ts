@@ -46,7 +46,7 @@ xn--bcher-kva.example  /%C3%A9  web
   });
 });
 
-it('loses nothing when two write at once', async () => {
+it('loses no route when commands write concurrently', async () => {
   const hosts = Array.from({ length: 6 }, (_, i) => `shop.example/${i}`);
   await Promise.all(hosts.map((place) => run(`${place} web`)));
   expect((await run('')).output.match(/shop.example/g)).toHaveLength(6);
@@ -61,13 +61,13 @@ it.each([
   ['shop.example', 'to which service?'],
   ['shop.example Web_1', 'is no name of a service: it may contain only a-z'],
   ['-remove shop.example web', '-remove takes the host and path alone'],
-])('says what is wrong with "%s"', async (line, why) => {
+])('rejects "%s" and explains why', async (line, why) => {
   const { errors, status } = await run(line);
   expect(errors).toContain(why);
   expect(status).toBeGreaterThan(1);
 });
 
-it('touches no file that it cannot read', async () => {
+it('does not overwrite an invalid route file', async () => {
   cluster.set('/route/shop.example', 'mine');
   const { errors } = await run('shop.example web');
   expect(errors).toContain('/route/shop.example holds no routes: it is not valid JSON');

@@ -76,7 +76,7 @@ it.each<[string, Shown, string, string]>([
     'DOES NOT RUN',
     'sudo ss -ltnp',
   ],
-])('says of a program that %s what to type next', (_, shown, state, next) => {
+])('suggests the next step for a program that %s', (_, shown, state, next) => {
   expect(stateText(shown)).toContain(state);
   expect(screenOf(shown).split('\nnext ')[1]).toContain(next);
 });

@@ -15,7 +15,7 @@ beforeAll(() => {
 afterAll(() => rmSync(state, { recursive: true, force: true }));
 
 async function run(...words: readonly string[]) {
-  // Of a cluster that does not answer.
+  // The address of an unreachable cluster.
   const { address, close } = await silentPort();
   await close();
   const env = { PATH: '/usr/bin:/bin', DOOZER_URI: `doozer:?ca=${address}` };
@@ -72,14 +72,14 @@ describe('doozer run', () => {
     [['-local', '-port', '1', '-alive', '/', 'web', '--', 'node'], 127, 'use http:/'],
     [['-local', '-start', '5', 'web', '--', 'node'], 127, 'such as 30s'],
     [['-restart', 'web'], 1, 'there is no run "web" of this user here'],
-  ])('%j: says what is wrong', async (words, status, expected) => {
+  ])('rejects %j and explains why', async (words, status, expected) => {
     expect(await run(...words)).toMatchObject({
       status,
       errors: expect.stringContaining(expected),
     });
   });
 
-  it('says how a script without an execute bit is started', async () => {
+  it('suggests an interpreter for a script that is not executable', async () => {
     const file = join(state, 'server.js');
     const { errors, status } = await run('-local', 'web', '--', file);
     expect(status).toBe(126);
@@ -89,14 +89,14 @@ describe('doozer run', () => {
   it.each([
     ['#!/bin/sh\r\necho\r\n', 'its lines end as on Windows'],
     ['#!/usr/bin/nodde -x\n', 'its first line asks for /usr/bin/nodde'],
-  ])('says why nobody reads the script %j', async (text, expected) => {
+  ])('explains why the interpreter of %j cannot be found', async (text, expected) => {
     const file = join(state, 'script');
     writeFileSync(file, text, { mode: 0o755 });
     const { errors, status } = await run('-local', 'web', '--', file);
     expect([status, errors]).toEqual([126, expect.stringContaining(expected)]);
   });
 
-  it('says how to begin where nothing runs', async () => {
+  it('explains how to start a run if there are none', async () => {
     const { errors, status } = await run();
     expect([status, errors]).toEqual([0, expect.stringContaining('begin with: doozer run -local')]);
   });

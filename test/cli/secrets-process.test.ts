@@ -1,4 +1,4 @@
-// A secret is known, everything goes wrong that can, and then every byte that was left anywhere is searched for it.
+// Provokes many errors with known secrets, then searches all output and files for those secrets.
 
 import { type ChildProcess, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -39,7 +39,7 @@ const filesIn = (path: string): string[] =>
     : [path];
 
 it.runIf(process.platform === 'linux')(
-  'a secret is in no log, no error, no file, no list of processes and nowhere in the tree',
+  'secrets never appear in logs, errors, files, the process list or the tree',
   async () => {
     const env = { DOOZER_RWSECRET: secret, DOOZER_ROSECRET: readSecret };
     const words = ['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', join(folder, 'data')];
@@ -51,7 +51,8 @@ it.runIf(process.platform === 'linux')(
     const client = await connect(uri(secret));
     const heard: string[] = [];
 
-    // Wrong in every way in: our own client, doozer's, a node that attaches, and a URI that is none.
+    // Fail at every entry point: the native client, a legacy client, a joining node and an invalid
+    // URI.
     const failing = [
       start(['doozer', '-a', uri(wrong), 'get', '/a']),
       start(['doozer', '-a', `doozer:?ca=${address}?sk=${secret}`, 'get', '/a']),

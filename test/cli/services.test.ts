@@ -29,7 +29,7 @@ async function run(...words: string[]) {
 }
 
 describe('doozer services', () => {
-  it('shows all, those with trouble last', async () => {
+  it('lists all services, with the unhealthy ones last', async () => {
     const { output } = await run();
     expect(output).toBe(
       `SERVICE  PASSING  FOR  TROUBLE
@@ -40,7 +40,7 @@ web      1 of 2   -    b failing: a b${' '}
     );
   });
 
-  it('shows the instances of one, and lets none of them steer the terminal', async () => {
+  it('lists the instances of a service without their control characters', async () => {
     const { output } = await run('web');
     expect(output).toBe(`INSTANCE  ADDRESS      STATE    FOR  WEIGHT  TAGS       WHY
 a         10.0.0.2:80  passing  -    100     blue, [2J
@@ -50,7 +50,7 @@ b         10.0.0.3:80  failing  -    100     -          a b
     expect(JSON.parse(json)).toMatchObject({ service: 'web', id: 'b', state: 'failing' });
   });
 
-  it('takes an instance out, and lets it in again', async () => {
+  it('takes an instance out of rotation and puts it back', async () => {
     expect((await run('-weight', '0', 'web', 'a')).output).toContain('is out');
     expect(cluster.textAt('/service/web/a.weight')).toBe('0');
     expect((await run('web', 'a')).output).toMatch(/^a +10.0.0.2:80 +out /m);
@@ -65,13 +65,13 @@ b         10.0.0.3:80  failing  -    100     -          a b
     [['-weight', '0', 'web', 'c'], 1, 'there are a, b'],
     [['-weight', '0', 'web'], 127, 'doozer services -weight 0 SERVICE INSTANCE'],
     [['-weight', '1001', 'web', 'a'], 2, '-weight is from 0 to 1000, not "1001"'],
-  ])('%j ends with %i and says why', async (words, status, why) => {
+  ])('%j exits with %i and explains why', async (words, status, why) => {
     const ended = await run(...words);
     expect([ended.status, ended.output]).toEqual([status, '']);
     expect(ended.errors).toContain(why);
   });
 
-  it('asks the gateway when the cluster does not answer, and says how old that is', async () => {
+  it('falls back to the gateway if the cluster does not respond, and reports the age of its data', async () => {
     const instance = { address: '10.0.0.1:80' };
     const listed = { id: 'a', instance, weight: 100, sinceMs: null, trouble: null, gone: false };
     const gateway = createServer((_, response) => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { alikeOnce } from '../../src/cli/commands/status.ts';
 
-test('what is the matter with all nodes is told once', () => {
+test('reports a problem that several nodes share only once', () => {
   const alarm = { name: 'backup-behind', cause: 'no store', next: 'mount it', forMs: null };
   const other = { ...alarm, cause: 'no key', at: null };
   expect(

@@ -1,4 +1,4 @@
-// The text form of a transaction: what is read, and where a mistake is.
+// The text syntax of transactions, and the positions in its error messages.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/base/index.ts';
@@ -9,8 +9,8 @@ import * as library from '../../src/client/connect/index.ts';
 const { count, create, del, get, put, when } = library;
 const read = (...lines: string[]) => parseTransaction(lines.join('\n'), library);
 
-describe('a transaction in text', () => {
-  it('has compares and two branches', () => {
+describe('transaction syntax', () => {
+  it('parses comparisons and both branches', () => {
     const text = [
       '# the first line',
       'created /a = 0',
@@ -57,13 +57,13 @@ describe('a transaction in text', () => {
     });
   });
 
-  it('may compare nothing, and do nothing', () => {
+  it('allows empty comparisons and branches', () => {
     expect(read('then')).toEqual({ compares: [], ifTrue: [], ifFalse: [] });
     expect(read('then\rget /a\r').ifTrue).toEqual([get('/a')]);
     expect(read('then', 'else', 'get /a').ifFalse).toEqual([get('/a')]);
   });
 
-  it('may have the blanks of web pages and editors between its words', () => {
+  it('accepts Unicode whitespace between tokens', () => {
     const blanks = '\u00a0\ufeff\u200b\u2003\u3000\v\u0085';
     const text = `exists${blanks}/a\n${blanks}\nthen${blanks}\nset /a${blanks}"x${blanks}"${blanks}`;
     expect(read(text)).toMatchObject({ ifTrue: [put('/a', Buffer.from(`x${blanks}`))] });
@@ -92,13 +92,13 @@ describe('a transaction in text', () => {
     [['then', 'then'], 'line 2, column 1: "then" cannot stand here'],
     [['else'], 'line 1, column 1: "else" cannot stand here'],
     [['then', 'else', 'else'], 'line 3, column 1: "else" cannot stand here'],
-  ])('%j is wrong where it says', (lines, said) => {
+  ])('reports the position of the error in %j', (lines, said) => {
     expect(() => read(...lines)).toThrow(said);
   });
 });
 
-describe('bytes between quotes', () => {
-  it('come back as they were, whatever they are, from one line', () => {
+describe('quoted byte strings', () => {
+  it('round-trip any bytes on a single line', () => {
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array(), fc.string().map(utf8)), (bytes) => {
         const text = quote(bytes);
@@ -111,7 +111,7 @@ describe('bytes between quotes', () => {
     );
   });
 
-  it('are left as they are where they are text', () => {
+  it('keep valid UTF-8 text unescaped', () => {
     expect(quote(utf8('grün "a\\b"\n'))).toBe('"grün \\"a\\\\b\\"\\n"');
     expect(quote(Uint8Array.of(97, 0, 255))).toBe('"a\\x00\\xff"');
   });

@@ -12,8 +12,8 @@ const plan = {
 const lineWith = (...words: readonly string[]) =>
   /^ExecStart=(.*)$/m.exec(unitOf({ ...plan, line: words }))?.[1];
 
-describe('a unit for systemd', () => {
-  it('runs the same line in the same folder, and stops it in order', () => {
+describe('the generated systemd unit', () => {
+  it('runs the same command in the same directory, and stops it gracefully', () => {
     const lines = unitOf(plan).split('\n');
     expect(lines).toEqual(
       expect.arrayContaining([
@@ -32,7 +32,7 @@ describe('a unit for systemd', () => {
     expect(lines.join()).not.toContain('HOME');
   });
 
-  it('reaches a cluster with TLS as the shell did', () => {
+  it('copies the TLS variables from the environment', () => {
     const files = { DOOZER_TLSCA: 'ca.pem', DOOZER_TLSCERT: 'web.pem', DOOZER_TLSKEY: 'key.pem' };
     const text = unitOf({ ...plan, env: files });
     for (const [name, file] of Object.entries(files)) {
@@ -40,20 +40,20 @@ describe('a unit for systemd', () => {
     }
   });
 
-  it('has words as systemd reads them back', () => {
+  it('quotes arguments for systemd', () => {
     expect(lineWith('a b', 'say "hi"', 'c:\\d')).toBe('"a b" "say \\"hi\\"" "c:\\\\d"');
     expect(lineWith('$HOME', '100%', ';', 'x\ny')).toBe('$$HOME 100%% ";" "x\\x0ay"');
     expect(lineWith('')).toBe('""');
   });
 
-  it('leaves out the option that asked for it, and nothing of the program', () => {
+  it("removes -unit, but not from the program's arguments", () => {
     expect(lineOfUnit(['doozer', 'run', '-unit', 'web', '--', 'x', '-unit'])).toEqual([
       ...['doozer', 'run', 'web', '--', 'x', '-unit'],
     ]);
     expect(lineOfUnit(['doozer', 'run', '--unit=true', 'web'])).toEqual(['doozer', 'run', 'web']);
   });
 
-  it('says that a secret would be in it', () => {
+  it('detects a secret in the unit', () => {
     expect(holdsSecret(plan)).toBe(false);
     expect(holdsSecret({ ...plan, env: { DOOZER_URI: 'doozer:?ca=a:1&sk=x' } })).toBe(true);
   });

@@ -1,4 +1,5 @@
-// doozer-protocol(7): for whoever writes a client. Numbers come from src/protocol, bounds from src/base.
+// doozer-protocol(7), for authors of clients. The numbers come from the protocol module, and the
+// limits from src/base.
 import { limits } from '../../src/base/index.ts';
 import {
   type DoozerError,

@@ -1,13 +1,16 @@
-// Plain text, as help prints it, set for man(7).
+// Converts plain help text to man(7) markup.
 //
-// A paragraph is a run of lines without a blank one. Lines that stand at the margin are filled. Lines that are indented
-// stay as they are, unless all of them say `  TERM  meaning`, with further lines of a meaning indented deeper:
-// those are a list.
+// Blank lines separate paragraphs. Unindented lines are filled. Indented lines are kept verbatim,
+// unless they all have the form ` TERM description` (with continuation lines indented further), in
+// which case they become a list.
 
-/** Columns of the source: linters complain beyond. */
+/** The maximum width of the generated source, above which linters warn. */
 const columns = 78;
 
-/** `text` as troff shows it: quotes, dashes and tildes as a shell takes them when they are copied. */
+/**
+ * Escapes text for troff, so that quotes, dashes and tildes stay ASCII and can be pasted into a
+ * shell.
+ */
 export const escaped = (text: string): string =>
   text
     .replaceAll('\\', '\\e')
@@ -21,11 +24,11 @@ export const escaped = (text: string): string =>
 export const bold = (text: string): string => `\\fB${escaped(text)}\\fR`;
 export const italic = (text: string): string => `\\fI${escaped(text)}\\fR`;
 
-/** A term and what it means; the term is troff already. */
+/** Formats a list item. `term` must already be troff markup. */
 export const definition = (term: string, meaning: string): string =>
   `.TP\n${term}\n${filled(meaning)}`;
 
-/** A paragraph's text, in lines that a linter lets pass. */
+/** Escapes a paragraph and wraps it to the maximum source width. */
 export function filled(text: string): string {
   const lines: string[] = [];
   let line = '';
@@ -40,7 +43,7 @@ export function filled(text: string): string {
   return [...lines, line].map((each) => each.replace(/^\./, '\\&.')).join('\n');
 }
 
-/** Paragraphs of plain text. */
+/** Converts paragraphs of plain text to markup. */
 export function body(text: string): string {
   const parts = text
     .replace(/^\n+|\s+$/g, '')
@@ -51,7 +54,7 @@ export function body(text: string): string {
     .join('\n');
 }
 
-/** A paragraph's runs of filled and of indented lines. */
+/** Splits a paragraph into runs of indented and unindented lines, and converts each run. */
 function runsOf(lines: readonly string[]): string[] {
   const runs: { indented: boolean; lines: string[] }[] = [];
   for (const line of lines) {
@@ -88,12 +91,11 @@ export type Section = readonly [title: string, set: string];
 export type Head = {
   readonly name: string;
   readonly section: number;
-  /** What `apropos` shows. */
+  /** The one-line description that `apropos` shows. */
   readonly summary: string;
   readonly version: string;
 };
 
-/** A whole page. */
 export function page(
   { name, section, summary, version }: Head,
   sections: readonly Section[],
@@ -111,7 +113,7 @@ export function page(
   ].join('\n');
 }
 
-/** What to read next, in the order given. */
+/** Creates the SEE ALSO section, keeping the given order. */
 export const seeAlso = (...pages: readonly string[]): Section => [
   'SEE ALSO',
   pages.map((text) => bold(text).replace(/\((\d)\)\\fR$/, '\\fR($1)')).join(',\n'),

@@ -1,4 +1,4 @@
-// doozer-uri(7): what `src/client/discovery` reads.
+// doozer-uri(7): the URI syntax that `src/client/discovery` parses.
 import { body, page, seeAlso } from './roff.ts';
 
 const syntax = `  doozer:?ca=HOST:PORT&ca=HOST:PORT&cn=NAME&sk=SECRET
