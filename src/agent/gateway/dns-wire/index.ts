@@ -1,6 +1,3 @@
-// The DNS wire format (RFC 1035, with EDNS), limited to what an authoritative server needs.
-// `readQuery` parses a query and `writeAnswer` encodes the response. The module does no I/O, and
-// reports a malformed query as a response code instead of throwing.
 // The DNS wire format (RFC 1035, with EDNS from RFC 6891), as far as an authoritative server needs
 // it.
 //
