@@ -13,32 +13,42 @@ import { instanceFile, instanceText } from '../../core/services/index.ts';
 import { located } from './place.ts';
 import { stayConnected } from './stay-connected.ts';
 
-/** What runs on one of several machines. */
+/** Options for a program that runs on only one of several machines. */
 export type OnePlan = {
   readonly cluster: ConnectOptions;
-  /** The lock's folder. */
+  /** The lock's directory. */
   readonly lock: string;
-  /** Of its lease: so long after its last sign of life another machine takes over. */
+  /**
+   * The length of the lock's lease: another machine takes over this long after the last renewal.
+   */
   readonly lengthMs: number;
-  /** What stands in the lock's file, for people. */
+  /** The human-readable content of the lock's file. */
   readonly body: string;
-  /** Where others reach it; `null`: it is no service. */
+  /** The service to register, or `null` if the program is not a service. */
   readonly service: {
     readonly name: string;
     readonly advertised: string;
     readonly instance: Omit<InstanceOptions, 'address' | 'state' | 'reason'>;
   } | null;
-  /** Keeps a line on this machine, for a process that goes on after this one. */
+  /** Stores one line on this machine, so that a successor process can resume the lock. */
   readonly notes: { readonly read: () => string | null; readonly write: (line: string) => unknown };
-  /** Is given the client and the instance's id for as long as the lock is held. */
+  /**
+   * Called each time the lock is acquired or resumed. The signal aborts when the lock or the client
+   * is lost.
+   */
   readonly beside?: (client: Client, id: string, over: AbortSignal) => void;
-  /** Is told each change in one line. */
+  /** Receives one line for each change. */
   readonly note: (line: string) => void;
 };
 
-/** A lock as it is noted. `endMs`: it is there for certain until then, in ms since the machine started. */
+/**
+ * The locally stored record of a lock. It is guaranteed to be held until `endMs`, in ms since boot.
+ */
 type Noted = {
-  /** Its id: another one may have a lock of the same path, token and lease. Notes of earlier releases lack it. */
+  /**
+   * The cluster id, because another cluster may have a lock with the same path, token and lease.
+   * Earlier releases omit it.
+   */
   readonly cluster?: string;
   readonly path: string;
   readonly token: number;
@@ -55,19 +65,24 @@ type OneTurn = {
 };
 
 const onlyId = 'one';
-/** Of the lease: what is left when the program is asked to end, and when it is ended. */
+/**
+ * The fractions of the lease that remain when the program is asked to stop, and when it is killed.
+ */
 const askedAt = 1 / 3;
 const endedAt = 1 / 10;
 const lookMs = 100;
-/** After what the cluster did not do. */
+/** The delay after a failed request. */
 const againMs = 1000;
-/** How often somebody looks whether the instance's file is still there. */
+/** How often to check that the instance's file still exists. */
 const fileLookMs = 5000;
 
-/** Whoever has typed the line is there for so long to read why it cannot be. */
+/**
+ * A permanent rejection this soon after startup is fatal, because the user is probably still there
+ * to read it.
+ */
 const typedMs = 10_000;
 
-/** Asking again would not help, unless somebody changes the cluster. */
+/** Errors that a retry cannot fix unless the cluster is reconfigured. */
 const refusals: ReadonlySet<string> = new Set([
   'ERR_ACCESS_DENIED',
   'ERR_BAD_PATH',
@@ -75,12 +90,13 @@ const refusals: ReadonlySet<string> = new Set([
   'ERR_WRONG_CLUSTER',
 ]);
 
-/** Also runs while the machine sleeps, and is the same for all processes. */
+/** A clock that advances during suspend and is the same in all processes. */
 const nowMs = (): number => uptime() * 1000;
 
 /**
- * Holds the lock under which one of several machines runs a program, and registers it as the only instance of a service,
- * on the lock's lease and under its guard. The lock outlives this process: the next one on this machine goes on with it.
+ * Holds the lock that lets one of several machines run a program, and registers the program as the
+ * only instance of its service, using the lock's lease and guard. The lock outlives this process,
+ * so that a successor on this machine can resume it.
  */
 export class One {
   readonly #plan: OnePlan;
@@ -89,13 +105,13 @@ export class One {
   readonly #timer: NodeJS.Timeout;
   readonly #beganAtMs = nowMs();
   #noted: Noted | null;
-  /** The lock, while this process is connected and has it for certain. */
+  /** Set while this process is connected and certain to hold the lock. */
   #lock: Lock | null = null;
   #turn: { ending: AbortController; over: AbortController; turn: OneTurn } | null = null;
   #cluster = '';
   #health: Pick<InstanceOptions, 'state' | 'reason'> | null = null;
   #isOffered = false;
-  /** The lock is to go to whoever waits next, once the program has ended. */
+  /** Release the lock to the next waiter once the program has exited. */
   #isPassing = false;
   #isAway = false;
   #refusal: unknown = null;
@@ -128,7 +144,7 @@ export class One {
   };
 
   readonly next = async (signal: AbortSignal): Promise<OneTurn | null> => {
-    // The program has ended by now.
+    // The caller has already stopped the program.
     this.#turn = null;
     if (this.#isPassing) this.#letGo();
     while (!signal.aborted) {
@@ -144,11 +160,11 @@ export class One {
     this.#isOffered = true;
   };
 
-  /** Lets the lock go, and the instance with it. */
+  /** Releases the lock, which also deregisters the instance. */
   readonly close = async (): Promise<void> => {
     this.#turn = null;
     clearInterval(this.#timer);
-    // With the client its leases end.
+    // Closing the client revokes its leases.
     this.#closed.abort();
     await this.#work;
     this.#forget();
@@ -168,7 +184,7 @@ export class One {
     return this.#noted === null ? 0 : Math.max(0, this.#noted.endMs - nowMs());
   }
 
-  /** Timers may be late: all that is done in time is done from here. */
+  /** Enforces all deadlines by polling the clock, because timers can fire late. */
   #look(): void {
     if (this.#lock !== null && !this.#lock.isLost) this.#write(this.#lock);
     if (this.#turn === null) return;
@@ -185,14 +201,14 @@ export class One {
 
   #write({ lease, path, token }: Lock): void {
     const endMs = Math.floor(nowMs() + lease.leftMs());
-    // Each sign of life moves it by much more.
+    // Ignore jitter. A renewal moves the end by much more.
     if (this.#noted?.token === token && Math.abs(endMs - this.#noted.endMs) < lookMs) return;
     const { id, lengthMs } = lease;
     this.#noted = { cluster: this.#cluster, path, token, lease: id, lengthMs, endMs };
     this.#plan.notes.write(JSON.stringify(this.#noted));
   }
 
-  /** Lost, or given away. */
+  /** Called when the lock was lost or released. */
   #forget(): void {
     this.#lock = null;
     this.#noted = null;
@@ -231,13 +247,14 @@ export class One {
       this.#write(lock);
       this.#plan.beside?.(client, onlyId, AbortSignal.any([over, lock.lost]));
       await this.#serve(client, lock, over);
-      // It may be there still: with another client, or when the cluster was away for longer than it lasts.
+      // Keep the record if the lock may still exist: after a change of client, or after an outage
+      // longer than the lease.
       if (over.aborted || this.#leftMs() <= 2 * lookMs) this.#lock = null;
       else if (this.#lock === lock) this.#forget();
     }
   }
 
-  /** `null`: the place in the queue was lost. */
+  /** Waits for the lock. Returns `null` if the position in the queue was lost. */
   async #wait(client: Client, signal: AbortSignal): Promise<Lock | null> {
     const { body, lengthMs, lock } = this.#plan;
     try {
@@ -248,7 +265,10 @@ export class One {
     }
   }
 
-  /** As long as the lock is held: shows how the program is, and passes the lock on if that is wanted. */
+  /**
+   * While the lock is held, publishes the program's health and hands the lock over if it was
+   * offered.
+   */
   async #serve(client: Client, lock: Lock, over: AbortSignal): Promise<void> {
     const { note, service } = this.#plan;
     let address: string | null = null;
@@ -284,7 +304,7 @@ export class One {
     }
   }
 
-  /** The instance's file; empty while it is not known how it is. */
+  /** Returns the content of the instance's file, or an empty string while its health is unknown. */
   #text(address: string | null): string {
     const { lengthMs, service } = this.#plan;
     if (service === null || address === null || this.#health === null) return '';
@@ -292,7 +312,7 @@ export class One {
     return instanceText({ ...checkedInstance(service.name, options).instance, isSingle: true });
   }
 
-  /** Always in the same file, so that there are never two. */
+  /** The path is the same on every machine, so that there are never two instances. */
   get #path(): string | null {
     const { service } = this.#plan;
     return service && instanceFile(service.name, onlyId);
@@ -303,7 +323,7 @@ export class One {
     await client.transact({ compares: [guard], ifTrue: [put(this.#path, text, { lease })] });
   }
 
-  /** Somebody may have deleted it, or written over it. */
+  /** Checks that no other client has deleted or overwritten the instance's file. */
   async #isShown(client: Client, { lease }: Lock): Promise<boolean> {
     return this.#path !== null && (await client.get(this.#path))?.lease === lease.id;
   }
@@ -317,7 +337,7 @@ export class One {
   }
 }
 
-/** `null`: nothing that can be read. */
+/** Returns `null` if the line is missing or malformed. */
 function notedIn(line: string | null): Noted | null {
   const noted = parseRecord(line ?? '');
   if (noted === null) return null;

@@ -17,10 +17,10 @@ import {
 } from '../../io/system/index.ts';
 
 /**
- * HOST:PORT of a service, as somebody typed it. A port alone means this machine, as do the addresses on which servers
- * listen: the one at which others reach it, or, with `isHere`, just this machine.
+ * Parses a service's HOST:PORT from user input. A bare port or a wildcard address means this
+ * machine: its externally reachable address, or loopback if `localOnly` is set.
  *
- * @throws TypeError saying what is wrong, and what to type instead.
+ * @throws TypeError that explains what is wrong and what to use instead.
  */
 export function servicePlace(typed: string, isHere = false): string {
   const text = trimmed(typed);
@@ -48,7 +48,7 @@ export function servicePlace(typed: string, isHere = false): string {
 
 const usualPorts: Readonly<Record<string, string>> = { http: ':80', https: ':443' };
 
-/** What stands after -advertise, with the port of `place` if it names none. @throws TypeError. */
+/** Parses the value of -advertise. The port defaults to that of `place`. @throws TypeError. */
 export function advertisedPlace(typed: string, place: string): string {
   const address = parseAddress(typed, portOf(place));
   if (address !== null && !isWildcard(hostOf(address))) return address;
@@ -58,9 +58,9 @@ export function advertisedPlace(typed: string, place: string): string {
 }
 
 /**
- * IP:PORT for HOST:PORT; `last`, if that is still one of its addresses.
+ * Resolves HOST:PORT to IP:PORT, preferring `last` if the host still has that address.
  *
- * @throws Error saying why there is none.
+ * @throws Error if the host does not resolve.
  */
 export async function located(place: string, last: string | null = null): Promise<string> {
   const host = bareHost(hostOf(place));
@@ -81,7 +81,7 @@ export async function located(place: string, last: string | null = null): Promis
   return last !== null && all.includes(last) ? last : first;
 }
 
-/** Why others may not reach `address`, with what to do; `null`: nothing is known against it. */
+/** Returns a warning with advice if other machines may be unable to reach `address`, or `null`. */
 export function whyOnlyHere(address: string): string | null {
   const host = bareHost(hostOf(address));
   if (isLoopback(hostOf(address))) {
@@ -91,13 +91,16 @@ export function whyOnlyHere(address: string): string | null {
   return `${address} is an address of this container, which other machines may not reach; for them give -advertise HOST:PORT with the address of its machine and the published port`;
 }
 
-/** Whether it is an address of this machine that others may know. */
+/** Returns true if `address` is one of this machine's external addresses. */
 export const isOwn = (address: string): boolean => ownHosts().includes(bareHost(hostOf(address)));
 
-/** Docker and Podman leave them in their containers. */
+/** Docker and Podman create these files in their containers. */
 const containerMarks = ['/.dockerenv', '/run/.containerenv'];
 
-/** Whether `host` belongs to this machine's end of a link to another one inside the same machine. */
+/**
+ * Returns true if `host` belongs to an interface that is linked to another one, such as one end of
+ * a veth pair.
+ */
 function isVirtual(host: string): boolean {
   const [name] =
     Object.entries(networkInterfaces()).find(([, all]) =>

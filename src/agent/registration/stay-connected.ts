@@ -3,19 +3,24 @@ import { ClusterError } from '../../base/index.ts';
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
 import type { Client } from '../../client/index.ts';
 
-/** How often somebody asks whether the cluster still answers, and how long it may take. */
+/** The interval and the timeout of the check that the cluster still responds. */
 const lookMs = 5000;
 const answerMs = 2000;
 const againMs = 1000;
-/** Nodes that are shown many wrong secrets by one machine take none from there for a while. */
+/**
+ * The delay after an authentication failure. Nodes throttle a machine that sends many wrong
+ * secrets.
+ */
 const refusedMs = 5000;
 
 /**
- * Gives `work` a client for as long as the cluster lives: another one when there is another cluster at these addresses,
- * which a client would take for a stranger for ever. `work` ends soon after its signal. Ends with `signal`.
+ * Runs `work` with a connected client until `signal` aborts. If a different cluster appears at the
+ * same addresses, which the old client would reject forever, runs `work` again with a new client.
+ * `work` must return soon after its signal aborts.
  *
- * @param trouble is told when the cluster does not answer, or `work` failed, and why; `null` when it answers (again).
- * @throws what is no `ClusterError`.
+ * @param onError receives the error when the cluster does not respond or `work` fails, and `null`
+ * when the cluster responds.
+ * @throws any error that is not a `ClusterError`.
  */
 export async function stayConnected(
   options: ConnectOptions,
@@ -35,7 +40,7 @@ export async function stayConnected(
     let pauseMs = againMs;
     try {
       client = await connect({ ...options, signal });
-      // Why `work` failed before holds until it is known better.
+      // Reconnecting alone does not clear an earlier failure of `work`.
       if (!wasConnected) tell(null);
       await whileItAnswers(client, options, signal, work, tell);
     } catch (error) {
@@ -64,7 +69,7 @@ async function whileItAnswers(
   try {
     await work(client, ended);
   } catch (error) {
-    // What was cut off says so, and that is no news.
+    // An error is expected after an abort.
     if (!ended.aborted) throw error;
   } finally {
     over.abort();
@@ -72,7 +77,7 @@ async function whileItAnswers(
   }
 }
 
-/** Resolves when this client finds nobody where a new one does. */
+/** Resolves when this client cannot reach the cluster but a new client can. */
 async function untilReplaced(
   client: Client,
   options: ConnectOptions,

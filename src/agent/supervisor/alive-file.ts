@@ -5,17 +5,17 @@ import type { RunFolder } from './folder.ts';
 
 /** Directories that every user can enter, in order of preference. */
 const sharedParents = ['/var/run', '/tmp'];
-/** The file of the run's directory that holds the path of a shared file. */
+/** The file in the run directory that stores the path of a shared alive file. */
 const pointer = 'alive-path';
 
-/** The path in `$DOOZER_ALIVE` of the latest start. */
+/** Returns the value of `$DOOZER_ALIVE` for the latest start. */
 export const aliveFile = (folder: RunFolder): string =>
   folder.read(pointer) || join(folder.path, 'alive');
 
 /**
- * Creates the file that a program with a watchdog touches, and returns its path. A program started by
- * root may switch to a user who cannot enter the run's directory. Its file is therefore writable by
- * all, under a random name in a directory that only root can list.
+ * Creates the file that a program touches under `-watchdog`, and returns its path. A program
+ * started by root may switch to a user who cannot enter the run directory. Its file is therefore
+ * writable by all, under a random name in a directory that only root can list.
  */
 export function createAliveFile(folder: RunFolder): string {
   removeAliveFile(folder);

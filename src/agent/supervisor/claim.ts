@@ -4,25 +4,34 @@ import { join } from 'node:path';
 import { assert, errorCodeOf } from '../../base/index.ts';
 import { isAlive, processAt } from './processes.ts';
 
-/** A name that one process, and who inherits `fd` from it, has on this machine until they have all ended. */
+/**
+ * An exclusive machine-wide name. It is held until its process and all that inherit `fd` have
+ * exited.
+ */
 export type Claim = {
-  /** `null`: this system has no such names. */
+  /** `null` if the system has no abstract sockets. */
   readonly fd: number | null;
   readonly release: () => void;
 };
 
-/** The name that only one keeper of a run has, and the one that only one program has. */
+/** The names that ensure that a run has at most one supervisor and one program. */
 export const keeperName = (mark: string): string => nameOf('keeper', mark);
 export const programName = (mark: string): string => nameOf('program', mark);
 
-/** As long as such a name can be: older Nodes fill it up with zeros, newer ones do not, and they must agree. */
+/**
+ * Use the maximum length, because older Node versions pad a shorter name with zeros and newer ones
+ * do not.
+ */
 const nameLength = 107;
 const nameOf = (what: string, mark: string): string => `${what} ${mark} `.padEnd(nameLength, '-');
 
-/** What stands for a name on systems that have none, or do not allow them. */
+/** The claim returned on systems that lack or forbid abstract sockets. */
 const noNames: Claim = { fd: null, release: () => undefined };
 
-/** An abstract socket, which the kernel takes back. `null`: others have it. */
+/**
+ * Claims `name` by binding an abstract socket, which the kernel releases on exit. Returns `null` if
+ * the name is taken.
+ */
 export async function claim(name: string): Promise<Claim | null> {
   if (process.platform !== 'linux') return noNames;
   const server = createServer((socket) => socket.destroy());
@@ -60,7 +69,7 @@ export function claimByFile(directory: string): Claim | null {
   return { fd: null, release: () => remove(own) };
 }
 
-/** Node has no public name for it. */
+/** Node has no public API for this. */
 function fdOf(server: Server): number {
   const { _handle: handle } = server as unknown as { readonly _handle?: { readonly fd?: unknown } };
   assert(typeof handle?.fd === 'number', 'a server that listens has a file descriptor');

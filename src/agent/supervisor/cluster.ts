@@ -1,39 +1,47 @@
 import { aborted } from '../../io/async/index.ts';
 import type { HealthState } from './record.ts';
 
-/** How a run is seen by other machines. */
+/** The supervisor's connection to the cluster, through which other machines see the run. */
 export type Cluster = {
-  /** Says how the program is; `draining`: it takes no new requests. */
+  /** Reports the program's health. `draining` means that it accepts no new requests. */
   readonly tell: (state: Exclude<HealthState, 'unknown'> | 'draining', reason?: string) => void;
-  /** `null`: other machines may run the same. */
+  /** `null` if several machines may run the program at once. */
   readonly turns: Turns | null;
-  /** Takes the run out, once its program has ended. */
+  /** Deregisters the run after its program has exited. */
   readonly close: () => Promise<void>;
 };
 
-/** Decides on which of several machines a program runs. */
+/** Decides which of several machines runs the program. */
 export type Turns = {
-  /** The turn under which the program that is there was started, renewed if the cluster answers; `null`: it is over. */
+  /**
+   * Returns the tenure under which the running program was started, renewed if the cluster
+   * responds, or `null` if it has ended.
+   */
   readonly resumed: () => Promise<Turn | null>;
-  /** Resolves when the program may be started here; `null`: `signal` came first. @throws why it never will. */
+  /**
+   * Resolves when the program may start here, or with `null` if `signal` aborts first. @throws
+   * after a permanent rejection.
+   */
   readonly next: (signal: AbortSignal) => Promise<Turn | null>;
-  /** The program does not get well: the turn ends, if others wait. */
+  /**
+   * Ends the tenure if other machines are waiting. Called when the program does not become healthy.
+   */
   readonly offer: () => void;
 };
 
-/** For as long as a program may run here. */
+/** The period during which this machine may run the program. */
 export type Turn = {
-  /** Rises with each machine that has its turn. */
+  /** A fencing token that increases with each new holder. */
   readonly token: number;
-  /** For the program's environment: with its token it proves elsewhere that it is its turn. */
+  /** Environment variables that pass the lock's path and token to the program. */
   readonly env: Readonly<Record<string, string>>;
-  /** Aborted when the program is to end, with the reason as a text. */
+  /** Aborted, with a string as the reason, when the program should stop. */
   readonly ending: AbortSignal;
-  /** Aborted when it must not run for another moment. */
+  /** Aborted when the program must be killed immediately. */
   readonly over: AbortSignal;
 };
 
-/** Resolves with why it has to end; without a turn never. */
+/** Resolves with the reason why the tenure is ending. Never resolves without a tenure. */
 export async function untilEnding(turn: Turn | null): Promise<string> {
   if (turn === null) return new Promise(() => {});
   await aborted(turn.ending);

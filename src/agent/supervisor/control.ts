@@ -20,24 +20,24 @@ import {
 import { shellOf } from './program.ts';
 import { type RunRecord, readRecord, writeRecord } from './record.ts';
 
-/** A run as it is now. */
+/** The current status of a run. */
 export type RunView = {
   readonly name: string;
-  /** `null`: nothing is noted of it. */
+  /** `null` if the run has no readable record. */
   readonly record: RunRecord | null;
-  /** The program's process, and for how long it has run; `null`: it does not run. */
+  /** The program's main process and its age, or `null` if it is not running. */
   readonly program: { readonly pid: number; readonly ageMs: number } | null;
-  /** The processes that watch over it. */
+  /** The pids of the supervisor and the watchdog. */
   readonly keepers: readonly number[];
-  /** Those of all these that stand still, since somebody has stopped them. */
+  /** The pids of any of these processes that a signal has suspended. */
   readonly stopped: readonly number[];
-  /** Nothing can be noted any more, nor what the program says. */
+  /** If true, state and output can no longer be recorded. */
   readonly isDiskFull: boolean;
-  /** The folders that travel with it. */
+  /** The state of its kept directories. */
   readonly kept: readonly KeptView[];
 };
 
-/** `null`: there never was one. */
+/** Returns the status of a run, or `null` if it was never started. */
 export function viewOf(folder: RunFolder): RunView | null {
   const record = readRecord(folder);
   if (record === null && !folder.read('keeper')) return null;
@@ -55,14 +55,20 @@ export function viewOf(folder: RunFolder): RunView | null {
   };
 }
 
-/** What was started by the shell around it, or is left without one. */
+/**
+ * Returns the child of the wrapper shell, or a remaining process of the program if the shell is
+ * gone.
+ */
 function mainProcessOf(mark: string): Process | null {
   const shell = shellOf(mark);
   if (shell !== null) return mainProcessIn(shell) ?? shell;
   return (hasProc ? holdersOf(programName(mark)) : processesOf(mark, null))[0] ?? null;
 }
 
-/** Those that live. One that is done may still wait for a terminal that was stopped. */
+/**
+ * Returns the live supervisor and watchdog. Omits a supervisor that has finished and may only be
+ * blocked on a paused terminal.
+ */
 const keepersOf = (folder: RunFolder): readonly Process[] =>
   ['keeper', 'second'].flatMap((file) => {
     const [pid, start, beat] = folder.read(file)?.split(' ') ?? [];
@@ -71,8 +77,8 @@ const keepersOf = (folder: RunFolder): readonly Process[] =>
   });
 
 /**
- * Makes this process the keeper of a run that has a folder; `null`: it has a keeper. `takeSignals` is told what to call
- * when somebody wants the run to end. Resolves with the status to end with.
+ * Supervises a run whose directory exists, and resolves with the exit status. Returns `null` if the
+ * run already has a supervisor. `takeSignals` receives the function that stops the run.
  */
 export async function keep(
   plan: RunPlan,
@@ -97,7 +103,10 @@ export async function keep(
   }
 }
 
-/** `null`: another process has it. One that has just been killed may be on its way out. */
+/**
+ * Returns `null` if another supervisor holds the claim. Retries, because one that was just killed
+ * may still be exiting.
+ */
 async function claimKeeper(folder: RunFolder): Promise<Claim | null> {
   for (let attempt = 0; attempt < 20; attempt++) {
     const [other] = folder.read('keeper')?.split(' ') ?? [];
@@ -112,13 +121,13 @@ async function claimKeeper(folder: RunFolder): Promise<Claim | null> {
   return null;
 }
 
-/** Whether somebody watches over it. */
+/** Returns true if a supervisor or a watchdog is running. */
 export const isKept = (folder: RunFolder): boolean => keepersOf(folder).length > 0;
 
-/** A program whose health nobody checks has started when it has run for so long. */
+/** A program without a health check counts as started after running this long. */
 const startedMs = 1000;
 
-/** Why a program that was started anew is not well yet; `null`: it is. */
+/** Returns why a restarted program is not healthy yet, or `null` if it is. */
 function whyUnwell(record: RunRecord | null, shell: Process): string | null {
   if (record?.state !== 'running') return 'it has not started yet';
   const { health } = record;
@@ -128,9 +137,9 @@ function whyUnwell(record: RunRecord | null, shell: Process): string | null {
 }
 
 /**
- * Stops a run, or starts its program anew, and resolves when that is done and it is well, with `null`; or with why not: the
- * program died before, or `stopMs` are over. A run whose keepers are both gone is stopped from here; nobody would start it
- * anew.
+ * Stops a run or restarts its program. Resolves with `null` when it has stopped or is healthy
+ * again, or with a reason if the program died or `stopMs` elapsed. If both supervisor and watchdog
+ * are gone, this process stops the program itself, and a restart fails.
  */
 export async function order(
   folder: RunFolder,
@@ -140,7 +149,7 @@ export async function order(
   const mark = folder.mark();
   const before = shellOf(mark);
   folder.write('order', wanted);
-  // What stands still would not read it.
+  // A suspended supervisor would not read the order.
   for (const one of keepersOf(folder)) signalTo(one, 'SIGCONT');
   const endMs = performance.now() + stopMs;
   let why = 'it has not ended yet';
@@ -171,7 +180,10 @@ export async function order(
   return why;
 }
 
-/** Why the program died after its keeper had carried out the order to start it anew; `null`: it did not. */
+/**
+ * Returns why the program died after the supervisor carried out a restart order, or `null` if it
+ * did not die.
+ */
 function deathSinceOrder(folder: RunFolder): string | null {
   const death = readRecord(folder)?.lastDeath ?? null;
   const isDone = folder.read('order') === 'run';

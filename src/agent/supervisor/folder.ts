@@ -17,32 +17,32 @@ import { join } from 'node:path';
 import { errorCodeOf } from '../../base/index.ts';
 
 /**
- * Where programs of this user keep what has to be there again after a restart, and concerns this machine alone.
+ * Returns this user's directory for persistent, machine-local state.
  *
  * @see https://specifications.freedesktop.org/basedir-spec/latest/
  */
 export function stateFolder(env: Readonly<Record<string, string | undefined>>): string {
   const given = env['XDG_STATE_HOME'];
-  // One that is relative has to be ignored.
+  // The specification requires ignoring a relative path.
   const home = given?.startsWith('/') ? given : join(homedir(), '.local', 'state');
   return join(home, 'doozer');
 }
 
-/** Each file begins with room for all that it will hold. */
+/** Each file is preallocated to this size. */
 const fileBytes = 8192;
 const files = ['keeper', 'second', 'order', 'status', 'signal', 'lock', 'run.json', 'kept', 'data'];
 
 /**
- * What a run notes on its machine. Of each file only the first line counts, and it is written over in place: a disk that
- * became full takes it still, and so a shell can write it, too.
+ * The local state of a run. Only the first line of each file counts, and it is overwritten in
+ * place, which works on a full disk and from a shell script.
  *
- * - `keeper`, `second`: process, its start, and a beat that changes while it is well
+ * - `keeper`, `second`: the pid, start time and heartbeat of the supervisor and of the watchdog
  * - `order`: `run`, `stop` or `restart`
- * - `status`: how the program ended, written by the shell around it
+ * - `status`: the program's exit status, written by the wrapper shell
  * - `signal`: that shell's standard error, where it reports that a signal killed the program
- * - `alive`: touched by a program with a watchdog; `alive-path` names another file for that
- * - `run.json`, `kept`: how it and its data are, for people who ask
- * - `data`: what the cluster noted when the program last started here
+ * - `alive`: touched by the program under `-watchdog`; `alive-path` can name another file for that
+ * - `run.json`, `kept`: the status of the run and of its data
+ * - `data`: the cluster's last-start record from when the program last started here
  */
 export class RunFolder {
   readonly name: string;
@@ -53,14 +53,14 @@ export class RunFolder {
     this.path = join(state, 'run', name);
   }
 
-  /** @throws why there is no room for it, or no right to make it. */
+  /** Creates the directory and its files. @throws if the disk is full or permission is denied. */
   make(): void {
     mkdirSync(this.path, { recursive: true, mode: 0o700 });
     closeSync(openSync(join(this.path, 'output'), 'a', 0o600));
     for (const file of files) this.#makeRoom(file);
   }
 
-  /** Whether it belongs to another user, who alone may read it. */
+  /** Returns true if the directory belongs to another user and cannot be read. */
   isOfAnother(): boolean {
     try {
       accessSync(this.path, constants.R_OK + constants.X_OK);
@@ -70,14 +70,17 @@ export class RunFolder {
     }
   }
 
-  /** Marks all that belongs to this run: the same for the same folder, however it is reached. */
+  /**
+   * Returns the string that identifies this run's processes. It is the same for every path to this
+   * directory.
+   */
   mark(): string {
     const path = realpathSync(this.path);
     const { dev } = statSync(path);
     return `doozer-run-${createHash('sha256').update(`${dev} ${path}`).digest('hex').slice(0, 32)}`;
   }
 
-  /** `null`: there is none. */
+  /** Returns the first line of a file, or `null` if the file does not exist. */
   read(file: string): string | null {
     try {
       const [line = ''] = readFileSync(join(this.path, file), 'utf8').split('\n', 1);
@@ -88,7 +91,7 @@ export class RunFolder {
     }
   }
 
-  /** Whether it could be written. */
+  /** Overwrites the first line of a file. Returns false on failure. */
   write(file: string, line: string): boolean {
     try {
       this.#put(file, line);
@@ -106,7 +109,7 @@ export class RunFolder {
     }
   }
 
-  /** When it was written last; 0: never. */
+  /** Returns the file's modification time, or 0 if it does not exist. */
   writtenAtMs(file: string): number {
     return statSync(join(this.path, file), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   }
@@ -131,7 +134,7 @@ export class RunFolder {
   }
 }
 
-/** The names of all runs that have a folder. */
+/** Returns the names of all runs that have a directory. */
 export function runNames(state: string): readonly string[] {
   try {
     return readdirSync(join(state, 'run')).sort();

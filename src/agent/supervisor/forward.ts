@@ -9,7 +9,10 @@ const hangUpLeadMs = 300;
 const terminalEventMs = 1000;
 const terminalPollMs = 500;
 
-/** Calls `forward` for SIGUSR1, SIGUSR2, SIGWINCH and SIGHUP. Returns the function that ends this. */
+/**
+ * Calls `forward` for SIGUSR1, SIGUSR2, SIGWINCH and SIGHUP. Returns a function that removes the
+ * listeners.
+ */
 export function forwardSignals(forward: (signal: NodeJS.Signals) => void): () => void {
   let hasTerminal = canOpenTerminal();
   let hungUpAtMs = Number.NEGATIVE_INFINITY;

@@ -3,20 +3,23 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../base/index.ts';
 import type { Pace } from './pace.ts';
 
-/** How it is seen that a program hangs. */
+/** How to detect that a program hangs. */
 export type HangSigns = {
-  /** Resolves with why it gave no sign of life, or `null`. */
+  /** A liveness probe. Resolves with the reason for a failure, or `null`. */
   readonly ask: (() => Promise<string | null>) | null;
-  /** So often at least it touches a file. */
+  /** The program must touch its alive file at least this often. */
   readonly watchdogMs: number | null;
-  /** A program that gave no sign of life yet has so long for the first. */
+  /** The time allowed for the first sign of life. */
   readonly startMs: number;
 };
 
-/** The program that is judged: `ageMs` when the judging began. */
+/** `ageMs` is the program's age when monitoring began. */
 type Judged = { readonly ageMs: number; readonly pace: Pace; readonly signal: AbortSignal };
 
-/** Of each sign that is looked at, why the program hangs; `null`: `signal` came first. */
+/**
+ * Starts the configured detectors. Each resolves with the reason why the program hangs, or with
+ * `null` when `signal` aborts.
+ */
 export const hanging = (
   { ask, startMs, watchdogMs }: HangSigns,
   aliveFile: string,
@@ -27,8 +30,8 @@ export const hanging = (
 ];
 
 /**
- * Asks again and again; resolves with why the program hangs after enough failures in a row, or with `null` after `signal`.
- * What failed while this process itself was late proves nothing.
+ * Probes repeatedly, and resolves with the reason after enough consecutive failures, or with `null`
+ * when `signal` aborts. Failures while this process itself was stalled do not count.
  */
 export async function untilSilent(
   ask: NonNullable<HangSigns['ask']>,
@@ -53,7 +56,7 @@ export async function untilSilent(
   return null;
 }
 
-/** The same for a program that touches `file`. */
+/** Like `untilUnresponsive`, for a program that must touch `file`. */
 export async function untilUntouched(
   file: string,
   watchdogMs: number,

@@ -6,8 +6,8 @@ type CheckResult = Exclude<HealthState, 'unknown'>;
 
 export type HealthPlan = {
   /**
-   * Checks the program until `signal`, passes the outcome of each check (a failure or null) through
-   * `verify`, and reports changes. Null: the program is healthy while it runs.
+   * Checks the program until `signal` aborts, passes the outcome of each check (a failure or null)
+   * through `verify`, and reports changes. If null, the program counts as healthy while it runs.
    */
   readonly watchHealth:
     | ((

@@ -1,3 +1,10 @@
+// The process supervisor behind `doozer run`. `supervise` keeps a program running, `sendOrder` and
+// `readRunView` control and inspect a run from another process, and `DataSync` saves and loads its
+// kept directories.
+//
+// A run has at most one supervisor and one program on a machine. The supervisor and a shell
+// watchdog restart each other, and the program outlives both. They share state only through the
+// files of the run directory, whose format must stay compatible with release 0.2.0.
 export type { Cluster, Turn } from './cluster.ts';
 export type { RunView } from './control.ts';
 export { isKept, keep, order, viewOf } from './control.ts';

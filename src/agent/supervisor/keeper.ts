@@ -30,51 +30,64 @@ import { endAlone, keeperVariables, SecondKeeper } from './second.ts';
 export type RunPlan = HealthPlan & {
   readonly folder: RunFolder;
   readonly program: readonly string[];
-  /** For people who want to begin it again: what was typed, and the unit that did it. */
+  /**
+   * The command line and the systemd unit that started the run, so that the status can show how to
+   * start it again.
+   */
   readonly begunBy: Pick<RunRecord, 'line' | 'unit'>;
   readonly cwd: string;
-  /** For the program, beside the environment of this process. */
+  /** Added to this process's environment for the program. */
   readonly env: Readonly<Record<string, string>>;
   /** Asks the main process to exit. */
   readonly stopSignal: NodeJS.Signals;
-  /** From the stop signal to SIGKILL. */
+  /** The time between the stop signal and SIGKILL. */
   readonly graceMs: number;
-  /** The words that start this keeper again; `null`: there is no second keeper. */
+  /** The command that restarts this supervisor, or `null` to run without a watchdog. */
   readonly again: readonly string[] | null;
   readonly print: Print;
   readonly hangSigns: HangSigns;
-  /** Joins the others, and notes what changes there; `null`: the run concerns this machine alone. */
+  /** Connects to the cluster, logging changes through `note`. `null` for a local run. */
   readonly join: ((note: (line: string) => void) => Cluster) | null;
-  /** A program that does not get well for so long is left to another machine, if others wait. */
+  /**
+   * A program that stays unhealthy this long is handed over to a waiting machine, if there is one.
+   */
   readonly unwellMs: number;
-  /** The folders that travel with the program; `null`: there are none. */
+  /** The data that moves with the program, or `null`. */
   readonly kept: Keeping | null;
 };
 
-/** What somebody wishes of a run; it stands in its folder, so that a keeper that takes over knows it. */
+/**
+ * The operator's latest request. It is stored in the run directory, so that a successor supervisor
+ * sees it.
+ */
 export type Order = 'run' | 'stop' | 'restart';
 
-/** Why a program is no longer to run as it does. */
+/** Why the current start of the program is over. */
 type Over =
   | { readonly kind: 'ended'; readonly ending: Ending }
   | { readonly kind: 'hangs'; readonly ending: Ending }
   | { readonly kind: 'order' }
   | { readonly kind: 'turn'; readonly why: string };
 
-/** How often output and orders are looked at, and how often the second keeper gets a beat. */
+/**
+ * The interval for polling output and orders, and the interval between heartbeats for the watchdog.
+ */
 const lookMs = 100;
 const beatMs = 500;
-/** So long after others were told that it drains a program is asked to end. */
+/** The delay between reporting `draining` and sending the stop signal. */
 const drainMs = 1000;
-/** Who gets its turn sooner did not stand by. */
+/** The run is reported as standby only after waiting this long for the lock. */
 const standbyMs = 1000;
-/** A second wish to stop counts as one after so long. */
+/** A second stop request is a duplicate unless it arrives at least this long after the first. */
 const againMs = 500;
 
-/** Whether the second keeper started this process. */
+/** Returns true if this process was started to replace a supervisor that died. */
 export const isSuccessor = (): boolean => process.env['DOOZER_RUN_SECOND'] !== undefined;
 
-/** Keeps a program alive until an order ends it, or it says that its configuration is wrong. */
+/**
+ * Keeps a program running until it is ordered to stop, or the program exits with the status for a
+ * configuration error.
+ */
 export class Keeper {
   readonly #plan: RunPlan;
   readonly #mark: string;
@@ -85,28 +98,28 @@ export class Keeper {
   readonly #second: SecondKeeper | null;
   readonly #pace = new Pace();
   readonly #self = processAt(process.pid);
-  /** Aborted when somebody wants no time to be left for a stop. */
+  /** Aborted to skip the grace period of a stop. */
   readonly #hurry = new AbortController();
   #record: RunRecord;
-  /** Aborted when there is an order. */
+  /** Aborted when an order arrives. */
   #ordered = new AbortController();
   #stoppedAtMs: number | null = null;
   #looks = 0;
   #beatAtMs = Number.NEGATIVE_INFINITY;
   #isOver = false;
   #leftBefore = '';
-  /** Deaths in a row, without health between them. */
+  /** Consecutive deaths without a healthy period between them. */
   #failures = 0;
   #wellSinceMs: number | null = null;
-  /** When a keeper was there last. */
+  /** The time of the previous supervisor's last heartbeat. */
   readonly #keptUntilMs: number;
   readonly #cluster: Cluster | null;
-  /** `null`: none is needed, or it is another machine's. */
+  /** `null` if the run needs no lock, or this machine does not hold it. */
   #turn: Turn | null = null;
-  /** When it was well for long enough, or when its turn began. */
+  /** When the program was last healthy for long enough, or when its tenure began. */
   #soundAtMs = performance.now();
 
-  /** Who makes one has the name of `keeperName`. */
+  /** The caller must hold the claim on `supervisorClaimName`. */
   constructor(plan: RunPlan) {
     const { begunBy, cwd, folder, program } = plan;
     this.#plan = plan;
@@ -137,16 +150,16 @@ export class Keeper {
     }
   }
 
-  /** Ends the run in order; a second time at once. */
+  /** Stops the run gracefully. A second call stops it immediately. */
   stop(): void {
-    // A terminal and a shell between may both tell of the same Ctrl-C.
+    // The terminal and an intermediate shell may both deliver the same Ctrl-C.
     this.#stoppedAtMs ??= performance.now();
     if (performance.now() - this.#stoppedAtMs > againMs) this.#hurry.abort();
     this.#plan.folder.write('order', 'stop');
     this.#ordered.abort();
   }
 
-  /** Resolves with the status to end with. */
+  /** Resolves with the exit status. */
   async run(): Promise<number> {
     this.#look();
     const timer = setInterval(() => this.#look(), lookMs);
@@ -182,7 +195,7 @@ export class Keeper {
         program = null;
         this.#output.note(`${folder.name} was ended, as somebody wished (${order})`);
         if (order === 'stop') return 0;
-        // Somebody may have wished for something else meanwhile.
+        // A different order may have arrived meanwhile.
         if (this.#order() !== order) continue;
         folder.write('order', 'run');
         this.#failures = 0;
@@ -208,7 +221,10 @@ export class Keeper {
     }
   }
 
-  /** The program that runs already, if it is the one that is wanted. */
+  /**
+   * Adopts a program that is already running, if it is the configured one. Otherwise cleans up and
+   * returns `null`.
+   */
   async #takeOver(): Promise<Program | null> {
     const { cwd, folder, graceMs, program } = this.#plan;
     const shell = shellOf(this.#mark);
@@ -240,7 +256,7 @@ export class Keeper {
     return null;
   }
 
-  /** Waits until it may run here; `false`: an order came first. */
+  /** Waits until the program may run here. Returns false if an order arrives first. */
   async #takeTurn(): Promise<boolean> {
     const turns = this.#cluster?.turns ?? null;
     if (turns === null) return true;
@@ -256,14 +272,15 @@ export class Keeper {
     this.#output.note(`${this.#plan.folder.name} waits for its turn: another machine may run it`);
   }
 
-  /** `null`: an order came first. */
+  /** Returns `null` if an order arrives or the tenure ends first. */
   async #start(): Promise<Program | null> {
     const { kept } = this.#plan;
     this.#tell({ state: 'waiting' });
     const ends = this.#ends;
     if (kept !== null && !(await kept.prepare(this.#turn, this.#note, ends))) return null;
     await this.#health.beforeStart();
-    // The relays start first: while this process holds the claim, the status takes it for the program.
+    // Start the relays first: while this process holds the claim, the status would mistake it for
+    // the program.
     return this.#output.connect((fds) => this.#claimAndStart(fds, ends));
   }
 
@@ -277,7 +294,7 @@ export class Keeper {
       ...this.#turn?.env,
     };
     for (const variable of keeperVariables) delete env[variable];
-    // A run inside another one belongs to both.
+    // A nested run belongs to both runs.
     env['DOOZER_RUN_ID'] = [env['DOOZER_RUN_ID'], this.#mark].filter(Boolean).join(' ');
     if (this.#plan.hangSigns.watchdogMs !== null) env['DOOZER_ALIVE'] = createAliveFile(folder);
     const plan = { folder, mark: this.#mark, words: program, cwd, env };
@@ -287,7 +304,7 @@ export class Keeper {
     return started;
   }
 
-  /** Nothing is started while anything is left that has inherited the name from the last program. */
+  /** Waits until no process holds the claim of the previous start, terminating any that does. */
   async #claimProgram(signal: AbortSignal): Promise<Claim | null> {
     while (!signal.aborted) {
       const got = await claim(programName(this.#mark));
@@ -331,17 +348,17 @@ export class Keeper {
     );
   }
 
-  /** Others send it no more requests, and those that are under way are answered. */
+  /** Tells the cluster to stop sending requests, and gives those in flight time to finish. */
   async #drain(): Promise<void> {
     if (this.#cluster === null) return;
     this.#cluster.tell('draining');
     await sleep(drainMs, null, { signal: this.#hurry.signal }).catch(() => null);
   }
 
-  /** Ends what belongs to the run. */
+  /** Terminates all processes of the run. */
   async #end(shell: Process | null, graceMs: number): Promise<void> {
     this.#wellSinceMs = null;
-    // Long after its end its number may be that of another session.
+    // After a stall, the shell's pid may have been reused by another session.
     const leader = this.#pace.isOnTimeSince(performance.now() - 2000) ? shell : null;
     const first = shell && { shell, signal: this.#plan.stopSignal };
     const run = { leader, first, mark: this.#mark, name: programName(this.#mark) };
@@ -364,7 +381,7 @@ export class Keeper {
     this.#tell({ nextStart: null });
   }
 
-  /** Aborted when there is an order, or the turn is to end. */
+  /** Aborted when an order arrives or the tenure is ending. */
   get #ends(): AbortSignal {
     const ends = [this.#ordered.signal, ...(this.#turn === null ? [] : [this.#turn.ending])];
     return AbortSignal.any(ends);
@@ -384,7 +401,8 @@ export class Keeper {
       this.#cluster?.turns?.offer();
     }
     this.#looks += 1;
-    // By time, not by count: on a busy machine five looks can take as long as the second keeper waits.
+    // Go by time, not by count: on a busy machine, five polls can take as long as the watchdog's
+    // timeout.
     if (now - this.#beatAtMs < beatMs - lookMs / 2) return;
     this.#beatAtMs = now;
     const isWritten = this.#beat();
@@ -398,7 +416,7 @@ export class Keeper {
   }
 
   #order(): Order {
-    // A full disk may have taken no note of it.
+    // The order may not have been written if the disk is full.
     if (this.#stoppedAtMs !== null) return 'stop';
     const order = this.#plan.folder.read('order');
     return order === 'stop' || order === 'restart' ? order : 'run';
@@ -416,7 +434,7 @@ export class Keeper {
     this.#output.note(`${folder.name} ${why}`);
   }
 
-  /** Once for the same processes. */
+  /** Logs the processes that survived SIGKILL, once per distinct set. */
   #noteLeft(left: readonly Process[]): void {
     const which = left.map(({ pid }) => pid).join(', ');
     if (which === this.#leftBefore) return;

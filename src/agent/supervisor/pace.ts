@@ -1,15 +1,15 @@
-/** A gap between two beats that makes a judge late. */
+/** A gap between two ticks that counts as a stall. */
 const lateMs = 1000;
 
 /**
- * Whether this process itself runs on time. One that stood still, alone or with its machine, or got no processor, finds
- * everybody else silent, and must not judge them.
+ * Detects that this process was suspended or starved of CPU, or that its machine slept. After a
+ * stall every other process looks unresponsive, so timeouts from that period must be ignored.
  */
 export class Pace {
   #last = moment();
   #lateAtMs = Number.NEGATIVE_INFINITY;
 
-  /** To be called several times a second. */
+  /** Call several times a second. */
   beat(): void {
     const now = moment();
     const gaps = [now.sinceStartMs - this.#last.sinceStartMs, now.wallMs - this.#last.wallMs];
@@ -17,12 +17,12 @@ export class Pace {
     this.#last = now;
   }
 
-  /** Since a moment of `performance.now()`. */
+  /** Returns true if there was no stall since the given `performance.now()` time. */
   isOnTimeSince(sinceStartMs: number): boolean {
     this.beat();
     return this.#lateAtMs < sinceStartMs;
   }
 }
 
-/** Only the wall clock runs on while a machine sleeps. If it was set, that counts as late once. */
+/** Only the wall clock advances while the machine sleeps. Setting it counts as one stall. */
 const moment = () => ({ sinceStartMs: performance.now(), wallMs: Date.now() });

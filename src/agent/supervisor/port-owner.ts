@@ -14,7 +14,7 @@ const forwarder =
 
 const containerClient = /^(?:docker|podman|nerdctl)/;
 
-/** A container is no descendant of the `docker run` that started it. */
+/** A container is not a descendant of the `docker run` that started it. */
 const mayServeProgram = ({ isInContainer, name }: Listener): boolean =>
   isInContainer === true || forwarder.test(name);
 
@@ -23,7 +23,7 @@ export class PortOwner {
   readonly #port: number;
   /** The port accepted connections before the program started, and has done so since. */
   #wasTaken = false;
-  /** Skips the search while checks keep passing; null: search at the next check. */
+  /** Lets passing checks skip the search. If null, the next check searches again. */
   #isStillOurs: (() => boolean) | null = null;
 
   constructor(port: number) {
@@ -120,7 +120,7 @@ const nameOf = async (pid: number): Promise<string> =>
 const pidNamespace = (pid: number | 'self'): Promise<string> =>
   readlink(`/proc/${pid}/ns/pid`).catch(() => '');
 
-/** `null`: on any port. */
+/** Returns the listening sockets on `port`, or on any port if it is `null`. */
 async function tcpListeners(port: number | null): Promise<readonly string[]> {
   const select = ([, local = '', , state, , , , , , inode]: readonly string[]) => {
     const isOnPort = port === null || Number.parseInt(local.split(':')[1] ?? '', 16) === port;

@@ -3,11 +3,13 @@ import { supervisorShellEnvironment } from './environment.ts';
 import { lineOf } from './second.ts';
 
 /**
- * Process 1 of a container inherits all orphans, has to collect them when they end, and takes every signal. Node collects only
- * its own children, a shell all. It starts the keeper, and again when that is killed; the keeper's end is the container's.
+ * Process 1 of a container inherits all orphans, must reap them, and receives every signal. Node
+ * reaps only its own children, so this shell takes its place. It starts the supervisor, restarts it
+ * if it is killed, and exits when it exits.
  *
- * A keeper that is still starting dies of SIGTERM. DOOZER_RUN_STOP therefore passes the stop on to its successor. A trap
- * interrupts `wait`, whose status is then not the keeper's; a repeated `wait` gives 127 if the first did collect the keeper.
+ * SIGTERM kills a supervisor that is still starting, so DOOZER_RUN_STOP passes the stop on to its
+ * successor. A trap interrupts `wait`, whose status is then not the supervisor's; a repeated `wait`
+ * returns 127 if the first did reap it.
  */
 const script = `keeper=
 pass() { caught=1; [ -z "$keeper" ] || kill "-$1" "$keeper" 2>/dev/null; }
@@ -38,8 +40,9 @@ export const isStopPending = (): boolean => process.env['DOOZER_RUN_STOP'] !== u
 type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
 
 /**
- * Puts a shell in the place of this process, if it is process 1, or the main one of a unit: systemd would end all with it.
- * `false`: orphans of a container stay, since its Node cannot do that, but 22.15 can.
+ * Replaces this process with the shell above if it is process 1, or the main process of a systemd
+ * unit, whose death would stop the whole unit. Returns false if process 1 cannot be replaced (Node
+ * before 22.15), so orphans will not be reaped.
  */
 export async function leaveProcessOne(again: readonly string[]): Promise<boolean> {
   const isOfUnit = unitName() !== null && process.env['DOOZER_RUN_ALONE'] === undefined;
@@ -51,16 +54,20 @@ export async function leaveProcessOne(again: readonly string[]): Promise<boolean
     DOOZER_RUN_AGAIN: lineOf(again),
     DOOZER_RUN_ALONE: '1',
   };
-  // Node queues signals for the event loop, and execve would discard them. The second turn follows a poll.
+  // Node queues signals for the event loop, and execve would discard them. The second iteration
+  // follows a poll.
   await nextTurn();
   await nextTurn();
   return execve('/bin/sh', ['sh', '-c', script, 'doozer run: process 1'], env);
 }
 
-/** The unit of systemd that runs this, if `doozer run -unit` printed it. */
+/** The systemd unit that runs this process, if `doozer run -unit` generated it. */
 export const unitName = (): string | null => process.env['DOOZER_RUN_UNIT'] ?? null;
 
-/** Whether somebody else starts this process again: the shell above, a container's engine, or systemd. */
+/**
+ * Returns true if something else restarts this process: the shell above, a container engine or
+ * systemd.
+ */
 export const isWatched = (): boolean =>
   unitName() !== null ||
   process.pid === 1 ||

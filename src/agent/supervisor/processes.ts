@@ -3,33 +3,36 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../base/index.ts';
 import { pidsWithArgument, pidsWithEnvironment, processesOfPs } from './ps.ts';
 
-/** A process that lives. Its number is given to others after its end: only `start` tells which one is meant. */
+/** A live process. Pids are reused, so only `pid` and `start` together identify it. */
 export type Process = {
   readonly pid: number;
   readonly parent: number;
   readonly group: number;
-  /** The process that began its session; without /proc its group. */
+  /** The session leader's pid, or the process group on systems without /proc. */
   readonly session: number;
-  /** When it started, as the system says it. */
+  /** The start time, in the system's own format. */
   readonly start: string;
-  /** Somebody has stopped it, as Ctrl-Z does. */
+  /** True if the process is suspended, as after Ctrl-Z. */
   readonly isStopped: boolean;
 };
 
-/** Where it is not, there is `ps`. */
+/** Without /proc, processes are listed with `ps`. */
 export const hasProc = existsSync('/proc/self/stat');
 
-/** How long what got SIGKILL may take to be gone. Beyond: it hangs in the kernel, or is another user's. */
+/**
+ * How long a process may take to exit after SIGKILL. A survivor is stuck in the kernel or belongs
+ * to another user.
+ */
 const killedMs = 5000;
 
 export function processAt(pid: number): Process | null {
   if (!hasProc) return pid > 0 ? (processesOfPs(pid)[0] ?? null) : null;
   const stat = textAt(`/proc/${pid}/stat`);
-  // The second field is the name in parentheses, and may hold anything.
+  // The second field is the name in parentheses, which may contain any character.
   const [state = 'X', parent, group, session, ...rest] = stat
     .slice(stat.lastIndexOf(')') + 2)
     .split(' ');
-  // What ended and was not collected by its parent yet.
+  // A zombie counts as exited.
   if (state === 'Z' || state === 'X' || stat === '') return null;
   const isStopped = state.toUpperCase() === 'T';
   const start = rest[15] ?? '';
@@ -48,15 +51,15 @@ export function allProcesses(): readonly Process[] {
   });
 }
 
-/** For how long it has run, whatever was done to the clock since. */
+/** Returns how long a process has run. With /proc, clock changes do not affect the result. */
 export function ageMs({ start }: Pick<Process, 'start'>): number {
   // `ps` rounds the start down to a second. Never report more than the real age.
   if (!hasProc) return Math.max(0, Date.now() - (Number(start) + 1) * 1000);
-  // In hundredths of a second since the machine started, on every system that Node knows.
+  // The start time is in hundredths of a second since boot on every system that Node supports.
   return Number.parseFloat(textAt('/proc/uptime')) * 1000 - Number(start) * 10;
 }
 
-/** The one with `word` among its arguments. */
+/** Returns a process that has `word` among its arguments, or `null`. */
 export function processWith(word: string): Process | null {
   if (!hasProc) {
     const [pid] = pidsWithArgument(word);
@@ -97,7 +100,10 @@ export function withEnvironment(processes: readonly Process[], text: string): re
   return processes.filter(({ pid }) => pids.has(pid));
 }
 
-/** Those that hold the abstract socket `name`, whatever they did to their environment. */
+/**
+ * Returns the processes that hold the abstract socket `name`, even if they cleared their
+ * environment.
+ */
 export function holdersOf(name: string): readonly Process[] {
   const line = textAt('/proc/net/unix')
     .split('\n')
@@ -115,10 +121,10 @@ export function holdersOf(name: string): readonly Process[] {
   return allProcesses().filter((one) => one.pid !== process.pid && holds(one));
 }
 
-/** The shell around a program, and the signal that asks the program to exit. */
+/** A program's wrapper shell, and the signal that asks the program to exit. */
 export type MainStop = { readonly shell: Process; readonly signal: NodeJS.Signals };
 
-/** Returns the program's main process, the only child of the shell around it. */
+/** Returns the program's main process, the only child of its wrapper shell. */
 export const mainProcessIn = (shell: Process): Process | null =>
   allProcesses().find(({ parent }) => parent === shell.pid) ?? null;
 
@@ -182,8 +188,8 @@ async function endProcesses(
 }
 
 /**
- * Ends a run's processes, and then whoever still holds `name`, which the program inherited: one that hides from everything
- * else. Resolves with those that do not end.
+ * Terminates a run's processes, and then any process that escaped detection but still holds the
+ * inherited claim `name`. Resolves with the survivors.
  */
 export async function endRun(
   run: {
@@ -202,7 +208,7 @@ export async function endRun(
   return left.length > 0 ? left : endProcesses(() => holdersOf(name), restMs, hurry);
 }
 
-/** To this very process, or to none. */
+/** Signals a process, unless it has exited or its pid has been reused. */
 export function signalTo(one: Pick<Process, 'pid' | 'start'>, signal: NodeJS.Signals): void {
   if (isAlive(one)) sendSignal(one.pid, signal);
 }
@@ -225,7 +231,7 @@ const linkAt = (path: string): string => {
   }
 };
 
-/** Empty where it cannot be read: the process is gone, or another user's. */
+/** Returns an empty string if the process is gone or belongs to another user. */
 function textAt(path: string): string {
   try {
     // Node reads this encoding fastest.

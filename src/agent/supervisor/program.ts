@@ -9,22 +9,23 @@ import type { OutputFds } from './output/output.ts';
 import { hasProc, isAlive, type Process, processAt, processWith } from './processes.ts';
 import { spawned } from './spawned.ts';
 
-/** How a program ended: its status as shells give it; `null`: nobody saw it. */
+/** How a program exited. `status` is as a shell reports it, or `null` if it is unknown. */
 export type Ending = { readonly status: number | null; readonly why: string };
 
-/** A program that was started, by this keeper or by one before it. */
+/** A program started by this supervisor or by a previous one. */
 export type Program = {
-  /** The shell around it, which began its session; `null`: there is none any more. */
+  /** The wrapper shell, which leads the program's session, or `null` if it is gone. */
   readonly shell: Process | null;
   readonly ended: Promise<Ending>;
 };
 
-/** A program that ends with this status must not be started again: its configuration is wrong. */
+/** The exit status for a configuration error (EX_CONFIG). The program is not restarted after it. */
 export const wrongConfiguration = 78;
 
 /**
- * The shell around a program notes how it ended, since a keeper that took over is not told. It lives through signals that
- * are meant for the program, and inherits the claim, as the program does.
+ * The wrapper shell records the exit status, because a successor supervisor is not the parent and
+ * cannot wait for it. The shell survives signals meant for the program, and inherits the claim as
+ * the program does.
  */
 const shellScript = (launcher: string): string =>
   [
@@ -38,17 +39,17 @@ const shellScript = (launcher: string): string =>
     'exit "$1"',
   ].join('; ');
 
-/** How often a program is looked at that another keeper started. */
+/** How often to poll a program that another supervisor started. */
 const lookMs = hasProc ? 50 : 1000;
 
-/** Stands in the file `status` when the end was noted. */
+/** The content of the file `status` once the exit has been recorded. */
 const seen = 'seen';
-/** Stands there until it ends. */
+/** The content of that file while the program runs. */
 const begun = 'begun';
 /** The content of the file `signal` until the shell overwrites it with a message such as "Killed". */
 const noSignal = 'none';
 
-/** What tells the shell around the program of a run from all other processes. */
+/** The argument that identifies a run's wrapper shell in the process list. */
 const shellWord = (mark: string): string => `program-of-${mark}`;
 
 export type ProgramPlan = {
@@ -68,7 +69,7 @@ export function startProgram(plan: ProgramPlan, claim: Claim, output: OutputFds)
   const options: SpawnOptions = {
     cwd,
     env,
-    // A session of its own: a terminal's Ctrl-C reaches the keeper alone.
+    // Use a new session, so that a terminal's Ctrl-C reaches only the supervisor.
     detached: true,
     stdio: ['ignore', output.stdout, signalFd, claim.fd ?? 'ignore', output.stderr],
   };
@@ -102,16 +103,16 @@ function openSignalFile(folder: RunFolder): number | 'ignore' {
 const isFolder = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 
-/** The shell around the program of a run; `null`: it does not run. */
+/** Returns a run's wrapper shell, or `null` if it is not running. */
 export const shellOf = (mark: string): Process | null => processWith(shellWord(mark));
 
-/** The program that a keeper before this one started, by the shell around it. */
+/** Adopts a program that a previous supervisor started. */
 export const programIn = (shell: Process, folder: RunFolder): Program => ({
   shell,
   ended: endOf(shell, folder),
 });
 
-/** How the last one ended, if no keeper has noted it yet. */
+/** Returns how the last program exited, unless a supervisor has already recorded that. */
 export function unseenEnding(folder: RunFolder): Ending | null {
   const status = folder.read('status');
   if (status === null || status === '' || status === seen) return null;

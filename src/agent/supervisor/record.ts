@@ -1,42 +1,45 @@
 import type { RunFolder } from './folder.ts';
 
-/** What is known of a run, for people who ask. */
+/** The stored status of a run, which `doozer run NAME` displays. */
 export type RunRecord = {
   readonly format: 1;
   readonly program: readonly string[];
-  /** What was typed behind `doozer`, without secrets. */
+  /** The arguments of `doozer`, without secrets. */
   readonly line: readonly string[];
-  /** The unit of systemd that began it; `null`: somebody typed the line. */
+  /** The systemd unit that started the run, or `null` if it was started manually. */
   readonly unit: string | null;
   readonly cwd: string;
   /** For a stop while no supervisor runs. Release 0.2.0 did not write it. */
   readonly stopSignal?: NodeJS.Signals;
-  /** On how many machines it may run; not given: others know nothing of it. */
+  /** On how many machines the program may run. Absent for a local run. */
   readonly among?: 'one' | 'many';
-  /** `waiting`: for its next start. `standby`: another machine runs it. `ended`: as somebody wished. */
+  /**
+   * `waiting` is before the next start, `standby` while another machine runs the program, and
+   * `ended` after a requested stop.
+   */
   readonly state: 'running' | 'waiting' | 'standby' | 'stopping' | 'ended' | 'misconfigured';
-  /** When it began to be so. */
+  /** When the state last changed. */
   readonly since: string;
-  /** Whether requests may be sent to it; `null`: nobody checks. */
+  /** The result of the health check, or `null` if there is none. */
   readonly health: {
     readonly state: HealthState;
     readonly reason: string;
     readonly since: string;
   } | null;
-  /** When it is started again; `null`: no pause is made. */
+  /** The time of the next start during a backoff; otherwise `null`. */
   readonly nextStart: string | null;
-  /** How often it died since somebody started the run. */
+  /** How often the program has died since the run was started. */
   readonly deaths: number;
   readonly lastDeath: Death | null;
 };
 
-/** `unknown`: it was not well yet since it was started. */
+/** `unknown` means that the program has not been healthy since it started. */
 export type HealthState = 'unknown' | 'passing' | 'failing';
 
 export type Death = {
   readonly at: string;
   readonly why: string;
-  /** How long it had run; `null`: not known. */
+  /** How long the program had run, or `null` if unknown. */
   readonly ranMs: number | null;
   /** The last lines of its output. */
   readonly lines: readonly string[];
@@ -47,15 +50,15 @@ const file = 'run.json';
 export const writeRecord = (folder: RunFolder, record: RunRecord): boolean =>
   folder.write(file, JSON.stringify(record));
 
-/** `null`: there is none that can be read. */
+/** Returns `null` if the record is missing or unreadable. */
 export function readRecord(folder: RunFolder): RunRecord | null {
-  // It may be read while it is written.
+  // Retry, because a concurrent write can tear the read.
   for (let attempt = 0; attempt < 3; attempt++) {
     try {
       const record = JSON.parse(folder.read(file) || 'null') as RunRecord | null;
       return record?.format === 1 ? record : null;
     } catch {
-      // Once more.
+      // Try again.
     }
   }
   return null;

@@ -4,14 +4,18 @@ import type { RunFolder } from './folder.ts';
 import { isAlive, type Process, processAt, signalTo } from './processes.ts';
 import { spawned } from './spawned.ts';
 
-/** Looks in a row that find no new beat. Only those count before which the judge itself was on time. */
+/**
+ * The number of consecutive checks without a new heartbeat after which a process is killed. A stall
+ * of the checker resets the count.
+ */
 const silentLooks = 10;
 
 /**
- * The second keeper: a shell, since another Node would take 50 MB. It stands in the run's folder, looks at the keeper twice a
- * second, and starts it again when it is gone or silent. Time is read from /proc/uptime, which nobody can set.
+ * The watchdog. It is a shell script because another Node process would take 50 MB. It runs in the
+ * run directory, checks the supervisor twice a second, and restarts it if it has exited or is
+ * unresponsive. It reads the time from /proc/uptime, which cannot be set.
  *
- * `started N` puts the start of process N into `started`, or nothing when it has ended.
+ * `started N` sets `started` to the start time of process N, or to nothing if it has exited.
  */
 const script = `trap 'echo stop 1<>order' INT QUIT TERM
 trap '' HUP USR1 USR2
@@ -69,7 +73,10 @@ while :; do
   born=$started
 done`;
 
-/** Variables by which the keepers know each other. They are nothing to the program. */
+/**
+ * Variables that the supervisor and the watchdog use internally. They are removed from the
+ * program's environment.
+ */
 export const keeperVariables = [
   'DOOZER_RUN_AGAIN',
   'DOOZER_RUN_ALONE',
@@ -82,7 +89,7 @@ export const keeperVariables = [
 
 type Known = Pick<Process, 'pid' | 'start'>;
 
-/** The second keeper as the first one sees it. */
+/** The supervisor's handle on the watchdog, which it starts and monitors. */
 export class SecondKeeper {
   readonly #folder: RunFolder;
   readonly #env: Readonly<Record<string, string | undefined>>;
@@ -90,7 +97,7 @@ export class SecondKeeper {
   #beat = '';
   #silent = 0;
 
-  /** `again`: the words that start this keeper. */
+  /** `restartCommand` is the command that starts this supervisor. */
   constructor(folder: RunFolder, again: readonly string[], cwd: string) {
     this.#folder = folder;
     this.#env = {
@@ -102,11 +109,11 @@ export class SecondKeeper {
     const starter = knownIn(process.env['DOOZER_RUN_SECOND'] ?? '');
     const before = knownIn(folder.read('second') ?? '');
     this.#known = starter !== null && isAlive(starter) ? starter : null;
-    // It would start another line than this one.
+    // A leftover watchdog would restart the supervisor with an outdated command line.
     if (before !== null && before.pid !== this.#known?.pid) signalTo(before, 'SIGKILL');
   }
 
-  /** To be called twice a second. */
+  /** Call twice a second. */
   look(isOnTime: boolean): void {
     if (this.#known === null || !isAlive(this.#known)) return this.#start();
     const beat = this.#folder.read('second') ?? '';
@@ -122,7 +129,7 @@ export class SecondKeeper {
   }
 
   #start(): void {
-    // Who lists processes is not shown all of the script.
+    // Pass the script in the environment to keep it out of the process list.
     const title = `doozer run ${this.#folder.name}: second keeper`;
     const child = spawned(['/bin/sh', '-c', 'eval "$DOOZER_RUN_LOOP"', title], {
       cwd: this.#folder.path,
@@ -130,7 +137,7 @@ export class SecondKeeper {
       detached: true,
       stdio: ['ignore', 'inherit', 'inherit'],
     });
-    // It is tried again at the next look.
+    // The next check retries.
     if (child?.pid === undefined) return;
     this.#known = processAt(child.pid);
     this.#silent = 0;
@@ -144,8 +151,9 @@ export class SecondKeeper {
 }
 
 /**
- * What nobody has foreseen ends this process alone, as a kill would: whoever watches over it goes on with the program, and with
- * its lock. @throws ClusterError, which says why the run itself has to end.
+ * Crashes this process after an unexpected error, without stopping the run. Its successor then
+ * takes over the program and the lock. @throws a ClusterError unchanged, because it means that the
+ * run itself must end.
  */
 export function endAlone(error: unknown): Promise<never> {
   if (error instanceof ClusterError) throw error;
@@ -161,5 +169,5 @@ function knownIn(text: string): Known | null {
   return Number(pid) > 1 && start !== '' ? { pid: Number(pid), start } : null;
 }
 
-/** Words as a shell reads them. */
+/** Quotes and joins words for a shell. */
 export const lineOf = (words: readonly string[]): string => words.map(quoteForShell).join(' ');

@@ -1,8 +1,8 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 
 /**
- * Starts a process, or says why it cannot. Node tells some reasons by an event, and throws others, such as a lack of memory:
- * nobody who keeps something alive may end of that.
+ * Starts a process and reports any failure to `onError`. Node emits some spawn errors and throws
+ * others, such as lack of memory, and neither may crash a supervisor.
  */
 export function spawned(
   [command, ...args]: readonly [string, ...string[]],

@@ -24,7 +24,7 @@ async function serverOf(files: Readonly<Record<string, unknown>>) {
 const framed = (message: Uint8Array): Buffer =>
   Buffer.concat([Buffer.from([message.length >> 8, message.length & 0xff]), message]);
 
-test('answers over UDP and TCP on one port, and counts', async () => {
+test('serves UDP and TCP on one port and counts the responses', async () => {
   const { dns, port } = await serverOf({ '/service/web/a': { address: '10.0.0.5:80' } });
   const socket = createSocket('udp4');
   open.push(socket);
@@ -42,7 +42,7 @@ test('answers over UDP and TCP on one port, and counts', async () => {
   ]);
 });
 
-test('many questions at once over TCP, in pieces, are all answered, and wait for a slow reader', async () => {
+test('answers pipelined, fragmented TCP queries, with backpressure for a slow reader', async () => {
   const many = Object.fromEntries(
     Array.from({ length: 250 }, (_, i) => [
       `/service/web/i-${i}`,
@@ -59,7 +59,7 @@ test('many questions at once over TCP, in pieces, are all answered, and wait for
   tcp.write(all.subarray(0, 1001));
   await once(tcp, 'connect');
   tcp.write(all.subarray(1001));
-  // 12 MB of answers: more than it may owe, and than the system keeps for us.
+  // 12 MB of responses exceed both the server's limit and the kernel's buffers.
   let bytes = 0;
   tcp.pause();
   await expect.poll(() => [...dns.counts()][0]?.[2] ?? 0).toBeGreaterThan(100);
@@ -72,7 +72,7 @@ test('many questions at once over TCP, in pieces, are all answered, and wait for
   await expect.poll(() => bytes, { timeout: 5000 }).toBe(count * size);
 });
 
-test('beyond the bound the connection that was silent longest is closed', async () => {
+test('closes the longest-idle connection at the connection limit', async () => {
   const { port } = await serverOf({});
   const sockets = [];
   for (let i = 0; i <= limits.dnsConnectionsMax; i++) {
@@ -88,7 +88,7 @@ test('beyond the bound the connection that was silent longest is closed', async 
   expect(second?.destroyed).toBe(false);
 });
 
-test('a port that another program has is told, with what to do', async () => {
+test('reports a port that is in use, with advice', async () => {
   const { address } = await serverOf({});
   const other = new DnsServer({
     directory: tableOf({}).table,

@@ -7,7 +7,7 @@ import { strictErrors } from '../../support/internal-errors.ts';
 import { noting } from '../../support/noting.ts';
 import { tableOf } from './support/tables.ts';
 
-test('docs/operations/metrics.md lists every metric of a gateway, and no other', async () => {
+test("docs/operations/metrics.md lists exactly the gateway's metrics", async () => {
   const { table } = tableOf({});
   const dns = new DnsServer({ directory: table, domain: 'doozer', logger: noting([]) });
   const metrics = gatewayMetrics(table, dns, strictErrors);

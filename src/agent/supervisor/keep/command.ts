@@ -6,26 +6,26 @@ import type { RunFolder } from '../folder.ts';
 import { endRun, processAt } from '../processes.ts';
 import { keeperVariables } from '../second.ts';
 
-/** A line for the shell that somebody gave with an option. */
+/** A shell command that the user passed in an option. */
 export type Command = {
   readonly option: string;
   readonly line: string;
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Beyond it is ended. */
+  /** The command is killed after this long. */
   readonly msMax: number;
 };
 
-/** What is kept of its errors. */
+/** The number of trailing characters of standard error to retain. */
 const saidMax = 2000;
-/** What it said last may arrive after its end. */
+/** The last output may arrive after the exit event. */
 const lastWordsMs = 200;
 
 /**
- * Resolves when it has ended with status 0. It ends with all that it started when `over` comes first, and so does one that
- * was begun by a keeper before this one.
+ * Runs a command, and resolves when it exits with status 0. Kills it and its descendants if
+ * `signal` aborts. First kills any command that a previous supervisor left running.
  *
- * @throws what it said last.
+ * @throws Error with the last line of its standard error.
  */
 export async function runCommand(
   run: RunFolder,
@@ -33,7 +33,7 @@ export async function runCommand(
   over: AbortSignal,
 ): Promise<void> {
   over.throwIfAborted();
-  // What belongs to the program bears another mark, and is not ended with it.
+  // Use a different mark than the program's, so that killing the command does not kill the program.
   const mark = run.mark().replace('run', 'command');
   const end = (leader: number | undefined) =>
     endRun({ leader: leader === undefined ? null : processAt(leader), mark, name: mark }, 0);

@@ -1,12 +1,15 @@
 import type { RunFolder } from '../folder.ts';
 import type { Kept } from './kept.ts';
 
-/** Where a run notes what the cluster noted when it last started here. */
+/** The file that stores the cluster's last-start record from when the program last started here. */
 const noteFile = 'data';
 
 type Work = (signal: AbortSignal) => Promise<void>;
 
-/** Data that commands of the user's load and save: doozer knows only on which machine they have to. */
+/**
+ * Data that the user's `-load` and `-save` commands transfer. doozer only decides when and on which
+ * machine they run.
+ */
 export class CommandedData implements Kept {
   readonly #run: RunFolder;
   readonly #load: Work | null;
@@ -24,7 +27,7 @@ export class CommandedData implements Kept {
 
   async prepare(signal: AbortSignal): Promise<string | null> {
     if (this.#load === null) return null;
-    // What is loaded by half must never count as what was here.
+    // Clear the record first, so that a partial load is never mistaken for current data.
     this.#note('');
     await this.#load(signal);
     return 'its data was loaded by -load';

@@ -23,7 +23,10 @@ const wrong = (message: string): ClusterError => new ClusterError('ERR_BAD_ARGUM
 
 const isCopy = (root: string): boolean => ['copy', 'copying'].includes(readMark(root)?.state ?? '');
 
-/** A folder for one more program beside the one that has the data: it gets the newest state, and is never saved. */
+/**
+ * A copy of another run's kept directory (`-from`). It is loaded from the latest save and is never
+ * saved.
+ */
 export class CopiedFolder implements Kept {
   readonly #place: Place;
 
@@ -31,7 +34,10 @@ export class CopiedFolder implements Kept {
     this.#place = place;
   }
 
-  /** May be repeated. Resolves with a word for people. @throws ERR_BAD_ARGUMENT when somebody has to change something. */
+  /**
+   * Loads the latest save and resolves with a line for the log. Safe to retry. @throws
+   * ERR_BAD_ARGUMENT if the operator must fix something.
+   */
   async prepare(signal: AbortSignal, _isElsewhere: boolean, answers: Answers): Promise<string> {
     const { root, store } = this.#place;
     mkdirSync(root, { recursive: true });
@@ -61,10 +67,10 @@ export class CopiedFolder implements Kept {
   }
 
   async start(): Promise<void> {
-    // Nobody else has to know of it.
+    // A copy is not recorded in the store.
   }
 
-  /** Goes on with the copy that is here. `false`: there is none. */
+  /** Reuses the local copy. Returns false if there is no complete one. */
   resume(): boolean {
     return readMark(this.#place.root)?.state === 'copy';
   }

@@ -14,16 +14,19 @@ import type { Process } from '../processes.ts';
 import { at, type Found, filesIn, ownFolder } from './scan.ts';
 import { whileStill } from './still.ts';
 
-/** What a folder held at one moment. */
+/** A point-in-time snapshot of a directory. */
 export type Copied = {
   readonly found: readonly Found[];
-  /** Copies of the files that were wanted, by their paths. */
+  /** Maps the path of each selected file to its copy. */
   readonly copies: ReadonlyMap<string, string>;
 };
 
 export const copiesFolder = (root: string): string => join(root, ownFolder, 'copy');
 
-/** Copies the files that `isWanted` while the program stands still. `null`: it would have stood for too long. */
+/**
+ * Copies the files that `isWanted` selects while the program is paused. Returns `null` if the pause
+ * would be too long.
+ */
 export function copyStill(
   root: string,
   excluded: readonly string[],
@@ -51,14 +54,14 @@ export function copyStill(
 
 const buffer = Buffer.allocUnsafeSlow(limits.keptPartBytes);
 
-/** `false`: there was no time for it. */
+/** Returns false if the copy did not finish by `endMs`. */
 function copyFile(from: string | Buffer, to: string, endMs: number): boolean {
   try {
-    // Some file systems let two files share their blocks, which takes no time.
+    // Try a reflink first, which is nearly instant.
     copyFileSync(from, to, constants.COPYFILE_FICLONE_FORCE);
     return true;
   } catch {
-    // Most cannot.
+    // Most file systems do not support reflinks.
   }
   const source = openSync(from, 'r');
   try {

@@ -15,7 +15,10 @@ import {
 } from './names.ts';
 import { exists } from './verify.ts';
 
-/** The newest state: who started last, and from which save on the next one goes on. `null`: there is none yet. */
+/**
+ * Returns the holder that started last and the save to continue from, which is `null` if there is
+ * none yet.
+ */
 export async function newestState(
   store: ObjectStore,
 ): Promise<{ readonly started: number; readonly save: string | null }> {
@@ -25,7 +28,10 @@ export async function newestState(
   return { started, save: save ?? (await beginningOf(store, holderName(started))) };
 }
 
-/** The save from which the one with this claim begins; `null`: from what it has itself, or there is no such claim. */
+/**
+ * Returns the save that a claim starts from, or `null` if it starts from local data or does not
+ * exist.
+ */
 export async function beginningOf(store: ObjectStore, claim: string): Promise<string | null> {
   const bytes = await store.read(claim);
   if (bytes === null) return null;
@@ -37,7 +43,7 @@ export async function beginningOf(store: ObjectStore, claim: string): Promise<st
 const encodeClaim = (from: string | null): Uint8Array =>
   utf8(JSON.stringify({ from, host: hostname(), at: new Date().toISOString(), id: randomUUID() }));
 
-/** Claims the next number, for one who begins from the save `from`. */
+/** Claims the next holder number, recording that it starts from the save `from`. */
 export async function claimHolder(store: ObjectStore, from: string | null): Promise<number> {
   const claim = encodeClaim(from);
   const started = await lastStarted(store);
@@ -74,11 +80,14 @@ async function lastStarted(store: ObjectStore): Promise<number> {
 export const noteStarted = (store: ObjectStore, holder: number): Promise<void> =>
   store.create(startedName(holder), utf8(hostname()));
 
-/** Whether somebody has started after `holder`, whose saves are void then. */
+/** Returns true if a later holder has started, which invalidates the saves of `holder`. */
 export const isReplaced = (store: ObjectStore, holder: number): Promise<boolean> =>
   hasMore(store, startedFolder, startedName(holder));
 
-/** Whether somebody has claimed a number after `holder`: it may still start, as far as the store knows. */
+/**
+ * Returns true if a later holder number has been claimed. As far as the store knows, that holder
+ * may still start.
+ */
 export const isClaimed = (store: ObjectStore, holder: number): Promise<boolean> =>
   hasMore(store, holdersFolder, holderName(holder));
 
@@ -87,7 +96,7 @@ async function hasMore(store: ObjectStore, folder: string, after: string): Promi
   return false;
 }
 
-/** How often a holder has saved. */
+/** Returns the number of a holder's latest save, or 0. */
 export async function countOf(store: ObjectStore, holder: number): Promise<number> {
   const last = await lastName(store, savesOf(holder));
   return last === null ? 0 : countIn(last);

@@ -37,7 +37,7 @@ export async function readIdentity(
   return about;
 }
 
-/** Returns the identity that the store has afterwards: another machine may have been faster. */
+/** Creates the identity and returns the stored one, which differs if another machine was faster. */
 export async function createIdentity(
   source: Source,
   run: string,
@@ -59,7 +59,8 @@ function checkKey(store: ObjectStore, about: About, keyFingerprint: string | nul
 }
 
 /**
- * Returns the prefixes of the objects that a key encrypts, or `null` if this is not the store of a kept folder.
+ * Returns the prefixes of the objects that a key encrypts, or `null` if this is not the store of a
+ * kept directory.
  *
  * @throws ERR_BAD_ARGUMENT if the store does not use this key.
  */

@@ -15,19 +15,19 @@ import type { Place } from './saver.ts';
 import { StoreEmpty } from './store-check.ts';
 import { changeText, choicesOf, type KeptView, keptViews, writeViews } from './views.ts';
 
-/** A folder, and whether it only gets a copy, which is never saved. */
+/** `isCopy` is true for a directory that is only loaded and never saved. */
 export type KeptPlace = Place & { readonly isCopy: boolean };
 
 export type KeepPlan = {
   readonly places: readonly KeptPlace[];
-  /** Lines for the shell that save and load what travels, instead of places; `null`: there are none. */
+  /** Shell commands that save and load the data instead of `places`, or `null`. */
   readonly commands: { readonly save: string; readonly load: string | null } | null;
-  /** A line that makes the places ready to be copied while the program runs. */
+  /** A shell command that prepares the directories for copying while the program runs. */
   readonly beforeSave: string | null;
-  /** Where `commands` run, and what all of them find in their environment. */
+  /** The working directory of `commands`, and the environment of all commands. */
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
-  /** `null`: the run is this machine's alone. */
+  /** `null` for a run that is local to this machine. */
   readonly lastStart: ((turn: Turn) => LastStart) | null;
 };
 
@@ -39,7 +39,7 @@ type One = {
 
 /** How often a waiting supervisor checks for the operator's choice. */
 const answerPollMs = 200;
-/** The first pause before a store that is away is asked again. */
+/** The initial delay before retrying an unavailable store. */
 const againMs = 1000;
 const messageOf = (error: unknown): string => {
   if (errorCodeOf(error) === 'ENOSPC') {
@@ -48,16 +48,19 @@ const messageOf = (error: unknown): string => {
   return errorMessage(error);
 };
 
-/** The data that goes where a program goes: made ready before it starts, saved while it runs and when it has ended. */
+/**
+ * Moves a program's data with it: loads the data before the program starts, and saves it
+ * periodically and after it exits.
+ */
 export class Keeping {
   readonly #run: RunFolder;
   readonly #plan: KeepPlan;
   readonly #ones: readonly One[];
-  /** Saves until it is aborted; `null`: the data is not ready. */
+  /** Aborting this stops the saves. `null` while the data is not ready. */
   #saving: AbortController | null = null;
-  /** The turn for which it is; `null`: the run is this machine's alone. */
+  /** The tenure for which the data was prepared, or `null` for a local run. */
   #turn: Turn | null = null;
-  /** What is being done with the data: one thing at a time. */
+  /** The current operation. Operations run one at a time. */
   #work: Promise<unknown> = Promise.resolve();
   #retries = 0;
   #isStuck = false;
@@ -83,7 +86,7 @@ export class Keeping {
     }
   }
 
-  /** The data cannot be made ready here for now: another machine may have it. */
+  /** True while the data cannot be prepared here. Another machine may have it. */
   get isStuck(): boolean {
     return this.#isStuck;
   }
@@ -103,7 +106,7 @@ export class Keeping {
     );
   }
 
-  /** Goes on with the data of a program that runs already. */
+  /** Resumes saving the data of a program that is already running. */
   resume(turn: Turn | null, note: (line: string) => void): void {
     this.#log = note;
     this.#take(turn);
@@ -118,10 +121,11 @@ export class Keeping {
   }
 
   /**
-   * Resolves when the program may start: its data is there. `false`: `signal` came first. `turn`: other machines may have
-   * run it before this turn; `null`: there are none, and while the store is away what is here is the newest.
+   * Prepares the data, and resolves with true when the program may start, or with false if `signal`
+   * aborts first. With a `tenure`, other machines may have run the program before. Without one, the
+   * local data counts as the latest while the store is unavailable.
    *
-   * @throws ERR_BAD_ARGUMENT when that will never be.
+   * @throws ERR_BAD_ARGUMENT if retrying cannot help.
    */
   async prepare(
     turn: Turn | null,
@@ -137,7 +141,7 @@ export class Keeping {
     const work = this.#work.then(() => this.#makeReady(signal));
     this.#work = work.catch(() => undefined);
     try {
-      // Who wants to stop does not wait for a store that is away.
+      // A stop must not wait for an unavailable store.
       await Promise.race([work, aborted(signal)]);
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -149,7 +153,9 @@ export class Keeping {
     return true;
   }
 
-  /** When it is over nothing may be saved by a command any more. */
+  /**
+   * Sets the tenure. Saving is aborted when it is over, because a command must not save after that.
+   */
   #take(turn: Turn | null): void {
     this.#turn = turn;
     const end = () => this.#turn === turn && this.#saving?.abort();
@@ -157,8 +163,9 @@ export class Keeping {
   }
 
   /**
-   * The cluster is told of this machine before any store is, and only once all data is here. So a machine whose note is still
-   * there has the newest, whatever the stores say or do not say.
+   * The start is recorded in the cluster only after all data is here, and before any store records
+   * it. A machine whose record is still current therefore has the latest data, whatever state the
+   * stores are in.
    */
   async #makeReady(signal: AbortSignal): Promise<void> {
     const cluster = this.#turn && (this.#plan.lastStart?.(this.#turn) ?? null);
@@ -189,7 +196,7 @@ export class Keeping {
     clearAnswers(this.#run);
   }
 
-  /** Repeats `work` until it is done, or `orElse` makes it needless. */
+  /** Retries `work` until it succeeds or `orElse` returns true. */
   async #insist<T>(
     ones: readonly One[],
     work: () => Promise<T>,
@@ -240,7 +247,10 @@ export class Keeping {
     }
   }
 
-  /** Saves what the program left when it ended. Until `prepare` others may have the data. */
+  /**
+   * Runs the final save after the program has exited. Other machines may own the data until the
+   * next `prepare`.
+   */
   async leave(note: (line: string) => void, hurry: AbortSignal): Promise<void> {
     if (this.#saving === null) return;
     this.#saving.abort();
@@ -303,7 +313,7 @@ export class Keeping {
         const consistentAt = isConsistent ? savedAt : (fallback?.asOf ?? null);
         this.#tell(one, { savedAt, isConsistent, consistentAt, problem: null, question: null });
       } catch (error) {
-        // What a stop interrupts is done once more after it.
+        // A save that a stop interrupts is repeated as the final save.
         if (!(isRunning && signal.aborted)) this.#tell(one, failureOf(error));
       }
       if (!isRunning || signal.aborted) continue;
@@ -327,7 +337,10 @@ export class Keeping {
     this.#log(problem);
   }
 
-  /** Only doozer's own store knows whose saves are void. */
+  /**
+   * Checks the lock first, because only doozer's own store can fence off the saves of a former
+   * holder.
+   */
   async #saveByCommand(kept: CommandedData, signal: AbortSignal) {
     if (this.#turn?.over.aborted === true) throw new Error('not saved: the lock was lost');
     await kept.save(signal);

@@ -31,27 +31,27 @@ import { Verifier } from './verify.ts';
 type Holder = Omit<Mark, 'state'>;
 type SaveOptions = { readonly answers?: Answers; readonly log?: (line: string) => void };
 
-/** A folder that goes where its program goes, by way of a store. */
+/** A directory that follows its program from machine to machine through a store. */
 export class KeptFolder implements Kept {
   readonly #place: Place;
   readonly #run: string;
   readonly #verifier: Verifier;
-  /** `null` until the folder is ready. */
+  /** `null` until the directory is ready. */
   #holder: Holder | null = null;
   #saved: Saved | null = null;
-  /** Saves of this holder; `null`: the store has to be asked. */
+  /** The number of saves by this holder, or `null` if it must be read from the store. */
   #count: number | null = null;
-  /** A number that was claimed and did not start yet. */
+  /** A holder number that was claimed but has not started yet. */
   #claim: { readonly holder: number; readonly from: string | null } | null = null;
-  /** One that never will. */
+  /** A claimed holder number that will never start. */
   #unused: number | null;
-  /** As whose `start` will hold the folder. */
+  /** The holder that `start` will record. */
   #next: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
   #isConfirmed = false;
   #needless: ReadonlySet<string> = new Set();
   #tidiedMs = performance.now();
 
-  /** `before`: what the folder was to this process until now. */
+  /** `before` is the instance that this one replaces in this process. */
   constructor(place: Place, run: string, before: KeptFolder | null = null) {
     this.#place = place;
     this.#run = run;
@@ -64,10 +64,7 @@ export class KeptFolder implements Kept {
     return mark?.state === 'held' && mark.note === note;
   }
 
-  /**
-   * Gives the folder the newest state, unless it has it. May be repeated after a failure, and after the end of this process at
-   * any moment.
-   */
+  /** Brings the directory up to date. Safe to retry after a failure or a crash at any point. */
   async prepare(
     signal: AbortSignal,
     isElsewhere: boolean,
@@ -87,11 +84,12 @@ export class KeptFolder implements Kept {
     }
     if (isNewest || from === null) {
       if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
-      // Whoever has claimed a number in between may come late, and would make the saves of the old one void.
+      // Take a new number: a machine that claimed one in between may still start, which would
+      // invalidate saves under the old one.
       const next = { store: id, holder: await this.#claimHolder(from, started) };
       if (isNewest) this.#saved ??= readSaved(root);
       await beforeSave?.();
-      // Else the next machine would begin with nothing, or with less.
+      // Save now, or the next machine would start with no data or with older data.
       await this.#save(next, { processes: null, isForced: true });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
       this.#next = { mark: next, isStarted: false };
@@ -112,7 +110,7 @@ export class KeptFolder implements Kept {
   async start(note: string | null): Promise<void> {
     assert(this.#next !== null, 'a folder is made ready before its program starts');
     const { isStarted, mark } = this.#next;
-    // Also when no answer comes it may have started.
+    // Clear the claim first: the write may take effect even if no response arrives.
     this.#claim = null;
     if (!isStarted) await noteStarted(this.#place.store, mark.holder);
     this.#hold({ ...mark, address: this.#place.store.name, note });
@@ -125,7 +123,10 @@ export class KeptFolder implements Kept {
     return true;
   }
 
-  /** @param processes  finds those of the program; `null`: it does not run, or a command has made the folder ready. */
+  /**
+   * @param processes finds the program's processes; `null` if it is not running or a command has
+   * prepared the directory.
+   */
   async save(
     processes: (() => readonly Process[]) | null,
     { answers = {}, log }: SaveOptions = {},
@@ -168,7 +169,7 @@ export class KeptFolder implements Kept {
     if (this.#claim === null || this.#claim.from !== from || this.#claim.holder <= started) {
       const unused = this.#claim?.holder ?? this.#unused;
       this.#claim = { holder: await claimHolder(store, from), from };
-      // The save that it names would be kept for it.
+      // Remove the unused claim, or pruning would retain the save that it names.
       if (unused !== null && unused !== this.#claim.holder) {
         await store.remove([holderName(unused)]).catch(() => undefined);
       }
@@ -187,7 +188,7 @@ export class KeptFolder implements Kept {
       damaged: this.#verifier.damaged,
       checkStore: () => assertIdentity(this.#place, this.#run, id),
       nextName: async () => {
-        // A process that was killed may have saved more than it could note.
+        // A killed process may have saved more often than it recorded locally.
         this.#count ??= await countOf(this.#place.store, holder);
         this.#count += 1;
         return saveName(holder, this.#count);
@@ -211,7 +212,10 @@ export class KeptFolder implements Kept {
     this.#saved ??= readSaved(root);
   }
 
-  /** Replaces the folder's contents, and returns a line for the log. `isUnused`: no program has changed them. */
+  /**
+   * Replaces the directory's contents, and returns a line for the log. `isUnused` means that no
+   * program has changed them.
+   */
   async #load(
     { fallback, list, name, warning }: Selected,
     mark: Holder,
@@ -227,7 +231,7 @@ export class KeptFolder implements Kept {
     }
     const folder = emptied(newFolder(root));
     const known = await load(this.#place, list, folder, signal).catch((error: unknown) => {
-      // A disk that is too small has room for others again.
+      // Free the space again, in case the disk is too small.
       removeTree(folder);
       throw error;
     });

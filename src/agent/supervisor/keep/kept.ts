@@ -1,14 +1,15 @@
 import type { Answers } from './choices.ts';
 
-/** Data that goes where a program goes. */
+/** Data that follows a program from machine to machine. */
 export type Kept = {
-  /** Whether it was here when the cluster got this note. */
+  /** Returns true if the local data belongs to this last-start record of the cluster. */
   readonly bears: (note: string) => boolean;
   /**
-   * Gets the newest. May be repeated. Resolves with a word for people, or `null`. `isElsewhere`: the cluster says that another
-   * machine started last. `beforeSave` is called if the data has to be saved before the program starts.
+   * Fetches the latest data, and resolves with a line for the log or `null`. Safe to retry.
+   * `isElsewhere` means that the cluster records another machine as the last to start. `beforeSave`
+   * is called if the data has to be saved before the program starts.
    *
-   * @throws ERR_BAD_ARGUMENT when that will never be, ChoiceNeeded if the operator has to decide.
+   * @throws ERR_BAD_ARGUMENT if retrying cannot help, ChoiceNeeded if the operator has to decide.
    */
   readonly prepare: (
     signal: AbortSignal,
@@ -16,16 +17,25 @@ export type Kept = {
     answers: Answers,
     beforeSave: () => Promise<void>,
   ) => Promise<string | null>;
-  /** From here on this machine has the newest. `note`: what the cluster noted of it; `null`: there is none. May be repeated. */
+  /**
+   * Records that this machine has the latest data from now on. `note` is the cluster's last-start
+   * record, if any. Safe to retry.
+   */
   readonly start: (note: string | null) => Promise<void>;
-  /** Goes on with what is here, without asking the store. `false`: it is not the newest, as far as is known here. */
+  /**
+   * Continues with the local data without contacting the store. Returns false if it is not the
+   * latest, as far as is known locally.
+   */
   readonly resume: () => boolean;
 };
 
-/** The cluster's note of the machine that started last, and so has the newest data of a run; during one turn. */
+/**
+ * Access, during one tenure, to the cluster's record of the machine that started last and therefore
+ * has the latest data.
+ */
 export type LastStart = {
-  /** What tells the note from all others; `null`: there is none. */
+  /** Returns a string that identifies the current record, or `null` if there is none. */
   readonly read: () => Promise<string | null>;
-  /** Notes this machine. @throws when its turn is over. */
+  /** Records this machine. @throws if its tenure has ended. */
   readonly write: () => Promise<string>;
 };

@@ -19,7 +19,7 @@ import { filesPerTurn } from './slices.ts';
 
 export type Source = { readonly store: ObjectStore; readonly sealing: Sealing };
 
-/** @throws ERR_BACKUP_CORRUPT also for one that is not there. */
+/** @throws ERR_BACKUP_CORRUPT if the object is corrupt or missing. */
 export async function readObject({ sealing, store }: Source, name: string): Promise<Uint8Array> {
   const bytes = await store.read(name);
   if (bytes !== null) return sealing.unseal(name, bytes);
@@ -32,7 +32,7 @@ export async function readList(source: Source, name: string): Promise<SaveList> 
   return decodeList(name, bytes);
 }
 
-/** Writes a save into the empty folder `root`, and resolves with what this machine knows of its files then. */
+/** Loads a save into the empty directory `root`, and resolves with the local state of its files. */
 export async function load(
   source: Source,
   { entries }: SaveList,
@@ -77,7 +77,8 @@ export async function load(
     await Promise.allSettled(workers);
     throw error;
   });
-  // Last, so that nothing is written through a link; and folders when nothing more comes into them.
+  // Create links last, so that nothing is written through one. Then set attributes, children before
+  // their directories.
   for (const entry of entries)
     if (entry.kind === 'link') symlinkSync(latin1(entry.target), at(root, entry.path));
   for (const [i, entry] of entries.toReversed().entries()) {

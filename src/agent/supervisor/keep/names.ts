@@ -1,11 +1,12 @@
 /*
- * Where things are in the store of a folder that travels. It cannot change: stores outlive releases.
+ * The layout of a kept directory's store. It must not change, because stores outlive releases.
  *
- *   doozer-run           the store's identity: its id, run and key
- *   holders/NUMBER       who has claimed the folder, and from which save on
- *   started/NUMBER       this holder has the folder, and its program may run: older holders count no more
- *   saves/NUMBER-COUNT   a save by that holder: the list of its files, written last
- *   packs/ID             contents of files
+ * - `doozer-run`: the store's identity (its id, run and key)
+ * - `holders/NUMBER`: a machine's claim on the directory, and the save that it starts from
+ * - `started/NUMBER`: this holder has the directory and may run its program; earlier holders are
+ *   superseded
+ * - `saves/NUMBER-COUNT`: the file list of a save by that holder, written last
+ * - `packs/ID`: file contents
  */
 const digits = 8;
 const padded = (n: number): string => String(n).padStart(digits, '0');
@@ -21,6 +22,6 @@ export const startedName = (holder: number): string => startedFolder + padded(ho
 export const savesOf = (holder: number): string => `${savesFolder}${padded(holder)}-`;
 export const saveName = (holder: number, count: number): string => savesOf(holder) + padded(count);
 
-/** The number of the holder that an object belongs to; not for packs. */
+/** Returns the holder number in the name of any object except a pack. */
 export const holderIn = (name: string): number => Number(name.split(/[/-]/)[1]);
 export const countIn = (save: string): number => Number(save.split('-')[1]);

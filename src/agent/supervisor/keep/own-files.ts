@@ -20,17 +20,24 @@ import { hasProc } from '../processes.ts';
 import { applyPermissions, makeWritable, type PathPermissions } from './permissions.ts';
 import { at, isReserved, lostAndFound, ownFolder, permissionsOf } from './scan.ts';
 
-/** What a folder says of its contents. They change places in steps, each of which can be done again. */
+/**
+ * Records the state of a kept directory's contents. They are replaced in steps, each of which is
+ * safe to repeat.
+ */
 export type Mark = {
   readonly store: string;
   /** The store's directory or URL. 0.2.0 did not record it. */
   readonly address?: string;
   readonly holder: number;
   /**
-   * `leaving`: what was there before is moved aside. `entering`: what was loaded takes its place. `loaded`: no program has
-   * changed it yet. `held`: it is the one of `holder`. `left`: another machine has gone on since. `renewing`: all of it is
-   * saved, and it may be the one of `holder`, or of a later number that this machine takes.
-   * `copying`, `copy`: it is made, or is, one that is never saved.
+   * - `leaving`: the previous contents are being moved aside.
+   * - `entering`: the loaded contents are being moved into place.
+   * - `loaded`: no program has changed the contents yet.
+   * - `held`: the contents belong to `holder`.
+   * - `left`: another machine has taken over since.
+   * - `renewing`: everything is saved, and belongs to `holder` or to a later number that this
+   *   machine is claiming.
+   * - `copying`, `copy`: an incomplete or complete copy that is never saved.
    */
   readonly state:
     | 'leaving'
@@ -41,18 +48,21 @@ export type Mark = {
     | 'renewing'
     | 'copying'
     | 'copy';
-  /** What the cluster noted when a program last started with it here; not given: it noted nothing. */
+  /**
+   * The cluster's last-start record from when a program last started with this directory, if there
+   * was one.
+   */
   readonly note?: string | null;
   /** Applied at the end of `entering`. */
   readonly permissions?: readonly PathPermissions[];
 };
 
 const ownPath = (root: string, name: string): string => join(root, ownFolder, name);
-/** Where a save is loaded, and where what it replaced remains. */
+/** The staging directory for a load, and the directory that retains the replaced contents. */
 export const newFolder = (root: string): string => ownPath(root, 'new');
 export const replacedFolder = (root: string): string => ownPath(root, 'replaced');
 
-/** `null`: there is none that can be read. */
+/** Reads a JSON file in `.doozer`. Returns `null` if it is missing or malformed. */
 export function readOwn<T>(root: string, file: string): T | null {
   try {
     return JSON.parse(readFileSync(ownPath(root, file), 'utf8')) as T;
@@ -62,7 +72,7 @@ export function readOwn<T>(root: string, file: string): T | null {
   }
 }
 
-/** Whole or not at all. */
+/** Writes a JSON file in `.doozer` atomically. */
 export function writeOwn(root: string, file: string, value: unknown): void {
   const [path, draft] = draftOf(root, file);
   const fd = openSync(draft, 'w', 0o600);
@@ -75,14 +85,19 @@ export function writeOwn(root: string, file: string, value: unknown): void {
   renameSync(draft, path);
 }
 
-/** The same for what is large, and written while a program keeps the disk busy. */
+/**
+ * Like `writeMetadata`, but asynchronous, for large files that are written while the program keeps
+ * the disk busy.
+ */
 export async function writeOwnSlowly(root: string, file: string, json: Uint8Array): Promise<void> {
   const [path, draft] = draftOf(root, file);
   await writeFile(draft, json, { mode: 0o600, flush: true });
   renameSync(draft, path);
 }
 
-/** Creates the kept folder if necessary, and `.doozer` in it, even if the folder is read-only. */
+/**
+ * Creates the kept directory if necessary, and `.doozer` in it, even if the directory is read-only.
+ */
 export function makeOwnFolder(root: string): void {
   const path = join(root, ownFolder);
   if (existsSync(path)) return;
@@ -110,7 +125,9 @@ export const writeMark = (root: string, mark: Mark): void => writeOwn(root, 'mar
 export const contentsOf = (root: string): readonly string[] =>
   readdirSync(root, 'latin1').filter((name) => !isReserved(root, name));
 
-/** Puts what was loaded in the place of what was there, or goes on with it: it may have been interrupted. */
+/**
+ * Replaces the directory's contents with the loaded ones, or resumes an interrupted replacement.
+ */
 export function changePlaces(root: string, mark: Mark): Mark {
   let now = mark;
   const next = (state: Mark['state']) => {
@@ -120,7 +137,7 @@ export function changePlaces(root: string, mark: Mark): Mark {
   if (now.state === 'leaving') {
     writeMark(root, now);
     moveAll(root, replacedFolder(root));
-    // Restrict the folder before private files enter it.
+    // Restrict the directory before private files enter it.
     applyPermissions(root, now.permissions?.filter(({ path }) => path === '') ?? []);
     next('entering');
   }
@@ -132,7 +149,7 @@ export function changePlaces(root: string, mark: Mark): Mark {
   return now;
 }
 
-/** A disk that is mounted somewhere in the folder, and so cannot change places; `null`: there is none. */
+/** Returns a mount point inside the directory, which could not be moved aside, or `null`. */
 export function mountIn(root: string): string | null {
   const lines = hasProc ? readFileSync('/proc/self/mounts', 'utf8').split('\n') : [];
   const paths = lines.map((line) =>
@@ -180,7 +197,7 @@ export function emptied(folder: string): string {
   return folder;
 }
 
-/** Resolves when the disk has all of it, as far as the system has a command for that. */
+/** Flushes the file system to disk, if the system has a `sync` command. */
 export async function syncDisk(root: string): Promise<void> {
   const run = promisify(execFile);
   await run('sync', ['-f', root]).catch(() => run('sync').catch(() => undefined));

@@ -4,22 +4,22 @@ import { joined, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import { packsFolder } from './names.ts';
 
-/** Compresses, protects and perhaps encrypts objects. */
+/** Compresses, checksums and optionally encrypts objects. */
 export type Sealing = {
-  /** Of the key; `null`: nothing is encrypted. */
+  /** `null` if objects are not encrypted. */
   readonly keyFingerprint: string | null;
   readonly seal: (name: string, body: Uint8Array) => Uint8Array;
   /** @throws ERR_BACKUP_CORRUPT, ERR_STORE_REFUSED */
   readonly unseal: (name: string, bytes: Uint8Array) => Uint8Array;
 };
 
-/** A part of a file: where it lies in which pack, and how long it is. */
+/** The location of one part of a file: its pack, offset and length. */
 export type Part = readonly [pack: string, from: number, bytes: number];
 
 export const sumOf = (bytes: Uint8Array): string =>
   createHash('sha256').update(bytes).digest('base64').slice(0, 24);
 
-/** Puts parts of files into objects of a sane size. */
+/** Combines file parts into objects of about `keptPackBytes`. */
 export class PackWriter {
   readonly #store: ObjectStore;
   readonly #sealing: Sealing;
@@ -42,7 +42,7 @@ export class PackWriter {
     return place;
   }
 
-  /** Resolves when all is in the store. */
+  /** Resolves when all packs are in the store. */
   async end(): Promise<void> {
     if (this.#bytes > 0) await this.#send();
     await Promise.all(this.#sending);
@@ -60,7 +60,7 @@ export class PackWriter {
       })
       .finally(() => this.#sending.delete(sending));
     this.#sending.add(sending);
-    // Who watches over this process takes it for dead when it works for long without a break.
+    // Yield, because the watchdog kills this process if its event loop is blocked for too long.
     await turn();
     if (this.#sending.size >= limits.keptCallsMax) await Promise.race(this.#sending);
     this.#check();

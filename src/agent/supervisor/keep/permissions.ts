@@ -6,7 +6,7 @@ import { errorCodeOf } from '../../../base/index.ts';
 import type { SaveList } from './save-list.ts';
 import { at, type Permissions, permissionsOf } from './scan.ts';
 
-/** Paths are relative to the kept folder; the empty path is the folder itself. */
+/** Paths are relative to the kept directory; the empty path is the directory itself. */
 export type PathPermissions = Permissions & { readonly path: string };
 
 const ownerAccess = 0o700;
@@ -47,7 +47,9 @@ export function applyPermissions(root: string, all: readonly PathPermissions[]):
   }
 }
 
-/** Returns text to append to the log line about a load, if the folder did not get its saved mode. */
+/**
+ * Returns text to append to the log line about a load, if the directory did not get its saved mode.
+ */
 export function permissionsWarning(root: string, list: SaveList): string {
   const { mode } = permissionsOf(root);
   if (list.root === undefined || list.root.mode === mode) return '';

@@ -4,27 +4,30 @@ import type { Part } from './packs.ts';
 import type { Found, Permissions } from './scan.ts';
 import { encodeInSlices } from './slices.ts';
 
-/** A file, folder or link as it was saved. */
+/** A file, directory or link in a save. */
 export type Entry = Omit<Found, 'bytes' | 'stamp'> & { readonly parts: readonly Part[] };
 
-/** One that this machine has, too: what tells its next change, and the checksums of its parts. */
+/**
+ * A saved entry that also exists locally, with a stamp for detecting changes and the checksums of
+ * its parts.
+ */
 export type Known = Entry & { readonly stamp: string; readonly sums: readonly string[] };
 
 export type ConsistentSave = {
   readonly name: string;
-  /** The last time at which the folder was known to match that save. */
+  /** The last time at which the directory was known to match that save. */
   readonly asOf: string;
 };
 
-/** What a save consists of. 0.2.0 neither writes nor reads the optional fields. */
+/** The manifest of a save. 0.2.0 neither writes nor reads the optional fields. */
 export type SaveList = {
   readonly format: 1;
   readonly savedAt: string;
-  /** All of it is of one moment, or was made ready by a command. */
+  /** True if all files are from one point in time, or were prepared by a command. */
   readonly isConsistent: boolean;
   /** In an inconsistent save: the latest consistent one. */
   readonly lastConsistent?: ConsistentSave | undefined;
-  /** The mode and owner of the folder itself. */
+  /** The mode and owner of the directory itself. */
   readonly root?: Permissions | undefined;
   readonly entries: readonly Entry[];
 };
@@ -41,7 +44,10 @@ export const keptObjectBytesMax = constants.MAX_STRING_LENGTH;
 const entryBytesMax = 130;
 const partBytesMax = 40;
 
-/** Rejects a folder before anything is uploaded if its list would be too large. @throws ERR_TOO_LARGE */
+/**
+ * Rejects a directory before anything is uploaded if its list would be too large. @throws
+ * ERR_TOO_LARGE
+ */
 export function checkListSize(root: string, found: readonly Found[]): void {
   let total = 0;
   for (const { bytes, path, target = '' } of found) {

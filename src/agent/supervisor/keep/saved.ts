@@ -11,7 +11,7 @@ export type Fallback = ConsistentSave & { readonly packs: readonly string[] };
 export type Saved = {
   readonly name: string;
   readonly isConsistent: boolean;
-  /** The folder matched this save at that time. */
+  /** The directory matched this save at that time. */
   readonly asOf: string;
   readonly root?: Permissions | undefined;
   readonly known: readonly Known[];

@@ -13,9 +13,9 @@ import { at, type Found, permissionsOf, scan, shownPath, stampOf } from './scan.
 import { exists, listPacks } from './verify.ts';
 
 export type Place = {
-  /** The folder that travels. */
+  /** The kept directory. */
   readonly root: string;
-  /** Paths below `root` that are not saved, in the encoding of `Found.path`. */
+  /** Paths below `root` that are not saved, in the encoding of `ScannedFile.path`. */
   readonly excluded?: readonly string[];
   readonly store: ObjectStore;
   /** An empty bucket has lost its data, whereas an empty directory may only be unmounted. */
@@ -25,7 +25,9 @@ export type Place = {
 
 export type SaveRequest = {
   readonly last: Saved | null;
-  /** Finds the program's processes; `null` if none runs, or a command has prepared the folder. */
+  /**
+   * Finds the program's processes; `null` if none runs, or a command has prepared the directory.
+   */
   readonly processes: (() => readonly Process[]) | null;
   /** Write a new list even if nothing has changed. */
   readonly isForced?: boolean;
@@ -39,9 +41,15 @@ export type SaveRequest = {
 
 type KnownFiles = ReadonlyMap<string, Known>;
 
-/** Copying while the program stands is tried so often; between, what is much is saved while it runs. */
+/**
+ * The number of attempts to copy while the program is paused. Before each, large changes are
+ * uploaded while it runs.
+ */
 const triesMax = 3;
-/** What a file costs besides its bytes, and what is worth a look before the program is stopped. */
+/**
+ * The cost of a file in addition to its size, and the total cost above which changes are uploaded
+ * before pausing the program.
+ */
 const fileCost = 65_536;
 const muchCost = 16 * 1_048_576;
 
@@ -200,7 +208,10 @@ const sameFiles = (some: readonly Known[], others: readonly Known[]): boolean =>
   some.length === others.length &&
   some.every((one, i) => isDeepStrictEqual(entryOf(one), others[i] && entryOf(others[i])));
 
-/** Many small packs, or such that hold little which still counts: what lies there is saved anew. */
+/**
+ * Returns the packs whose contents should be repacked: if there are too many packs, those with
+ * little live data.
+ */
 function wornPacks(known: KnownFiles): Set<string> {
   const used = new Map<string, number>();
   let all = 0;
@@ -215,7 +226,7 @@ function wornPacks(known: KnownFiles): Set<string> {
   return new Set([...used].filter(([, bytes]) => bytes < keptPackBytes / 2).map(([pack]) => pack));
 }
 
-/** Stores those parts of a file that are new. `null`: it is gone. */
+/** Uploads the changed parts of a file. Returns `null` if the file no longer exists. */
 async function takeFile(
   root: string,
   one: Found,

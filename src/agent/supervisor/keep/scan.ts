@@ -13,23 +13,32 @@ import { filesPerTurn } from './slices.ts';
 
 export type Permissions = { readonly mode: number; readonly uid: number; readonly gid: number };
 
-/** What a folder holds under a name. Names have one character for each byte: not all are UTF-8. */
+/**
+ * An entry found by a scan. Names are decoded as Latin-1, one character per byte, because not all
+ * are valid UTF-8.
+ */
 export type Found = Permissions & {
-  /** Without the folder's own. */
+  /** Relative to the scanned directory. */
   readonly path: string;
   readonly kind: 'file' | 'folder' | 'link';
-  /** Where a link leads. */
+  /** The target of a link. */
   readonly target?: string;
   readonly changedMs: number;
   readonly bytes: number;
-  /** Another one after each change; empty: it was changed just now, and the next change may not show. */
+  /**
+   * Changes with each modification. Empty if the file changed so recently that the next change
+   * might not be visible.
+   */
   readonly stamp: string;
 };
 
-/** Where doozer keeps its own in the folder: it is on the same disk, also when the folder is a mount point. */
+/**
+ * doozer's metadata directory. It is inside the kept directory so that it is on the same file
+ * system, even under a mount point.
+ */
 export const ownFolder = '.doozer';
 
-/** Clocks of file systems go in steps of up to 10 ms. */
+/** File system clocks advance in steps of up to 10 ms. */
 export const stampStepMs = 50;
 
 export const at = (root: string, path: string): string | Buffer =>
@@ -37,7 +46,7 @@ export const at = (root: string, path: string): string | Buffer =>
     ? `${root}/${path}`
     : Buffer.concat([Buffer.from(`${root}/`), Buffer.from(path, 'latin1')]);
 
-/** For people. */
+/** Decodes a path for display. */
 export const shownPath = (path: string): string => Buffer.from(path, 'latin1').toString();
 
 export function permissionsOf(folder: string): Permissions {
@@ -58,7 +67,7 @@ export function isReserved(root: string, name: string): boolean {
   }
 }
 
-/** All that is in the folder, what holds others before them. Sockets and devices are no data. */
+/** Yields all entries recursively, parents before children. Skips sockets and devices. */
 export function* filesIn(
   root: string,
   excluded: readonly string[] = [],
@@ -95,7 +104,7 @@ const foundAs = (path: string, kind: Found['kind'], stats: Stats): Found => ({
   stamp: stampOf(stats),
 });
 
-/** The program may remove at any time what was just seen. */
+/** Returns `null` if the file has disappeared, since the program may delete it at any time. */
 function unlessGone<T>(look: () => T, isNeeded = false): T | null {
   try {
     return look();
@@ -105,7 +114,7 @@ function unlessGone<T>(look: () => T, isNeeded = false): T | null {
   }
 }
 
-/** The same, without keeping others waiting. @throws ERR_TOO_LARGE */
+/** Collects `walkFiles`, yielding to the event loop regularly. @throws ERR_TOO_LARGE */
 export async function scan(
   root: string,
   excluded: readonly string[] = [],

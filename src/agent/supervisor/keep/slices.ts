@@ -1,5 +1,5 @@
-// The second supervisor process kills this one if its event loop is blocked for a few seconds, so
-// work on a large file list runs in slices.
+// The watchdog kills this process if its event loop is blocked for a few seconds, so work on a
+// large file list runs in slices.
 import { setImmediate as turn } from 'node:timers/promises';
 
 export const filesPerTurn = 500;

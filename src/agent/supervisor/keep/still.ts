@@ -3,12 +3,13 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { limits } from '../../../base/index.ts';
 import { hasProc, type Process, signalTo } from '../processes.ts';
 
-/** Wakes them whatever becomes of this process; not before `runStillMs` are over. */
+/** Resumes the processes even if this one dies. Its delay is longer than `runStillMs`. */
 const waker = 'sleep 0.4 2>/dev/null || sleep 1; kill -CONT "$@"';
 
 /**
- * Runs `work` while the processes that `find` gives stand still: all at once, so that what they write is of one moment.
- * `work` ends by `endMs` (by performance.now), or gives `null`. `null`: it did not fit into the time that they may stand.
+ * Runs `work` while all processes that `find` returns are paused, so that their files are from one
+ * point in time. `work` must finish by `endMs` (a `performance.now()` time) or return `null`.
+ * Returns `null` if the pause would exceed its limit.
  */
 export function whileStill<T>(
   find: () => readonly Process[],
@@ -16,7 +17,7 @@ export function whileStill<T>(
 ): T | null {
   const stopped = new Map<number, Process>();
   const wakers: ChildProcess[] = [];
-  // What they start before they stand has to be found, too.
+  // Repeat the search below, to catch children that are forked before the pause takes effect.
   let found = find();
   const endMs = performance.now() + limits.runStillMs;
   try {
@@ -29,7 +30,7 @@ export function whileStill<T>(
       child.once('error', () => undefined);
       child.unref();
       wakers.push(child);
-      // Without it nobody might wake them.
+      // Without the helper, the processes might never be resumed.
       if (child.pid === undefined) return null;
       for (const one of found) {
         stopped.set(one.pid, one);
@@ -45,12 +46,12 @@ export function whileStill<T>(
     return performance.now() < endMs ? done : null;
   } finally {
     for (const one of stopped.values()) signalTo(one, 'SIGCONT');
-    // Else they would wake them while they stand still the next time.
+    // Otherwise they would resume the processes during the next pause.
     for (const one of wakers) one.kill('SIGKILL');
   }
 }
 
-/** A thread finishes the call in which it is before it stands. */
+/** Returns true once all threads have stopped. A thread first finishes its current system call. */
 function isStill(pid: number): boolean {
   if (!hasProc) return true;
   try {

@@ -1,5 +1,6 @@
-// Checks that a store is the one that a folder was saved to. An unmounted mount point and an emptied
-// bucket both accept writes, so a successful upload alone does not mean that the data is saved.
+// Checks that a store is the one that a directory was saved to. An unmounted mount point and an
+// emptied bucket both accept writes, so a successful upload alone does not mean that the data is
+// saved.
 import { ClusterError } from '../../../base/index.ts';
 import { type Answers, ChoiceNeeded } from './choices.ts';
 import { isClaimed, isReplaced, newestState, restoreHolder } from './holders.ts';
@@ -10,16 +11,16 @@ import { packsOf, readSaved, type Saved } from './saved.ts';
 import type { Place } from './saver.ts';
 import { listPacks } from './verify.ts';
 
-/** The store is empty although the folder was saved to it. It may only be unmounted. */
+/** The store is empty although the directory was saved to it. It may only be unmounted. */
 export class StoreEmpty extends ChoiceNeeded {}
 
 export type StoreState = {
   readonly id: string;
   /** The number of the holder that started last; 0 if none has. */
   readonly started: number;
-  /** The save to continue from; `null`: the folder's own contents become the first save. */
+  /** The save to continue from, or `null` if the local contents become the first save. */
   readonly from: string | null;
-  /** The folder's mark refers to this store, and the operator has not overridden the store. */
+  /** The directory's mark refers to this store, and the operator has not overridden the store. */
   readonly isOwn: boolean;
 };
 
@@ -86,8 +87,9 @@ type Holding = {
 };
 
 /**
- * Verifies the store before a save, and restores its identity and holder objects if they are missing.
- * Returns the store's identity if the operator chose to start the store over from this folder.
+ * Verifies the store before a save, and restores its identity and holder objects if they are
+ * missing. Returns the store's identity if the operator chose to start the store over from this
+ * directory.
  *
  * @throws ChoiceNeeded if it is a different store, ERR_SUPERSEDED if another machine took over.
  */

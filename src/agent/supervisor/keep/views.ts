@@ -1,4 +1,4 @@
-// The state of a run's kept folders, as the supervisor publishes it for `doozer run NAME`.
+// The state of a run's kept directories, as the supervisor publishes it for `doozer run NAME`.
 import { basename, dirname } from 'node:path';
 import { lineForShell } from '../../../base/index.ts';
 import { type RunFolder, stateFolder } from '../folder.ts';
@@ -7,17 +7,20 @@ import type { Question } from './choices.ts';
 export type KeptView = {
   readonly folder: string;
   readonly store: string;
-  /** It is a copy, which is never saved. */
+  /** True for a copy, which is never saved. */
   readonly isCopy: boolean;
-  /** A command saves it: `store` is its line, and `folder` where it runs. */
+  /**
+   * True if a command saves the data. `store` is then the command, and `folder` its working
+   * directory.
+   */
   readonly isCommand?: boolean;
-  /** When the store had all that was there; `null`: not yet. */
+  /** When the store was last up to date, or `null` before the first save. */
   readonly savedAt: string | null;
-  /** `false`: files of that save may not fit together. */
+  /** False if the files of that save may be from different points in time. */
   readonly isConsistent: boolean;
   /** The time of the latest consistent save; `null` if the store has none. */
   readonly consistentAt?: string | null;
-  /** Why it is not loaded or saved now. */
+  /** Why loading or saving currently fails. */
   readonly problem: string | null;
   /** Set if the operator has to decide how to resolve `problem`. */
   readonly question?: Question | null;
@@ -29,7 +32,7 @@ export function keptViews(run: RunFolder): readonly KeptView[] {
   try {
     return JSON.parse(run.read(file) || '[]') as readonly KeptView[];
   } catch {
-    // It is being written.
+    // The file is being written.
     return [];
   }
 }

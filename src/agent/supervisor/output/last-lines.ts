@@ -5,7 +5,10 @@ import { notePrefix } from './line-reader.ts';
 import { Log } from './log.ts';
 import { Spool, streams } from './spool.ts';
 
-/** The note that precedes the output of each start. */
+/**
+ * The note that precedes the output of each start. It is matched in logs that 0.2.0 wrote, so it
+ * must not change.
+ */
 export const startNote = (name: string): string => `${name} is started`;
 
 /** A stack frame of Node, Java, .NET or Ruby, or a native one as V8 and Rust print it. */

@@ -9,7 +9,7 @@ export const notePrefix = 'doozer: ';
 
 const newline = 0x0a;
 const chunkBytes = 64 * 1024;
-/** The most notes that wait for a stalled reader. Beyond: the oldest are dropped. */
+/** The maximum number of notes queued for a stalled reader. Beyond that, the oldest are dropped. */
 const notesMax = 1000;
 
 /** Merges both streams and the supervisor's notes into one sequence of whole lines. */

@@ -95,7 +95,7 @@ export class Output {
     }
   }
 
-  /** Adds a line of the supervisor's own after the output so far. */
+  /** Appends a supervisor message after the output so far. */
   note(line: string): void {
     this.#refresh();
     this.#logReader.addNote(line);

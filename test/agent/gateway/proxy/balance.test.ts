@@ -72,12 +72,9 @@ it.each([50, 200])('avoids a stalled instance of weight %i', (weight) => {
   expect(shares(50, [{ weight, ms: 60_000 }, {}])[0]).toBeLessThan(1);
 });
 
-it.each([1, 4, 50])(
-  'leaves out an instance that always returns 500, with %i clients',
-  (clients) => {
-    expect(shares(clients, [{ ms: 1, status: () => 500 }, {}])[0]).toBeLessThan(1);
-  },
-);
+it.each([1, 4, 50])('ejects an instance that always returns 500, with %i clients', (clients) => {
+  expect(shares(clients, [{ ms: 1, status: () => 500 }, {}])[0]).toBeLessThan(1);
+});
 
 it.each([
   ['every second request with 500', (nth) => (nth % 2 === 0 ? 500 : 200)],
@@ -86,7 +83,7 @@ it.each([
   expect(shares(10, [{ ms: 1, status }, {}])[0]).toBeLessThan(52);
 });
 
-it('leaves out no instance while all return 500', () => {
+it('ejects no instance while all return 500', () => {
   const failing = { status: () => 500 };
   const [, share] = shares(4, [{ ...failing, weight: 300 }, failing]);
   expect(Math.abs(share - 25)).toBeLessThan(2);
