@@ -2,21 +2,24 @@ import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
 
 export const mediaTypes = {
   json: 'application/json',
-  /** One value a line. */
+  /** One JSON value per line. */
   lines: 'application/x-ndjson',
   bytes: 'application/octet-stream',
   text: 'text/plain',
   events: 'text/event-stream',
 } as const;
 
-/** Of every answer: it is what it says it is, nobody packs it, and no page of another site embeds it. */
+/**
+ * Headers of every response. They forbid content sniffing, transformation by proxies and embedding
+ * in pages of other origins.
+ */
 export const common = {
   'cache-control': 'no-cache, no-transform',
   'x-content-type-options': 'nosniff',
   'cross-origin-resource-policy': 'same-origin',
 } as const;
 
-/** Answers whole. */
+/** Sends a complete response. */
 export function send(
   response: ServerResponse,
   status: number,
@@ -33,12 +36,15 @@ export function send(
   response.end(body);
 }
 
-/** An answer that comes in parts, as fast as its client reads. Until the first has left, it may become a refusal. */
+/**
+ * A response that is streamed at the rate at which the client reads. Headers are sent with the
+ * first chunk, so until then the handler can still send an error instead.
+ */
 export class Parts {
   readonly #response: ServerResponse;
   readonly #type: string;
   readonly #headers: OutgoingHttpHeaders;
-  /** Until what was written has left; `null`: there is room. */
+  /** Resolves when the socket drains. `null` when there is no backpressure. */
   #full: Promise<void> | null = null;
 
   constructor(response: ServerResponse, type: string, headers: OutgoingHttpHeaders = {}) {
@@ -47,7 +53,10 @@ export class Parts {
     this.#headers = headers;
   }
 
-  /** Resolves when there is room for more. */
+  /**
+   * Writes a chunk. Returns a promise that resolves on drain, or `null` if the caller can write
+   * again immediately.
+   */
   write(text: string): Promise<void> | null {
     const response = this.#response;
     if (!response.headersSent) {

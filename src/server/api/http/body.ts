@@ -4,9 +4,11 @@ import type { HttpConnection } from './connection.ts';
 import { Problem } from './problem.ts';
 
 /**
- * The whole body of a request. One that is cut off never comes: nothing is done of it.
+ * Reads the whole request body. If the upload is interrupted, the promise never settles, so a
+ * partial body is never used.
  *
- * @throws Problem as soon as it is known to be larger than `bytesMax`, or is not the bytes themselves.
+ * @throws Problem as soon as the body is known to exceed `bytesMax`, or if it is compressed or
+ * partial.
  */
 export function bodyOf(
   request: IncomingMessage,
@@ -58,7 +60,10 @@ export function bodyOf(
   });
 }
 
-/** Nobody wants the rest of a body. Who sends it may finish, so that the answer is read; but not for ever. */
+/**
+ * Discards the rest of a request body, so that the client can finish sending and read the response.
+ * Closes the connection if the rest is too large.
+ */
 export function discard(request: IncomingMessage): void {
   if (request.complete) return;
   let left: number = limits.frameBytesMax;

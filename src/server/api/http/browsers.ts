@@ -3,21 +3,23 @@ import { isOwnHost } from '../../../base/index.ts';
 import { Problem } from './problem.ts';
 import { challenge } from './session.ts';
 
-/** What an operator allows, beyond what is safe anywhere. */
+/** The origins and host names that the operator allows in addition to the safe defaults. */
 export type BrowserRules = {
-  /** Whose pages may ask: `https://app.example`. */
+  /** Origins whose pages may send requests, such as `https://app.example`. */
   readonly origins: readonly string[];
-  /** Names under which this node is reached. */
+  /** Host names of this node. */
   readonly hosts: readonly string[];
-  /** Port of this node's web view, whose pages may ask; `null`: there is none. */
+  /**
+   * The port of this node's web view, whose pages may send requests, or `null` if it is disabled.
+   */
   readonly webPort: () => number | null;
 };
 
 /**
- * Browsers let any page send requests anywhere, and say where it is from. Pages of this very host may ask, and those that
- * were allowed; these are told that they may read the answer.
+ * Checks the `Origin` header, because a browser lets any page send requests to any host.
+ * Same-origin pages pass. The web view and the configured origins also pass, and get CORS headers.
  *
- * @throws Problem for all others.
+ * @throws Problem for any other origin.
  */
 export function checkOrigin(
   { headers }: IncomingMessage,
@@ -54,9 +56,10 @@ export function hostRefusal(host: string, allowed: readonly string[]): string | 
 }
 
 /**
- * Without a secret only pages of hosts that strangers cannot have may ask; see `isOwnHost`.
+ * Checks the host name of a request without a secret. Only configured names and names that an
+ * attacker cannot register pass (see `isOwnHost`).
  *
- * @throws Problem for all others, who are asked for a secret where there is one.
+ * @throws Problem for any other name, with an authentication challenge if the cluster has a secret.
  */
 export function checkHost(host: string, { hosts }: BrowserRules, guarded: boolean): void {
   const refusal = hostRefusal(host, hosts);

@@ -1,18 +1,21 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { Problem } from './problem.ts';
 
-/** Revisions that were named; `any`: whichever it is. */
+/** The revisions listed in a header, or `any` for `*`. */
 type Named = readonly number[] | 'any';
 
-/** What must hold of a file: `If-Match` and `If-None-Match` (RFC 9110, 13.1). */
+/** The preconditions on a file: `If-Match` and `If-None-Match` (RFC 9110, 13.1). */
 export class Conditions {
   readonly #match: Named | null;
   readonly #noneMatch: Named | null;
 
-  /** @throws Problem for what is no tag: to write without a condition would be worse. */
+  /**
+   * @throws Problem for a malformed entity tag, because ignoring it would make the write
+   * unconditional.
+   */
   constructor(headers: IncomingHttpHeaders) {
     const { 'if-match': match, 'if-none-match': noneMatch } = headers;
-    // Only what is compared weakly may be weak (RFC 9110, 8.8.3.2).
+    // Weak tags count only in the weak comparison of `If-None-Match` (RFC 9110, 8.8.3.2).
     this.#match = match === undefined ? null : revisionsIn(match, false);
     this.#noneMatch = noneMatch === undefined ? null : revisionsIn(noneMatch, true);
   }
@@ -21,7 +24,10 @@ export class Conditions {
     return this.#match === null && this.#noneMatch === null;
   }
 
-  /** Where the file is if all goes well, so that nobody need look; `null`: that is not said. */
+  /**
+   * The revision that the file probably has if the conditions hold, which saves a read. `null` if
+   * the headers imply none.
+   */
   get likely(): number | null {
     if (this.#match !== null && this.#match !== 'any' && this.#match.length > 0) {
       return Math.max(...this.#match);
@@ -29,7 +35,10 @@ export class Conditions {
     return this.#match === null && this.#noneMatch === 'any' ? 0 : null;
   }
 
-  /** `failed`: `If-Match` does not hold. `revision` 0: there is no file. */
+  /**
+   * Evaluates the conditions against a revision (0 for a missing file). Returns `failed` if
+   * `If-Match` fails and `known` if `If-None-Match` fails.
+   */
   judge(revision: number): 'holds' | 'failed' | 'known' {
     if (this.#match !== null && !isAmong(revision, this.#match)) return 'failed';
     return this.#noneMatch !== null && isAmong(revision, this.#noneMatch) ? 'known' : 'holds';
@@ -39,7 +48,9 @@ export class Conditions {
 const isAmong = (revision: number, named: Named): boolean =>
   revision > 0 && (named === 'any' || named.includes(revision));
 
-/** Tags that are none of ours match nothing, and are left out. */
+/**
+ * Parses a list of entity tags. Tags that are not revisions can never match, so they are skipped.
+ */
 function revisionsIn(text: string, withWeak: boolean): Named {
   if (text.trim() === '*') return 'any';
   const revisions: number[] = [];

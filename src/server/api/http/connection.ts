@@ -7,33 +7,32 @@ import { openSession, type Session, type SessionParts } from './session.ts';
 import type { Texts } from './watch-forms.ts';
 
 export type ConnectionParts = SessionParts & {
-  /** Shared with the connections of all other clients. */
+  /** Shared with all other client connections. */
   readonly unsent: Unsent;
   readonly unfinished: Unfinished;
-  /** Shared by all that watch. */
+  /** Shared by all watches. */
   readonly texts: Texts;
   readonly errors: InternalErrors;
 };
 
-/** A request, and what its answer goes to. */
 export type Call = { readonly request: IncomingMessage; readonly response: ServerResponse };
 
 /**
- * A client's connection that speaks HTTP. Requests are done one after the other, as their answers have to leave;
- * a proxy may send those of several clients.
+ * An HTTP client connection. Requests are handled one at a time, because responses must be sent in
+ * order. Behind a proxy, one connection may carry requests from several clients.
  */
 export class HttpConnection {
   readonly #parts: ConnectionParts;
   readonly #socket: Socket;
   readonly #answer: (call: Call, connection: HttpConnection) => Promise<void>;
-  /** The first one is being answered. */
+  /** The request queue. The first entry is being handled. */
   readonly #calls: Call[] = [];
   #session: Session | null = null;
-  /** The body that is on its way. */
+  /** Tracks the request body that is being received. */
   readonly #half: HalfFrame;
-  /** What it counts for among what clients do not read. */
+  /** This connection's share of `unsent.bytes`. */
   #unread = 0;
-  /** Ends what is being answered now, if that has no end of its own. */
+  /** Ends the current response if it is a watch, which would not end by itself. */
   #endWatch: (() => void) | null = null;
   isQuiet = false;
   #asked = 0;
@@ -99,7 +98,10 @@ export class HttpConnection {
     if (this.isQuiet) this.#socket.end();
   }
 
-  /** What whoever shows `secret` may do. The same session as before, for the same secret. */
+  /**
+   * Returns a session authenticated with `secret`. Reuses the previous session if the secret is the
+   * same.
+   */
   async session(secret: string): Promise<Session> {
     if (this.#session?.secret === secret) return this.#session;
     this.forgetSession();
@@ -110,23 +112,26 @@ export class HttpConnection {
     return session;
   }
 
-  /** The next request has to show its secret anew: this one counts no more, perhaps. */
+  /**
+   * Closes the cached session, so that the next request authenticates again. The secret may have
+   * been revoked.
+   */
   forgetSession(): void {
     this.#session?.close();
     this.#session = null;
   }
 
-  /** So many bytes of a body have come; 0: it is whole, or nobody wants it. */
+  /** Records how many body bytes are buffered. Pass 0 when the body is complete or discarded. */
   holds(bytes: number): void {
     this.#half.holds(bytes, false);
   }
 
-  /** False while too much of what was written is still here. */
+  /** False while the socket's write buffer is full. */
   get room(): boolean {
     return !this.#socket.writableNeedDrain;
   }
 
-  /** After each write, and when something has left. */
+  /** Updates the count of unsent bytes. Call it after each write and on drain. */
   wrote(): void {
     const { unsent } = this.#parts;
     const { destroyed, writableLength, writableNeedDrain } = this.#socket;
@@ -137,14 +142,17 @@ export class HttpConnection {
     if (unread > 0 && unsent.bytes > 2 * unsent.bytesMax) this.#socket.destroy();
   }
 
-  /** `end` is called when this node stops. `null`: it has ended. */
+  /**
+   * Registers the callback that ends the current watch on shutdown. Pass `null` when the watch has
+   * ended.
+   */
   watches(end: (() => void) | null): void {
     this.#endWatch = end;
-    // It may say nothing for as long as it likes.
+    // A watching client may stay idle indefinitely.
     if (end !== null) this.#socket.setTimeout(0);
   }
 
-  // --- As for other clients, when this node stops ---
+  // Shutdown: the same interface as the other client connections.
 
   get idle(): boolean {
     const isBusy = this.#calls.length > 0 && this.#endWatch === null;
@@ -156,7 +164,7 @@ export class HttpConnection {
   }
 
   end(): void {
-    // Its last words are still to come.
+    // A watch sends its final event first.
     if (this.#endWatch !== null) this.#endWatch();
     else this.#socket.end();
   }

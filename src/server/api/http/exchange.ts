@@ -3,7 +3,7 @@ import type { HttpConnection } from './connection.ts';
 import type { Session } from './session.ts';
 import type { Parameters } from './target.ts';
 
-/** A request that may be done, and what its answer goes to. */
+/** An authorised request with its response and context. */
 export type Exchange = {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;

@@ -7,7 +7,7 @@ import {
 
 const utf8Text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Bytes as a field of JSON: as text under `body` where they are UTF-8, else as base64 under `bodyBase64`. */
+/** Formats bytes as a JSON field: `body` if they are valid UTF-8, otherwise `bodyBase64`. */
 export function bodyField(bytes: Uint8Array): string {
   try {
     return `"body":${JSON.stringify(utf8Text.decode(bytes))}`;
@@ -16,17 +16,17 @@ export function bodyField(bytes: Uint8Array): string {
   }
 }
 
-/** Who wrote it, where that is known, behind other fields. */
+/** Formats the author as a JSON field with a leading comma. Empty if the author is unknown. */
 const byField = (by: WrittenBy | null | undefined): string =>
   by ? `,${JSON.stringify(writtenByField(by)).slice(1, -1)}` : '';
 
-/** As `doozer -json get` prints it. No name holds what JSON would escape. */
+/** Formats a file like `doozer -json get`. Paths never need JSON escaping. */
 export const fileJson = ({ body, by, created, lease, path, revision }: NativeFile): string =>
   `{"path":"${path}","revision":${revision},"created":${created},"lease":${lease},${bodyField(body)}${byField(by)}}`;
 
 const words = { set: 'set', delete: 'del', nop: 'nop' } as const;
 
-/** As `doozer -json watch` prints it, but for the end. */
+/** Formats an event like `doozer -json watch`, but without the closing brace. */
 export function openEventJson({
   body,
   by,

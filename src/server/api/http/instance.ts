@@ -9,8 +9,8 @@ import {
 import { Problem } from './problem.ts';
 
 /**
- * A file below /service that goes by itself is an instance of a service: one that would not count is refused, or its
- * service would look for the reason elsewhere.
+ * Validates a leased file under /service as a service instance. Discovery would silently ignore an
+ * invalid instance, so it is rejected here with the reason.
  *
  * @throws Problem ERR_BAD_ARGUMENT
  */

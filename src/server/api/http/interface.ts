@@ -21,16 +21,16 @@ import { put, remove } from './write.ts';
 export type HttpInterfaceParts = Omit<ConnectionParts, 'server' | 'texts' | 'errors'> & {
   readonly server: Pick<Server, 'openNative' | 'node' | 'guarded' | 'errors'>;
   readonly browsers: BrowserRules;
-  /** Why a connection may ask for nothing, asked once; `null`: it may. */
+  /** Called once per connection. Returns the reason to reject it, or `null` to accept it. */
   readonly welcome: (socket: Socket) => NotWelcome | null;
-  /** The secret that a request shows; empty: none. */
+  /** Returns the request's secret, or an empty string if it has none. */
   readonly secretIn: (request: IncomingMessage) => string;
 };
 
-/** The status of an answer, and its reason. */
+/** The status and reason with which a connection is rejected. */
 export type NotWelcome = { readonly status: 403 | 503; readonly why: string };
 
-/** How a method of a resource is done, and the parameters that it knows. */
+/** The handler for one method of a resource, and the query parameters that it accepts. */
 type Method = {
   /** Returns why the client may not do this. It runs before the parameters and the body are read. */
   readonly authorize: (client: Session['client'], path: string) => ClusterError | null;
@@ -72,7 +72,9 @@ const keys: Methods = {
   },
 };
 
-/** Everything below `/v1`: for whoever has `curl` and no library. docs/guides/http.md tells what there is. */
+/**
+ * Serves the routes under `/v1`, for clients that do not use the library. See docs/guides/http.md.
+ */
 export class HttpInterface {
   readonly #parts: HttpInterfaceParts;
   readonly #texts = new Texts();
@@ -82,7 +84,7 @@ export class HttpInterface {
     this.#parts = parts;
   }
 
-  /** Those that have asked for something here. */
+  /** The connections that have sent a request to this API. */
   get connections(): ReadonlyMap<Duplex, HttpConnection> {
     return this.#connections;
   }
@@ -110,7 +112,8 @@ export class HttpInterface {
       await this.#do(call, connection);
     } catch (error) {
       const problem = this.#problemFor(request, error, 'none');
-      // What has begun cannot be taken back, but it can be seen not to be whole.
+      // The headers are already sent, so close the connection to show that the response is
+      // incomplete.
       if (response.headersSent) return void request.socket.destroy();
       refuse(request, response, problem);
     }
@@ -130,7 +133,7 @@ export class HttpInterface {
     const { methods, path } = resourceAt(target);
     const allow = `${Object.keys(methods).join(', ')}, OPTIONS`;
     const method = methods[request.method ?? ''];
-    // Browsers ask this without the secret that they are going to send.
+    // Browsers send preflight requests without credentials.
     if (request.method === 'OPTIONS') return offer(response, allow);
     const secret = server.guarded ? secretIn(request) : '';
     if (secret === '') checkHost(target.host, browsers, server.guarded);
@@ -149,7 +152,7 @@ export class HttpInterface {
     } catch (thrown) {
       const error = this.#problemFor(request, thrown, session.writes > writes ? 'unknown' : 'none');
       if (error.code === 'ERR_ACCESS_DENIED') {
-        // A secret may have been given new rights, or be another's by now.
+        // The secret may have new permissions or belong to another client by now.
         connection.forgetSession();
         if (secret === '') {
           throw new Problem(error.code, error.message, { status: 401, headers: challenge });
@@ -172,14 +175,14 @@ function turnAway(
 
 function refuse(request: IncomingMessage, response: ServerResponse, problem: Problem): void {
   discard(request);
-  // A browser's EventSource gives up for good unless it is answered with events.
+  // A browser's EventSource never reconnects after a response that is not an event stream.
   if (problem.status === 503 && formFor(request) === events) {
     return send(response, 200, events.type, events.mark(endOf(problem)));
   }
   send(response, problem.status, 'application/problem+json', problem.json, problem.headers);
 }
 
-/** @throws Problem where there is none. */
+/** @throws Problem if no route matches. */
 function resourceAt({ path }: Target) {
   const found = /^\/v1\/tree(?:$|(\/.*))/.exec(path);
   if (found !== null) return { methods: tree, path: treePath(found[1] ?? '') };
@@ -192,7 +195,7 @@ function resourceAt({ path }: Target) {
   throw new Problem('ERR_UNKNOWN_VERB', words, { status: 404 });
 }
 
-/** Browsers ask before they send what a form could not. */
+/** Responds to OPTIONS, including CORS preflight requests. */
 function offer(response: ServerResponse, allow: string): void {
   if (response.hasHeader('access-control-allow-origin')) {
     const headers = 'authorization, content-type, if-match, if-none-match, last-event-id';

@@ -4,10 +4,10 @@ import type { Exchange } from './exchange.ts';
 import { Problem } from './problem.ts';
 import { alone } from './write.ts';
 
-/** Keys that are written together. */
+/** The number of keys per response chunk. */
 const keysAtOnce = 10_000;
 
-/** POST. One a line, or as JSON. */
+/** Handles POST /v1/keys/SPACE. Responds with one key per line, or with JSON. */
 export async function takeKeys(exchange: Exchange, space: string): Promise<void> {
   const { parameters, request, response, session } = exchange;
   const { headers } = request;

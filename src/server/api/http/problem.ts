@@ -1,19 +1,19 @@
 import { type OutgoingHttpHeaders, STATUS_CODES } from 'node:http';
 import { type Effect, type ErrorCode, errorCodes } from '../../../base/index.ts';
 
-/** What a problem says besides its code, where there is something to say. */
+/** Optional details of a problem. */
 export type Told = {
-  /** Of the answer, where it is not the code's usual one. */
+  /** Overrides the default HTTP status of the error code. */
   readonly status?: number;
   readonly headers?: OutgoingHttpHeaders;
   readonly effect?: Effect;
-  /** The file's present one; 0: there is none. */
+  /** The file's current revision, or 0 if it does not exist. */
   readonly revision?: number | undefined;
   /** The oldest revision that can still be read. */
   readonly oldest?: number | undefined;
 };
 
-/** Why a request was not done, or may not have been. It becomes the answer (RFC 9457). */
+/** An error that is sent as a problem details response (RFC 9457). */
 export class Problem extends Error {
   override readonly name = 'Problem';
   readonly code: ErrorCode;
@@ -61,7 +61,7 @@ const statuses: { readonly [Code in ErrorCode]?: number } = {
   ERR_QUOTA_EXCEEDED: 507,
 };
 
-/** 504 alone means that a write may have been done. */
+/** Only status 504 means that a write may have been applied. */
 function statusOf(code: ErrorCode, effect: Effect): number {
   if (effect === 'unknown') return 504;
   return statuses[code] ?? (errorCodes[code].retry === 'never' ? 400 : 503);

@@ -9,7 +9,10 @@ import type { Reply } from './session.ts';
 
 type Freshness = { readonly rev: number | null; readonly least: number | null };
 
-/** GET and HEAD: a file as it is, the names in a directory, or all files below it. */
+/**
+ * Handles GET and HEAD: responds with a file's body, the names in a directory, or all files under
+ * it.
+ */
 export async function read(exchange: Exchange, path: string): Promise<void> {
   const { parameters } = exchange;
   const rev = parameters.revision('revision');
@@ -21,7 +24,7 @@ export async function read(exchange: Exchange, path: string): Promise<void> {
   else showFile(exchange, path, found);
 }
 
-/** `null`: a directory is there. */
+/** Returns `null` if the path is a directory. */
 async function fileAt(
   { session }: Exchange,
   path: string,
@@ -63,7 +66,10 @@ function showFile(
   send(response, 200, mediaTypes.bytes, body, tagged);
 }
 
-/** `revision`: where the file is; 0: there is none. */
+/**
+ * Creates the error for a failed precondition. `revision` is the file's current revision, or 0 if
+ * it does not exist.
+ */
 export function mismatch(path: string, revision: number): Problem {
   const is = revision === 0 ? 'is not there' : `is at revision ${revision}`;
   const words = `The condition does not hold: "${path}" ${is}`;
@@ -73,7 +79,7 @@ export function mismatch(path: string, revision: number): Problem {
 const missing = (path: string, headers: Record<string, string | number>): Problem =>
   new Problem('ERR_NO_ENTRY', `Nothing is at "${path}"`, { headers });
 
-/** The names in a directory, as one value, however many they are. */
+/** Sends all names in a directory as one JSON value, reading them page by page. */
 async function list(exchange: Exchange, path: string, of: Freshness): Promise<void> {
   const { request, response, session } = exchange;
   const ask = (after: string | null, { rev, least }: Freshness): Promise<Reply<'list'>> => {
@@ -99,7 +105,7 @@ async function list(exchange: Exchange, path: string, of: Freshness): Promise<vo
 
 const quoted = (names: readonly string[]): string => names.map((name) => `"${name}"`).join();
 
-/** Every file at and below `path`, a line each, all as of one revision. */
+/** Sends every file at or under `path`, one per line, all read at the same revision. */
 async function walk(exchange: Exchange, path: string, { rev, least }: Freshness): Promise<void> {
   const { request, response, session } = exchange;
   const found = await session.read({ kind: 'stat', tag: session.tag(), path, rev, least });
@@ -108,7 +114,7 @@ async function walk(exchange: Exchange, path: string, { rev, least }: Freshness)
   if (what === 'missing') throw missing(path, headers);
   const parts = new Parts(response, mediaTypes.lines, headers);
   if (request.method === 'HEAD') {
-    // Only GET finds out how long it is.
+    // Omit Content-Length, which only a GET could determine.
     await parts.write('');
     return parts.end('');
   }
@@ -118,7 +124,10 @@ async function walk(exchange: Exchange, path: string, { rev, least }: Freshness)
   parts.end('');
 }
 
-/** Writes the files that match as they were at revision `at`, each as `textOf` makes it, many at a time. */
+/**
+ * Writes the files that match `glob` at revision `at`, one page at a time, each formatted by
+ * `format`.
+ */
 export async function eachPage(
   { session }: Exchange,
   glob: string,

@@ -8,7 +8,7 @@ import {
 import type { NativeSession, Server } from '../rpc/index.ts';
 import { Problem } from './problem.ts';
 
-/** What is asked here, and what answers it. */
+/** Maps each request kind that the HTTP API uses to its reply kind. */
 type Answers = {
   readonly get: 'value';
   readonly stat: 'stat';
@@ -40,13 +40,14 @@ export type SessionParts = {
 
 type Heard = Map<number, (reply: NativeReply) => void>;
 
-/** Asks for a secret, as the web view does. */
+/** The same authentication challenge as the web view sends. */
 export const challenge = { 'www-authenticate': 'Basic realm="doozer", charset="UTF-8"' } as const;
 
 /**
- * `room`: whether watches may send more.
+ * Authenticates `secret` and opens a session. `hasCapacity` reports whether watches may send more
+ * events.
  *
- * @throws Problem when the secret does not count; as late as it may be told.
+ * @throws Problem if authentication fails, after the delay that the server imposes.
  */
 export async function openSession(
   { server, clock }: SessionParts,
@@ -68,13 +69,13 @@ export async function openSession(
   const { afterMs = 0, hello: refused } = opened as Extract<typeof opened, { session: null }>;
   if (afterMs > 0) await new Promise<void>((resolve) => void clock.after(afterMs, resolve));
   const { code, detail } = refused;
-  // Too many wrong ones; anything else may be well at another node.
+  // Too many failed attempts. After other errors, the request may succeed on another node.
   if (code === 'ERR_OVERLOADED') throw new Problem(code, detail, { status: 429 });
   if (code !== 'ERR_ACCESS_DENIED') throw new Problem(code, detail);
   throw new Problem(code, detail, { status: 401, headers: challenge });
 }
 
-/** What a client may do who shows `secret`: a session of the native protocol, whose answers are promises. */
+/** An authenticated native-protocol session with a promise-based interface. */
 export class Session {
   readonly secret: string;
   readonly #clock: Clock;
@@ -100,7 +101,10 @@ export class Session {
     this.#node = node;
   }
 
-  /** The cluster in its epoch, in one word; empty while the node belongs to none, as when it joins one. */
+  /**
+   * Identifies the cluster and its epoch. Empty while the node has no cluster, for example while it
+   * is joining.
+   */
   get cluster(): string {
     if (this.#cluster === '') {
       const { lineage } = this.#node.status();
@@ -115,18 +119,18 @@ export class Session {
     return this.#native.client;
   }
 
-  /** The place of a state in the cluster's history: a watch goes on from there. */
+  /** Returns the id of a revision in this cluster's history. A watch can resume from this id. */
   placeOf(revision: number): string {
     return `${this.cluster}-${revision}`;
   }
 
-  /** For the next request. */
+  /** Returns the tag for the next request. */
   tag(): number {
     this.#tag += 1;
     return this.#tag;
   }
 
-  /** @throws Problem for whatever is refused, or not known. */
+  /** @throws Problem if the request is rejected or its outcome is unknown. */
   ask<Q extends Question>(request: Q): Promise<Reply<Q['kind']>> {
     if ('session' in request) this.writes += 1;
     return new Promise((resolve, reject) => {
@@ -139,7 +143,9 @@ export class Session {
     });
   }
 
-  /** The same of a read, which may name a revision that never comes. */
+  /**
+   * Sends a read. It has a timeout, because it may name a revision that the cluster never reaches.
+   */
   async read<Q extends OfKind<'get' | 'stat' | 'list' | 'walk'>>(
     request: Q,
   ): Promise<Reply<Q['kind']>> {
@@ -158,24 +164,26 @@ export class Session {
     }
   }
 
-  /** Every reply goes to `hear`. */
+  /** Starts a watch and passes every reply to `onReply`. */
   watch(request: OfKind<'watch'>, hear: (reply: NativeReply) => void): void {
     this.#heard.set(request.tag, hear);
     this.#native.handle(request);
   }
 
-  /** Nothing of it is heard any more. Not to be called by who hears it. */
+  /**
+   * Cancels a watch and drops its remaining replies. Do not call it from the watch's own callback.
+   */
   unwatch(tag: number): void {
     this.#heard.delete(tag);
     this.cancel(tag);
   }
 
-  /** Ends a wait or a watch. */
+  /** Cancels a wait or a watch. */
   cancel(tag: number): void {
     this.#native.handle({ kind: 'cancel', tag });
   }
 
-  /** The client has read: watches go on. */
+  /** Resumes watches after the socket has drained. */
   roomAgain(): void {
     this.#native.roomAgain();
   }

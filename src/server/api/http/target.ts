@@ -2,16 +2,19 @@ import type { IncomingMessage } from 'node:http';
 import { limits, parseDuration } from '../../../base/index.ts';
 import { Problem } from './problem.ts';
 
-/** What a request is for. */
+/** The parsed target of a request. */
 export type Target = {
-  /** As it came, escaped. */
+  /** Still percent-encoded. */
   readonly path: string;
   readonly query: string;
-  /** Whom the request names, with a port perhaps; empty: nobody. */
+  /** The requested host, possibly with a port. Empty if the request names none. */
   readonly host: string;
 };
 
-/** Proxies may name the whole URL; then it counts, and not `Host` (RFC 9112, 3.2.2). */
+/**
+ * Parses the request target. A proxy may send an absolute URL, whose host overrides `Host` (RFC
+ * 9112, 3.2.2).
+ */
 export function targetOf({ headers, url = '/' }: Pick<IncomingMessage, 'headers' | 'url'>): Target {
   const whole = url.startsWith('/') ? null : /^https?:\/\/([^/?#]*)/i.exec(url);
   const rest = whole === null ? url : url.slice(whole[0].length);
@@ -24,9 +27,10 @@ export function targetOf({ headers, url = '/' }: Pick<IncomingMessage, 'headers'
 }
 
 /**
- * The path in the tree that is named after `/v1/tree`. An escaped slash is one. What else is no path is for others to say.
+ * Decodes the tree path that follows `/v1/tree`. An encoded slash counts as a slash. The remaining
+ * path rules are checked later.
  *
- * @throws Problem for what no client can mean alike, or name at all.
+ * @throws Problem if the path is too long, wrongly encoded, or has a dot segment.
  */
 export function treePath(escaped: string): string {
   const path = unescaped(escaped) || '/';
@@ -43,7 +47,7 @@ export function treePath(escaped: string): string {
   return path;
 }
 
-/** @throws Problem when a `%` begins nothing. */
+/** @throws Problem if the percent-encoding is invalid. */
 function unescaped(text: string): string {
   if (!text.includes('%')) return text;
   try {
@@ -54,14 +58,19 @@ function unescaped(text: string): string {
   }
 }
 
-/** What stands behind the question mark. */
+/**
+ * The query parameters of a request. Getters return `null` for an absent parameter and throw a
+ * Problem for an invalid one.
+ */
 export class Parameters {
   readonly #values = new Map<string, string>();
 
   /**
-   * A plus is a plus here, as in paths: `+` for a blank is the custom of forms.
+   * Parses a query string. As in paths, `+` is a literal plus sign: only HTML forms use it for a
+   * space.
    *
-   * @throws Problem for a name that is not among `known`: `?lenght=10s` would make a file for good.
+   * @throws Problem for a name that is not in `known`. Otherwise a typo such as `?lenght=10s` would
+   * create a permanent file.
    */
   constructor(query: string, known: readonly string[]) {
     for (const pair of query.split('&')) {
@@ -79,7 +88,6 @@ export class Parameters {
     }
   }
 
-  /** `null`: it is not given. */
   text(name: string): string | null {
     return this.#values.get(name) ?? null;
   }
@@ -91,7 +99,7 @@ export class Parameters {
     throw new Problem('ERR_BAD_ARGUMENT', `"${name}" is true or false, not "${value}"`);
   }
 
-  /** A length of time in ms, within these bounds; `null`: none is given. */
+  /** Returns a duration in milliseconds, which must be within the given bounds. */
   duration(name: string, msMin: number, msMax: number): number | null {
     const value = this.text(name);
     if (value === null) return null;
@@ -101,7 +109,6 @@ export class Parameters {
     throw new Problem('ERR_BAD_ARGUMENT', `"${name}" is ${what}, not "${value.slice(0, 80)}"`);
   }
 
-  /** `null`: none is given. */
   whole(name: string): number | null {
     const value = this.text(name);
     if (value === null) return null;
@@ -113,7 +120,6 @@ export class Parameters {
     );
   }
 
-  /** One of `words`; `null`: none is given. */
   word<Word extends string>(name: string, words: readonly Word[]): Word | null {
     const value = this.text(name);
     const found = words.find((word) => word === value);
@@ -122,7 +128,6 @@ export class Parameters {
     throw new Problem('ERR_BAD_ARGUMENT', `"${name}" is ${there}, not "${value.slice(0, 80)}"`);
   }
 
-  /** A revision; `null`: none is given. */
   revision(name: string): number | null {
     const value = this.text(name);
     if (value === null) return null;

@@ -21,7 +21,10 @@ import { bodyField } from './fields.ts';
 import { Problem } from './problem.ts';
 import { alone } from './write.ts';
 
-/** POST /v1/transaction: several files at one moment. The words are those of `doozer txn`. */
+/**
+ * Handles POST /v1/transaction, which changes several files atomically. It uses the same terms as
+ * `doozer txn`.
+ */
 export async function transact(exchange: Exchange): Promise<void> {
   const { connection, request, response, session } = exchange;
   const bytes = await bodyOf(request, response, connection, limits.httpJsonBytesMax);
@@ -115,7 +118,7 @@ function operationOf(fields: Fields): NativeOperation {
   }
 }
 
-/** As `doozer -json txn` prints it. */
+/** Formats a result like `doozer -json txn`. */
 function resultJson(operation: NativeOperation, result: NativeResult | undefined): string {
   const word = operation.kind === 'delete' ? 'del' : operation.kind;
   const file = result?.kind === 'read' ? result.file : null;
@@ -127,14 +130,17 @@ function resultJson(operation: NativeOperation, result: NativeResult | undefined
   return file === null ? `${head}}` : `${head},${bodyField(file.body)}}`;
 }
 
-/** A pattern that ends in `+$` would take quadratic time. */
+/** Uses a loop, because a regular expression that ends in `+$` would take quadratic time. */
 function unpadded(base64: string): string {
   let end = base64.length;
   while (base64[end - 1] === '=') end--;
   return base64.slice(0, end);
 }
 
-/** An object of JSON that somebody sent, read field by field. What is wrong is told with its place. */
+/**
+ * Validates a JSON object from a client, field by field. Errors name the location of the invalid
+ * value.
+ */
 class Fields {
   readonly #values: Map<string, unknown>;
   readonly #where: string;
@@ -176,18 +182,18 @@ class Fields {
     throw this.#wrong(`"${name}" is a whole number`);
   }
 
-  /** 0: none. */
+  /** Returns the lease id, or 0 for no lease. */
   lease() {
     const id = this.whole('lease', noLease);
     if (id >= 0) return leaseId(id);
     throw this.#wrong('"lease" is the id of a lease, or 0 for none');
   }
 
-  /** As text, or as base64 under another name. */
+  /** Reads the body from `body` (text) or `bodyBase64`. */
   body(): Uint8Array {
     if (!this.#values.has('bodyBase64')) {
       const text = this.text('body');
-      // Half a pair has no bytes, and another character would be kept in its place.
+      // A lone surrogate has no UTF-8 encoding, and would be stored as a replacement character.
       if (!/\p{Surrogate}/u.test(text)) return Buffer.from(text);
       throw this.#wrong('"body" has half a character: send bytes as "bodyBase64"');
     }
@@ -208,7 +214,7 @@ class Fields {
     });
   }
 
-  /** A field that nobody knows is a mistake, not something to pass over. */
+  /** Rejects any field that was not read. */
   end(): void {
     const [name] = this.#values.keys();
     if (name !== undefined) throw this.#wrong(`"${name.slice(0, 80)}" has no meaning there`);

@@ -5,30 +5,33 @@ import { openEventJson } from './fields.ts';
 import type { Problem } from './problem.ts';
 import type { Session } from './session.ts';
 
-/** What a watch says besides changes: see docs/guides/http.md, "Watch". */
+/** A watch event other than a change. See "Watch" in docs/guides/http.md. */
 export type Mark = {
   readonly event: 'forgotten' | 'current' | 'end';
   readonly [field: string]: string | number;
 };
 
-/** Why there is no more. */
+/** Creates the final event, which gives the reason why the watch ended. */
 export const endOf = ({ code, message: detail }: Problem): Mark => ({ event: 'end', code, detail });
 
-/** How a watch is written. `id`: where a client goes on that has read so far. */
+/** The wire format of a watch. `id` is the position from which a client can resume. */
 export type Form = {
   readonly type: string;
   readonly change: (event: NativeEvent, id: string) => string;
-  /** A file that was there before: nobody can go on from the middle of them. */
+  /**
+   * Formats a file of the initial listing. It has no id, because a client cannot resume in
+   * mid-listing.
+   */
   readonly file: (file: NativeFile) => string;
   readonly mark: (mark: Mark, id?: string) => string;
-  /** A sign of life. */
+  /** Formats a heartbeat. */
   readonly beat: (id: string) => string;
 };
 
 const fileAsEvent = ({ body, by = null, path, revision }: NativeFile): string =>
   `${openEventJson({ kind: 'set', path, body, revision, by })}}`;
 
-/** A value a line. */
+/** One JSON value per line. */
 const lines: Form = {
   type: mediaTypes.lines,
   change: (event, id) => `${openEventJson(event)},"id":"${id}"}\n`,
@@ -37,7 +40,10 @@ const lines: Form = {
   beat: () => '\n',
 };
 
-/** Server-sent events: https://html.spec.whatwg.org/multipage/server-sent-events.html. No JSON holds a line end. */
+/**
+ * Server-sent events: https://html.spec.whatwg.org/multipage/server-sent-events.html. The JSON
+ * never contains a line break.
+ */
 export const events: Form = {
   type: mediaTypes.events,
   change: (event, id) => `id: ${id}\ndata: ${openEventJson(event)}}\n\n`,
@@ -46,15 +52,15 @@ export const events: Form = {
     const place = id === undefined ? '' : `id: ${id}\n`;
     return `event: ${mark.event}\n${place}data: ${JSON.stringify(mark)}\n\n`;
   },
-  // Without data no event comes of it, but its id counts.
+  // A message without data dispatches no event, but still sets the last event id.
   beat: (id) => `id: ${id}\n\n`,
 };
 
-/** What the client asks for. */
+/** Selects the format from the `Accept` header. */
 export const formFor = ({ headers }: IncomingMessage): Form =>
   /\btext\/event-stream\b/i.test(headers.accept ?? '') ? events : lines;
 
-/** The change that is told just now, as text: made once for all who watch it. */
+/** Caches the latest formatted change, so that it is serialised once for all watchers. */
 export class Texts {
   readonly #last = new Map<Form, { readonly revision: number; readonly text: string }>();
 

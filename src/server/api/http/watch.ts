@@ -8,14 +8,13 @@ import { eachPage } from './read.ts';
 import { problemOf } from './session.ts';
 import { endOf, type Form, formFor, type Mark } from './watch-forms.ts';
 
-/** Nobody ends what is not going on. */
 const nothing = () => {};
-/** More than there will ever be: what a client does not read holds its watch up. */
+/** Effectively unlimited, because socket backpressure limits the watch instead. */
 const credits = Number.MAX_SAFE_INTEGER;
-/** A client that has taken nothing for so many signs of life is gone. */
+/** A client that reads nothing for this many heartbeats is disconnected. */
 const beatsMissedMax = 3;
 
-/** GET /v1/watch: what changes, until the client has enough. */
+/** Handles GET /v1/watch, which streams changes to the client. */
 export async function watch(exchange: Exchange): Promise<void> {
   const { parameters, request } = exchange;
   const form = formFor(request);
@@ -24,7 +23,7 @@ export async function watch(exchange: Exchange): Promise<void> {
   await new Watch(exchange, form, parameters.text('glob') ?? '/**', waitMs).run(from);
 }
 
-/** The revision up to which the client knows everything; `null`: it has to be told all. */
+/** Returns the last revision that the client has seen, or `null` if it needs a full listing. */
 async function beginning({ parameters, request, session }: Exchange): Promise<number | null> {
   const now = async () =>
     (await session.ask({ kind: 'rev', tag: session.tag() })).revision as number;
@@ -38,7 +37,7 @@ async function beginning({ parameters, request, session }: Exchange): Promise<nu
   }
   const revision = Number(digits ?? 0);
   if (revision === 0 || (cluster !== undefined && cluster !== session.cluster)) return null;
-  // A revision alone may be another cluster's. One that nobody has come to yet is.
+  // A bare revision that this cluster has not reached yet must come from another cluster.
   return cluster !== undefined || revision <= (await now()) ? revision : null;
 }
 
@@ -46,14 +45,14 @@ class Watch {
   readonly #exchange: Exchange;
   readonly #form: Form;
   readonly #glob: string;
-  /** `null`: for ever. */
+  /** The long-poll timeout, or `null` to stream indefinitely. */
   readonly #waitMs: number | null;
   readonly #parts: Parts;
-  /** The client knows everything up to here. */
+  /** The client has been sent every change up to this revision. */
   #told = 0;
   #beat: Timer | null = null;
   #missed = 0;
-  /** Ends what is going on, with the reason, or `null` when the client has what it waited for. */
+  /** Ends the watch with an error, or with `null` when a long poll is complete. */
   #over: (why: Problem | null) => void = nothing;
 
   constructor(exchange: Exchange, form: Form, glob: string, waitMs: number | null) {
@@ -61,7 +60,7 @@ class Watch {
     this.#form = form;
     this.#glob = glob;
     this.#waitMs = waitMs;
-    // A proxy of nginx would keep it until it is whole.
+    // Without this header, nginx would buffer the whole response.
     this.#parts = new Parts(exchange.response, form.type, { 'x-accel-buffering': 'no' });
   }
 
@@ -76,7 +75,7 @@ class Watch {
       connection.watches(null);
     };
     response.once('close', clean);
-    // A client may read steadily and yet slower than there is more for it.
+    // A client that reads steadily is alive, even if it cannot keep up.
     response.on('drain', () => {
       this.#missed = 0;
     });
@@ -91,7 +90,7 @@ class Watch {
     }
   }
 
-  /** Resolves with the reason why there is no more, or `null` when the client has what it waited for. */
+  /** Resolves with the error that ended the watch, or `null` when a long poll is complete. */
   async #go(from: number | null): Promise<Problem | null> {
     for (let next = from; ; next = null) {
       if (next === null) {
@@ -103,14 +102,14 @@ class Watch {
     }
   }
 
-  /** The files as they are, for who has missed changes that nobody remembers. */
+  /** Sends all matching files, for a client that cannot catch up from the history. */
   async #tellAll(): Promise<void> {
     const { session } = this.#exchange;
     for (;;) {
       const { revision } = await session.ask({ kind: 'rev', tag: session.tag() });
-      // Who is cut off in the middle begins again.
+      // A client that is disconnected during the listing must start again.
       this.#told = 0;
-      // Sent with the first files: a glob that is refused then still has an answer of its own.
+      // Sent with the first files, so that an invalid glob can still get an error status.
       let next = this.#form.mark({ event: 'forgotten', revision }, this.#id);
       const tell = (files: string) => {
         const text = next + files;
@@ -130,7 +129,7 @@ class Watch {
     }
   }
 
-  /** What happens from here on. */
+  /** Streams the changes after the last revision sent. */
   async #follow(): Promise<Problem | null> {
     const { response, session } = this.#exchange;
     const tag = session.tag();
@@ -142,7 +141,7 @@ class Watch {
       const [glob, from] = [this.#glob, this.#told + 1];
       session.watch({ kind: 'watch', tag, glob, from, credits, previous: false }, this.#hear);
       const isOver = this.#over === nothing;
-      // The client learns that all is well, and where it is.
+      // Confirm that the watch has started, and send its position.
       if (!isOver && this.#waitMs === null && !response.headersSent) {
         void this.#write(this.#form.beat(this.#id));
       }
@@ -152,7 +151,7 @@ class Watch {
   }
 
   readonly #hear = (reply: NativeReply): void => {
-    // What still comes in this turn is for the next request.
+    // The watch has ended. The client gets any remaining events with its next request.
     if (this.#over === nothing) return;
     if (reply.kind === 'error') return this.#over(problemOf(reply));
     if (reply.kind !== 'events') return;

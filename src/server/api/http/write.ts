@@ -16,16 +16,14 @@ import { Problem } from './problem.ts';
 import { mismatch } from './read.ts';
 import type { Session } from './session.ts';
 
-/** No session of the tree: a repeat is a write of its own. */
+/** Writes without a tree session, so a repeated request is not deduplicated. */
 export const alone = { session: noSession, seq: 0, ackedBelow: 0 } as const;
-/** Whatever is there. */
 const anyRevision = -1;
-/** So often a file may change between the look at it and the write. */
+/** The maximum number of attempts when the file changes between the read and the write. */
 const triesMax = 16;
 
 type Written = { readonly revision: number; readonly isNew: boolean };
 
-/** PUT. */
 export async function put(exchange: Exchange, path: string): Promise<void> {
   const { connection, parameters, request, response, session } = exchange;
   const { leaseLengthMsMax, leaseLengthMsMin, valueBytesMax } = limits;
@@ -41,7 +39,7 @@ export async function put(exchange: Exchange, path: string): Promise<void> {
   send(response, isNew ? 201 : 200, mediaTypes.json, text, { etag: `"${revision}"` });
 }
 
-/** DELETE. Of a missing file too: so it may be repeated. */
+/** Handles DELETE. It is idempotent: deleting a missing file succeeds. */
 export async function remove(exchange: Exchange, path: string): Promise<void> {
   const { request, response, session } = exchange;
   const conditions = new Conditions(request.headers);
@@ -69,8 +67,8 @@ async function store(
 }
 
 /**
- * Writes a file with a lease of its own, which ends `lengthMs` after this was last asked for. What is there already, with such a
- * lease, is not written again: its lease goes on.
+ * Writes a file with its own lease, which expires `lengthMs` after the latest request. If the file
+ * already has this body and such a lease, only the lease is renewed.
  */
 async function storeFor(
   session: Session,
@@ -89,7 +87,7 @@ async function storeFor(
     return await store(session, path, body, conditions, lease);
   } catch (error) {
     if (!(error instanceof Problem) || error.effect === 'unknown') throw error;
-    // It ended just now, and the file with it.
+    // The lease has just expired, which deleted the file.
     if (isOwn && error.code === 'ERR_NO_LEASE') {
       return storeFor(session, path, body, conditions, lengthMs);
     }
@@ -98,7 +96,7 @@ async function storeFor(
   }
 }
 
-/** A lease that nothing goes with. If that cannot be done, it ends by itself. */
+/** Revokes an unused lease. If that fails, the lease simply expires. */
 async function revoke(session: Session, lease: LeaseId): Promise<void> {
   const request = { kind: 'revoke', tag: session.tag(), lease, ...alone } as const;
   await session.ask(request).catch((error: unknown) => {
@@ -107,8 +105,8 @@ async function revoke(session: Session, lease: LeaseId): Promise<void> {
 }
 
 /**
- * Whether the lease is of this file alone and of this length, and lasts that long from now on: one of an earlier epoch
- * ends, whatever signs of life come.
+ * Renews the lease if it holds only this file and has this length, and returns whether it now lasts
+ * the full length. A lease from an earlier epoch expires despite keep-alives.
  */
 async function isKept(
   session: Session,
@@ -122,7 +120,7 @@ async function isKept(
     if (its !== lengthMs || paths.length !== 1 || paths[0] !== path) return false;
     const sign = { kind: 'keepAlive', tag: session.tag(), leases: [lease], renew: true } as const;
     const { leftMs } = await session.ask(sign);
-    // A millisecond may be lost between clocks.
+    // Allow for a difference of one millisecond between clocks.
     return (leftMs[0] ?? 0) >= lengthMs - 1;
   } catch (error) {
     if (error instanceof Problem && error.code === 'ERR_NO_LEASE') return false;
@@ -135,11 +133,14 @@ async function granted(session: Session, lengthMs: number): Promise<LeaseId> {
   return (await session.ask({ kind: 'grant', tag, lengthMs, window, ...alone })).lease;
 }
 
-/** Whether the write that took `revision` made the file. This node has it already, so nobody else is asked. */
+/**
+ * Returns whether the write at `revision` created the file. This node has already applied it, so
+ * the read is local.
+ */
 async function isNew(session: Session, path: string, revision: number): Promise<boolean> {
   const request = { kind: 'stat', tag: session.tag(), path, rev: revision, least: null } as const;
   const found = await session.ask(request).catch((error: unknown) => {
-    // Forgotten at once: with a history of a few revisions.
+    // With a very short history, the revision may already be compacted.
     if (error instanceof Problem) return null;
     throw error;
   });
@@ -147,9 +148,10 @@ async function isNew(session: Session, path: string, revision: number): Promise<
 }
 
 /**
- * Writes if the conditions hold, at one moment: if the file is where it was when they were judged.
+ * Writes atomically if the conditions hold: the transaction checks that the file still has the
+ * revision against which they were evaluated.
  *
- * @throws Problem ERR_REV_MISMATCH, which tells where the file is.
+ * @throws Problem ERR_REV_MISMATCH with the file's current revision.
  */
 async function writeIf(
   session: Session,

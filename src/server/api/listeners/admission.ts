@@ -6,8 +6,9 @@ import type { Rights, Server } from '../rpc/index.ts';
 export type AdmissionParts = { readonly server: Server; readonly clock: Clock };
 
 /**
- * Calls `then` at once for whoever shows a secret, where the cluster has one; the answer to a wrong one waits.
- * It is the password of HTTP's basic access (RFC 7617, any user name) or a bearer's token (RFC 6750).
+ * Authenticates a request and calls `onAuthenticated` on success, or immediately if the cluster has
+ * no secret. The response to a wrong secret is delayed. The secret is the Basic password (RFC 7617,
+ * any user name) or a Bearer token (RFC 6750).
  */
 export function admit(
   { server, clock }: AdmissionParts,
@@ -32,11 +33,11 @@ export function admit(
   }
 }
 
-/** Empty when there is none. */
+/** Returns the secret from the `Authorization` header, or an empty string. */
 export function secretIn({ headers }: IncomingMessage): string {
   const { authorization = '' } = headers;
   const bearer = /^Bearer +(.+)$/i.exec(authorization)?.[1];
-  // Node reads each byte of a header as a letter; a secret may hold any, and blanks.
+  // Node decodes headers as Latin-1, but a secret may contain any character, including spaces.
   if (bearer !== undefined) return Buffer.from(bearer, 'latin1').toString('utf8');
   const basic = /^Basic +([A-Za-z0-9+/=]+) *$/i.exec(authorization);
   const pair = Buffer.from(basic?.[1] ?? '', 'base64').toString('utf8');

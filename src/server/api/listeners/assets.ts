@@ -9,7 +9,7 @@ import { errorMessage } from '../../../base/index.ts';
 import { plain } from '../../../io/system/index.ts';
 import { uiDirectory } from '../web/index.ts';
 
-/** A file that the page is made of, as it travels. */
+/** A static file of the web view, ready to send. */
 export type Asset = {
   readonly type: string;
   readonly text: Buffer;
@@ -23,19 +23,24 @@ const types: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
-/** Where the files of the page are asked for: no path of the tree holds a `$`. */
+/**
+ * The URL prefix of the static files. It cannot collide with a tree path, which never contains `$`.
+ */
 export const assetsPath = '/$web/';
 
 const folder = fileURLToPath(uiDirectory);
 const require = createRequire(import.meta.url);
 
-/** The packages of the page, under the names by which its files import them. */
+/** The web view's npm dependencies, keyed by the names under which its modules import them. */
 const packages: Readonly<Record<string, () => string>> = {
   'vendor/preact.js': () => require.resolve('preact'),
   'vendor/htm.js': () => join(dirname(require.resolve('htm')), 'htm.module.js'),
 };
 
-/** What the page is made of. Read and packed when it is first asked for, and kept: some tens of kilobytes. */
+/**
+ * The static files of the web view. Each is read, compressed and cached on first use; the total is
+ * tens of kilobytes.
+ */
 export class Assets {
   readonly #kept = new Map<string, Asset>();
   readonly names: readonly string[];
@@ -45,7 +50,7 @@ export class Assets {
     this.names = [...own, ...Object.keys(packages)].sort();
   }
 
-  /** The modules, for the page to ask for them all at once. */
+  /** The JavaScript modules, which the page preloads in parallel. */
   get scripts(): readonly string[] {
     return this.names.filter((name) => name.endsWith('.js'));
   }
@@ -65,13 +70,14 @@ export class Assets {
     return asset;
   }
 
-  /** Answers a request for one of them; 404 for any other name. */
+  /** Serves an asset, or responds with 404 if the name is unknown. */
   answer(request: IncomingMessage, response: ServerResponse, name: string): void {
     let asset: Asset | null;
     try {
       asset = this.get(name);
     } catch (error) {
-      // No file descriptor left, perhaps: it can be asked for again.
+      // The error may be temporary, such as running out of file descriptors, so the client can
+      // retry.
       return plain(response, 503, `${errorMessage(error)}\n`);
     }
     if (asset === null) return plain(response, 404, '');

@@ -13,32 +13,32 @@ import { Port } from './port.ts';
 import { certificateWanted, type ListenerTls } from './tls.ts';
 
 export type ClientListenerParts = {
-  /** host:port; port 0 takes a free one. */
+  /** host:port. Port 0 selects a free port. */
   readonly address: string;
   readonly server: Server;
   readonly clock: Clock;
   readonly logger: Logger;
   /**
-   * Takes an upgrade request of a peer, on `/peer`: the socket is the transport's from there on. Or returns the HTTP
-   * status with which it is refused.
+   * Handles a peer's upgrade request on `/peer`. Returns `null` if the transport has taken over the
+   * socket, or the HTTP status with which to reject the request.
    */
   readonly peers: (...upgrade: Parameters<Upgrade>) => string | null;
-  /** Absent: plain TCP. */
+  /** Defaults to plain TCP. */
   readonly tls?: ListenerTls | null;
-  /** What /metrics tells besides server and connections; absent: there is no /metrics. */
+  /** The additional sources for /metrics. If omitted, /metrics is disabled. */
   readonly meters?: Pick<MetricsParts, 'links' | 'saveSeconds' | 'ofProcess'>;
-  /** Which pages and names of this node are safe; absent: only those that are safe anywhere. */
+  /** The allowed origins and host names. If omitted, only the safe defaults are allowed. */
   readonly browsers?: BrowserRules;
-  /** Shared with the web view's listener; absent: there is none. */
+  /** The connection limiter that is shared with the web view's listener, if there is one. */
   readonly places?: Places;
-  /** Other than the usual, for tests. */
+  /** Overrides for tests. */
   readonly unsentBytesMax?: number;
   readonly unsentTogetherBytesMax?: number;
   readonly unfinishedBytesMax?: number;
   readonly unfinishedMs?: number;
 };
 
-/** Everything that listens on a node's one address. */
+/** Serves every protocol on the node's main address. */
 export class ClientListener {
   readonly #parts: ClientListenerParts;
   readonly #places: Places;
@@ -88,25 +88,25 @@ export class ClientListener {
     server.ports.add(this.#port);
   }
 
-  /** @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT, both naming the address. */
+  /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
   start(): Promise<void> {
     return this.#port.listen(this.#parts.address);
   }
 
-  /** Resolved and numeric: what the node publishes of itself. */
+  /** The resolved numeric address, which the node publishes. */
   address(): string {
     return this.#port.address;
   }
 
-  /** Open connections of clients. */
+  /** The number of open client connections. */
   get connections(): number {
     return this.#port.connections;
   }
 
   /**
-   * Takes no new connection and no new request, lets what was asked be answered, within
-   * `limits.drainMs`, and closes. Waits are not waited for: they go with their connection. Links of
-   * peers stay; they are the transport's. May be called twice.
+   * Stops accepting connections and requests, gives pending requests up to `limits.drainMs` to
+   * finish, and closes. Waits end with their connection and do not delay the shutdown. Peer
+   * connections stay open, because the transport owns them. Idempotent.
    */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();
@@ -132,7 +132,10 @@ export class ClientListener {
     else this.#clients.upgrade(request, socket, head);
   };
 
-  /** `null`: this connection is a client's from now on. */
+  /**
+   * Admits the socket as a client connection and returns `null`, or returns the reason to reject
+   * it.
+   */
   #welcome(socket: Socket): NotWelcome | null {
     if (this.#parts.tls?.clientsCertified === true && !isCertified(socket)) {
       return { status: 403, why: certificateWanted };

@@ -28,23 +28,24 @@ export type ClientsParts = {
   readonly server: Server;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Other than the usual, for tests. */
+  /** Overrides for tests. */
   readonly unsentBytesMax?: number | undefined;
   readonly unsentTogetherBytesMax?: number | undefined;
   readonly unfinishedBytesMax?: number | undefined;
   readonly unfinishedMs?: number | undefined;
 };
 
-/** The clients of one port, of either protocol. */
+/** The native and legacy client connections of one port. */
 export class Clients {
   readonly #parts: ClientsParts;
   readonly connections = new Map<Duplex, Connection>();
-  /** Shared with whoever speaks HTTP. */
+  /** Shared with the HTTP connections. */
   readonly unsent: Unsent;
   readonly unfinished: Unfinished;
   readonly #webSockets = new WebSocketServer({
     noServer: true,
-    // Compression costs more than it saves on small messages, and keeps a window a connection.
+    // Compression costs more than it saves on small messages, and allocates a window per
+    // connection.
     perMessageDeflate: false,
     maxPayload: limits.frameBytesMax,
     clientTracking: false,
@@ -60,7 +61,7 @@ export class Clients {
     });
   }
 
-  /** Takes an upgrade request for the native protocol. */
+  /** Handles an upgrade request for the native protocol. */
   readonly upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
     this.#webSockets.handleUpgrade(request, socket, head, (webSocket) => {
       const wire = overWebSocket(webSocket, socket, request.socket.remoteAddress);
@@ -68,18 +69,20 @@ export class Clients {
       this.#keep(connection, socket, webSocket);
       this.#observeSlowMessages(connection, webSocket, socket);
       webSocket.on('message', (data, isBinary) => {
-        // With the usual binary type a message is one Buffer.
+        // With the default `binaryType`, a message is a single Buffer.
         if (isBinary) connection.received(data as Buffer);
         else connection.drop(closeCodes.unsupported, 'messages are binary');
       });
-      // ws closes the connection itself; the reason is only for people.
+      // ws closes the connection itself, so the error is only logged.
       webSocket.on('error', (error) => {
         this.#parts.logger.debug({ reason: error.message }, 'native connection failed');
       });
     });
   };
 
-  /** Takes over the socket of a client of 2011, whose first bytes were read already. */
+  /**
+   * Takes over the socket of a legacy client. `first` contains the bytes that were already read.
+   */
   accept(socket: Socket, first: Uint8Array): void {
     const shared = { unsent: this.unsent, unfinished: this.unfinished };
     const connection = new DoozerConnection({ ...this.#parts, ...shared }, overTcp(socket));
@@ -118,7 +121,7 @@ export class Clients {
   }
 }
 
-/** What a socket says of its bytes, whatever is spoken over it. */
+/** The write state of a socket, independent of the protocol. */
 class SocketState implements Pick<Wire, 'unsentBytes' | 'isFull' | 'isClosed'> {
   readonly #socket: Duplex;
 
@@ -161,14 +164,17 @@ const overTcp = (socket: Socket): Wire =>
     cut: () => void socket.destroy(),
   });
 
-/** A closing reason has at most 123 bytes (RFC 6455, 5.5). */
+/** A close reason is limited to 123 bytes (RFC 6455, 5.5). */
 const shortened = (reason: string): string =>
   Buffer.from(reason)
     .subarray(0, 120)
     .toString('latin1')
     .replace(/[^ -~]/g, '?');
 
-/** Closes a connection whose first request, if it is whole, is answered with the reason. */
+/**
+ * Rejects a legacy connection. If its first request is complete, the client receives `errDetail` as
+ * the response.
+ */
 export function refuseDoozer(socket: Socket, first: Uint8Array, errDetail: string): void {
   const [frame] = new DoozerFramer().push(first);
   const tag = frame === undefined ? null : (decodeDoozerRequest(frame)?.tag ?? null);

@@ -11,23 +11,23 @@ import { plain } from '../../../io/system/index.ts';
 import { targetOf } from '../http/index.ts';
 import type { Metrics } from './metrics.ts';
 
-/** Takes over a connection that asked to leave HTTP. */
+/** Takes over a connection that requested a protocol upgrade. */
 export type Upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
 export type HttpParts = {
   readonly errors: InternalErrors;
-  /** The path of an upgrade request, and who takes it. Any other is refused with 404. */
+  /** Upgrade handlers by path. Other paths get a 404. */
   readonly upgrades: ReadonlyMap<string, Upgrade>;
-  /** Upgrades that pages of this very host may ask for too; a path's, or none. Absent: there are none. */
+  /** Returns the handler for an upgrade path that same-origin browser pages may also use. */
   readonly pageUpgrades?: (path: string) => Upgrade | undefined;
-  /** Why this node should not be asked; `null`: it may be. */
+  /** Returns why the node is not ready, or `null` if it is. */
   readonly unready: () => string | null;
   readonly metrics: Metrics | null;
-  /** Calls `then` for whoever may see numbers, and answers everybody else. */
+  /** Calls `then` if the client may read the metrics, and otherwise sends an error response. */
   readonly admit: (request: IncomingMessage, response: ServerResponse, then: () => void) => void;
-  /** Takes every request below /v1, with its body; absent: there is nothing. */
+  /** Handles every request under /v1, including its body. If omitted, the API is disabled. */
   readonly tree?: (request: IncomingMessage, response: ServerResponse) => void;
-  /** Answers every other request; `null`: 404. */
+  /** Handles all other requests. If `null`, they get a 404. */
   readonly page: ((request: IncomingMessage, response: ServerResponse) => void) | null;
 };
 
@@ -36,20 +36,26 @@ const headerBytesMax = 16 * 1024;
 const asksForWebSocket = ({ headers }: IncomingMessage): boolean =>
   /\bwebsocket\b/i.test(headers.upgrade ?? '');
 
-/** Later Nodes ask whether an offer is taken; others have each one left to `upgrade`. */
+/**
+ * Newer Node versions call `shouldUpgradeCallback`. Older ones emit `upgrade` for every upgrade
+ * request.
+ */
 const options: ServerOptions & { shouldUpgradeCallback: typeof asksForWebSocket } = {
   maxHeaderSize: headerBytesMax,
   shouldUpgradeCallback: asksForWebSocket,
 };
 
-/** The HTTP side of a port, which listens and hands connections over: health questions, upgrades, and pages if there are any. */
+/**
+ * Creates the HTTP server for health checks, metrics, upgrades and pages. It does not listen
+ * itself: the port passes connections to it.
+ */
 export function createHttp(parts: HttpParts): Server {
   const server = createServer(options);
   const unanswered = new Unanswered();
-  // Of a connection that says nothing. A WebSocket leaves it behind.
+  // The idle timeout. It no longer applies after a WebSocket upgrade.
   server.timeout = limits.httpQuietMs;
   server.keepAliveTimeout = limits.httpKeptMs;
-  // Of a request that comes byte by byte.
+  // Limits clients that send their headers very slowly.
   server.headersTimeout = limits.httpQuietMs;
   const guarded = (request: IncomingMessage, response: ServerResponse): void => {
     try {
@@ -60,27 +66,27 @@ export function createHttp(parts: HttpParts): Server {
   };
   server.on('request', (request, response) => {
     unanswered.add(response);
-    // After an offer that was not taken, Node 26 loses what follows the request.
+    // After a declined upgrade, Node 26 drops the data that follows the request.
     if (request.headers.upgrade !== undefined) response.shouldKeepAlive = false;
     guarded(request, response);
   });
   server.on('checkContinue', (request, response) => {
     unanswered.add(response);
-    // Who is refused sends no body, and nobody knows whether what comes next is one.
+    // A rejected client may or may not send its body, so the next bytes would be ambiguous.
     response.shouldKeepAlive = false;
     guarded(request, response);
   });
   const upgrade: Upgrade = (request, socket, head) => {
     if (unanswered.at(socket) !== undefined) return void socket.destroy();
     if (!asksForWebSocket(request)) return withoutOffer(server, request, socket, head);
-    // Node has taken its own listener off.
+    // Node has removed its own timeout listener.
     socket.on('timeout', () => socket.destroy());
     const path = pathOf(request);
     const forPages = parts.pageUpgrades?.(path);
     const take = forPages ?? parts.upgrades.get(path);
     if (take === undefined) refuse(socket, '404 Not Found');
-    // Browsers alone say where they come from, and let any page open a WebSocket to any host: a page
-    // from anywhere could else write to a cluster on its reader's own machine, or read from it.
+    // Only browsers send `Origin`, and they let any page open a WebSocket to any host. Without this
+    // check, any website could read or write a cluster on its visitor's machine.
     else if (isFromElsewhere(request, forPages !== undefined)) refuse(socket, '403 Forbidden');
     else take(request, socket, head);
   };
@@ -97,7 +103,10 @@ export function createHttp(parts: HttpParts): Server {
   return server;
 }
 
-/** What each connection still has to answer. A client would take what is said besides for the answer to that. */
+/**
+ * Tracks the pending responses of each connection. A client would mistake any other output for the
+ * response to a pending request.
+ */
 class Unanswered {
   readonly #all = new WeakMap<Duplex, Set<ServerResponse>>();
 
@@ -108,13 +117,13 @@ class Unanswered {
     response.once('close', () => all.delete(response));
   }
 
-  /** The first of them. */
+  /** Returns the oldest pending response. */
   at(socket: Duplex): ServerResponse | undefined {
     return this.#all.get(socket)?.values().next().value;
   }
 }
 
-/** What Node's parser objects to. */
+/** Maps an error from Node's HTTP parser to a status line. */
 function statusFor({ code, rawPacket }: NodeJS.ErrnoException & { rawPacket?: Buffer }): string {
   if (code === 'HPE_HEADER_OVERFLOW') return '431 Request Header Fields Too Large';
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT') return '408 Request Timeout';
@@ -124,8 +133,9 @@ function statusFor({ code, rawPacket }: NodeJS.ErrnoException & { rawPacket?: Bu
 }
 
 /**
- * Whoever offers another protocol, as `curl --http2` does, may be answered in this one (RFC 9110, 7.8). Node's parser has
- * let go of the connection, in the middle of a body perhaps: it reads the request again, without the offer.
+ * Serves a request over HTTP/1 although it offers another protocol, as `curl --http2` does (RFC
+ * 9110, 7.8). Node's parser has already released the socket, possibly in mid-body, so the request
+ * is replayed without its upgrade headers.
  */
 function withoutOffer(
   server: Server,
@@ -138,27 +148,29 @@ function withoutOffer(
     const [name = '', value] = rawHeaders.slice(i, i + 2);
     if (!/^(?:upgrade|connection|http2-settings)$/i.test(name)) lines.push(`${name}: ${value}`);
   }
-  // Paused, or the bytes put back would flow before the server listens for them.
+  // Pause first, or the replayed bytes would flow before the server listens for them.
   socket.pause();
   socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]));
   server.emit('connection', socket);
   socket.resume();
 }
 
-/** A page asks: of another host, or where no page may. */
+/**
+ * Returns true for a browser request that is cross-origin or targets a path that pages may not use.
+ */
 function isFromElsewhere({ headers }: IncomingMessage, ownPagesMay: boolean): boolean {
   const { origin, host } = headers;
   if (origin === undefined) return false;
   return !ownPagesMay || !URL.canParse(origin) || new URL(origin).host !== host?.toLowerCase();
 }
 
-/** The path a request asks for, without its query. */
+/** Returns the request's path without the query. */
 export const pathOf = (request: IncomingMessage): string => targetOf(request).path;
 
 function answer(parts: HttpParts, request: IncomingMessage, response: ServerResponse): void {
   const path = pathOf(request);
   if (parts.tree !== undefined && path.startsWith('/v1/')) return parts.tree(request, response);
-  // Nothing else takes a body; what comes of one is read and thrown away.
+  // No other route takes a body, so discard it.
   request.resume();
   if (path === '/livez') {
     plain(response, 200, 'live\n');
@@ -188,18 +200,23 @@ async function tell(metrics: Metrics, response: ServerResponse): Promise<void> {
   plain(response, 200, await metrics.text(), metrics.contentType);
 }
 
-/** Ends a connection that is HTTP no more, or never was, with a status line. */
+/**
+ * Writes a status line directly to the socket and closes it. For sockets that the HTTP server does
+ * not manage.
+ */
 export function refuse(socket: Duplex, status: string): void {
   if (socket.writableEnded) return;
   socket.on('error', () => socket.destroy());
   hangUp(socket, `HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`);
 }
 
-/** Closes after what was written, and does not wait long for the other side to do the same. */
+/**
+ * Closes the socket after flushing it, and destroys it if the other side does not close in time.
+ */
 export function hangUp(socket: Duplex, lastWords: string | Uint8Array = ''): void {
   const patience = setTimeout(() => socket.destroy(), limits.farewellMs);
   socket.once('close', () => clearTimeout(patience));
   socket.end(lastWords);
-  // Unread, what still comes would hide that the other side has closed.
+  // Drain the input, or the other side's close would go unnoticed.
   socket.resume();
 }

@@ -1,3 +1,7 @@
+// The sockets of a node. `ClientListener` serves the native, legacy, HTTP and peer protocols on one
+// port, together with health checks and metrics. `WebListener` serves the web view. A shared
+// `ConnectionLimiter` bounds the connections of both. Unsent output and incomplete input are
+// bounded too, and an exception fails only the request or connection that caused it.
 export type { ClientListenerParts } from './client-listener.ts';
 export { ClientListener } from './client-listener.ts';
 export type { Upgrade } from './http.ts';

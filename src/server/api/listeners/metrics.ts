@@ -6,16 +6,16 @@ import { type Server, slotsOf } from '../rpc/index.ts';
 import type { Full } from './places.ts';
 import { ScrapedHistogram } from './scraped-histogram.ts';
 
-/** Of connections that are, and that were. */
+/** The byte counts include closed connections. */
 export type ConnectionCounts = {
   readonly connections: number;
   readonly receivedBytes: number;
   readonly sentBytes: number;
-  /** Turned away so far, by whose places were taken. */
+  /** Rejected connections, by the limit that was reached. */
   readonly refused: Readonly<Record<Full, number>>;
 };
 
-/** What the links to other nodes did so far. */
+/** Statistics of the peer connections. */
 export type LinkFigures = {
   readonly linked: number;
   readonly framesSent: number;
@@ -28,15 +28,15 @@ export type LinkFigures = {
 export type MetricsParts = {
   readonly server: Server;
   readonly connections: () => ConnectionCounts;
-  /** `null`: there are none to speak of. */
+  /** Returns `null` if the node has no peer transport. */
   readonly links: () => LinkFigures | null;
-  /** How long it took to make a batch durable, in seconds. */
+  /** The time taken to make a log batch durable. */
   readonly saveSeconds: HistogramView;
-  /** Also tell of the process: memory, garbage collection, event loop. It costs a timer. */
+  /** Also export process metrics (memory, garbage collection, event loop). This starts a timer. */
   readonly ofProcess: boolean;
 };
 
-/** What one scrape rests on: everything is read once, when it is asked for. */
+/** The data for one scrape, read once at its start. */
 type Scrape = {
   readonly status: NodeStatus;
   readonly counts: NodeCounts;
@@ -45,7 +45,7 @@ type Scrape = {
 
 type Values = readonly (readonly [labels: { readonly [label: string]: string }, value: number])[];
 
-/** A metric as the page lists it. `read` is called at each scrape. */
+/** A metric definition. `read` is called on each scrape. */
 type Metric = {
   readonly name: string;
   readonly help: string;
@@ -54,8 +54,8 @@ type Metric = {
 };
 
 /**
- * The numbers of one node as Prometheus reads them. Nothing is done for them between scrapes: counters
- * are plain numbers in the rooms, and every label has few values.
+ * The Prometheus metrics of one node. They cost nothing between scrapes, because the modules keep
+ * their counters as plain numbers. Every label has low cardinality.
  */
 export class Metrics {
   readonly #parts: MetricsParts;
@@ -102,9 +102,9 @@ export class Metrics {
         metric.reset();
         const found = read(scrape());
         const values: Values = typeof found === 'number' ? [[{}, found]] : found;
-        // A counter is raised from the 0 that it was just reset to.
+        // Counters have no `set`, so increment from the 0 left by the reset.
         for (const [its, value] of values) metric.inc(its, value);
-        // What has no labels is 0 after a reset, which would be told.
+        // After a reset, a metric without labels would be exported as 0 instead of omitted.
         if (values.length === 0) metric.remove({});
       },
     });
@@ -112,7 +112,7 @@ export class Metrics {
   }
 }
 
-/** One for a process, however many nodes it holds: what it tells is of the process. */
+/** The process metrics, shared by all nodes in the process. */
 let ofProcess: Registry | null = null;
 
 function processRegistry(): Registry {
@@ -125,7 +125,7 @@ const seconds = (ms: number): number => ms / 1000;
 const secondsOrNone = (ms: number | null): number | null => (ms === null ? null : seconds(ms));
 const roles = ['follower', 'preCandidate', 'candidate', 'leader'] as const;
 
-// biome-ignore format: a table is read in lines.
+// biome-ignore format: the table is easier to read with one metric per row.
 const gauges: readonly Metric[] = [
   { name: 'doozer_info', help: 'Always 1; which node this is', labels: ['cluster', 'node', 'version'],
     read: ({ status, parts }) => [[{ cluster: status.clusterName, node: status.id, version: parts.server.version }, 1]] },
@@ -184,7 +184,7 @@ const gauges: readonly Metric[] = [
     read: ({ parts }) => (parts.server.host?.alarms.standing ?? []).map(({ name }) => [{ alarm: name }, 1]) },
 ];
 
-// biome-ignore format: a table is read in lines.
+// biome-ignore format: the table is easier to read with one metric per row.
 const counters: readonly Metric[] = [
   { name: 'doozer_elections_total', help: 'Elections it stood for', read: ({ counts }) => counts.elections },
   { name: 'doozer_leader_changes_total', help: 'Times it followed, or became, another leader', read: ({ counts }) => counts.leaderChanges },
@@ -221,11 +221,11 @@ const histograms: readonly {
   },
 ];
 
-/** What is not known is left out. */
+/** Omits the sample if the value is unknown. */
 const valueOrNone = (value: number | null | undefined): Values =>
   value === null || value === undefined ? [] : [[{}, value]];
 
-/** Since a moment that the backup tells by the machine's clock. */
+/** Returns the seconds since a wall-clock timestamp in the backup's health report. */
 function agoSeconds({ server }: MetricsParts, of: (backup: BackupHealth) => number | null): Values {
   const backup = server.host?.backup() ?? null;
   const atMs = backup && of(backup);
@@ -266,7 +266,7 @@ function peerBytes({ links }: MetricsParts): Values {
   ];
 }
 
-/** Every metric of doozer's own, as a row of docs/operations/metrics.md. */
+/** The table rows of docs/operations/metrics.md, one per doozer metric. */
 export const metricRows: readonly string[] = [
   ...gauges.map((metric) => rowOf(metric, 'gauge')),
   ...counters.map((metric) => rowOf(metric, 'counter')),

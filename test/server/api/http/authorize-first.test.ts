@@ -26,7 +26,7 @@ test.each([...writes, 'GET /v1/tree/a?revision=x', 'GET /v1/watch?wait=x'])('%s'
   expect((await ask(served, what, { ...sent, headers: bearer(secrets.rw) })).status).toBe(400);
 });
 
-test('a client that may write elsewhere is rejected before it gets a lease', async () => {
+test('rejects a write to a forbidden path before granting a lease', async () => {
   const served = await Served.open({ secrets });
   served.node.found(authorsVersion);
   served.node.set('/ctl/access/app', accessFile({ read: ['/**'], write: ['/app/**'] }, 'app.x'));

@@ -9,7 +9,7 @@ const browsers = {
   webPort: () => 8000,
 };
 
-test('a page may ask if it is of this very host, of the web view, or was allowed', async () => {
+test('accepts only same-origin pages, the web view and configured origins', async () => {
   const served = await Served.open({ browsers });
   const get = (origin: string, host = 'localhost:8046') =>
     ask(served, 'GET /v1/tree/', { headers: { origin, host } });
@@ -34,7 +34,7 @@ test('a page may ask if it is of this very host, of the web view, or was allowed
   }
 });
 
-test('a browser that asks first learns what an allowed page may send', async () => {
+test('answers a preflight request from an allowed origin with the allowed methods and headers', async () => {
   const served = await Served.open({ browsers });
   const offer = (origin: string) =>
     ask(served, 'OPTIONS /v1/tree/a', {
@@ -47,7 +47,7 @@ test('a browser that asks first learns what an allowed page may send', async () 
   expect((await offer('http://evil.example')).status).toBe(403);
 });
 
-test('without a secret only names are answered that no stranger can have', async () => {
+test('without a secret, accepts only host names that an attacker cannot register', async () => {
   const served = await Served.open({ browsers });
   const status = async (host: string) =>
     (await ask(served, 'GET /v1/tree/', { headers: { host } })).status;
@@ -69,7 +69,7 @@ test('without a secret only names are answered that no stranger can have', async
   }
 });
 
-test('a secret as Bearer or Basic; who shows it may call the node what he likes', async () => {
+test('accepts a secret as Bearer or Basic, and then any host name', async () => {
   const served = await Served.open({ secrets: { rw: 'w:1', ro: 'r' } });
   served.node.set('/a', 'x');
   const get = async (headers: Record<string, string>) => {
@@ -85,7 +85,7 @@ test('a secret as Bearer or Basic; who shows it may call the node what he likes'
   expect(put.json).toMatchObject({ status: 403, code: 'ERR_ACCESS_DENIED' });
 });
 
-test('a secret of several words in any language is shown like others', async () => {
+test('accepts a secret with spaces and non-ASCII characters', async () => {
   const secret = 'zwölf rote Affen';
   const served = await Served.open({ secrets: { rw: secret, ro: 'r' } });
   const bearer = Buffer.from(`Bearer ${secret}`).toString('latin1');
@@ -94,10 +94,11 @@ test('a secret of several words in any language is shown like others', async () 
   }
 });
 
-test('where there is a secret, it is asked for under any name of the node', async () => {
+test('sends an authentication challenge for any host name if the cluster has a secret', async () => {
   const served = await Served.open({ browsers, secrets: { rw: 'w', ro: '' } });
   const headers = { host: 'doozer.example:8046', origin: 'https://app.example' };
-  // A browser sends no secret with its question, and with the request itself only when asked.
+  // A browser sends no credentials with a preflight request, and with the real request only after a
+  // challenge.
   const offer = await ask(served, 'OPTIONS /v1/tree/a', { headers });
   expect([offer.status, offer.headers['access-control-allow-origin']]).toEqual([
     ...[204, headers.origin],
@@ -109,7 +110,7 @@ test('where there is a secret, it is asked for under any name of the node', asyn
   ).toBe(200);
 });
 
-test('guesses at once from one address are not even looked at, beyond a few', async () => {
+test('limits concurrent failed authentication attempts from one address', async () => {
   let late: (() => void)[] | null = [];
   const after = (ms: number, then: () => void) => {
     if (late === null) return realClock.after(ms, then);

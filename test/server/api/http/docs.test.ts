@@ -1,4 +1,4 @@
-// Every example of docs/guides/http.md that a shell or Python can run, one after the other, against a real node.
+// Runs the shell and Python examples of docs/guides/http.md in order against a real node.
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,31 +10,33 @@ const page = readFileSync(
   fileURLToPath(new URL('../../../../docs/guides/http.md', import.meta.url)),
   'utf8',
 );
-/** The address that stands in the examples. */
+/** The address used in the examples. */
 const writtenAddress = '127.0.0.1:8046';
 const programs: { readonly [language: string]: readonly string[] } = {
   sh: ['sh', '-euc'],
   python: ['python3', '-c'],
 };
 
-/** Each with what it prints, as the page says: the block behind it. */
+/** Each example with its expected output, which is the code block that follows it. */
 const examples = [...page.matchAll(/^```(sh|python)\n(.*?)^```\n(?:\n```\n(.*?)^```$)?/gms)].map(
   ([, language = '', code = '', prints = '']) => ({ language, code, prints }),
 );
 
-/** Revisions, ids and authors are others each time. */
+/** Masks revisions, ids and authors, which differ between runs. */
 const alike = (text: string): string =>
   text
     .replaceAll(/"id":"[^"]+"/g, '"id":"..."')
     .replaceAll(/"by":\{"name":"\w*","address":"[0-9.]+","time":"[-0-9T:]+Z"\}/g, '"by":{}')
     .replaceAll(/("revision":|at revision )\d+/g, '$1N');
 
-/** What a program prints, until it ends or has printed `wanted`: some go on for ever. */
+/**
+ * Collects a program's output until it exits or has printed `expected`. Some examples never exit.
+ */
 function outputOf(command: readonly string[], folder: string, wanted: string): Promise<string> {
   const [program = '', ...args] = command;
   const env = { ...process.env, CURL_HOME: folder };
   const child = spawn(program, args, { cwd: folder, detached: true, env });
-  // All that it started is of its group.
+  // Kill the whole process group, to include child processes.
   const kill = () => process.kill(-(child.pid ?? 0), 'SIGKILL');
   const patience = setTimeout(kill, 10_000);
   let [text, complaints] = ['', ''];
@@ -55,12 +57,14 @@ function outputOf(command: readonly string[], folder: string, wanted: string): P
   });
 }
 
-test('the examples of docs/guides/http.md print what they say', { timeout: 60_000 }, async () => {
+test('the examples in docs/guides/http.md print the documented output', {
+  timeout: 60_000,
+}, async () => {
   expect(examples.length).toBeGreaterThan(8);
   const town = new Town();
   onTestFinished(() => town.end());
   const { address } = await town.start('node', { dataFolder: null });
-  // As on a terminal.
+  // Hide the progress meter, as curl does on a terminal.
   writeFileSync(join(town.folder, '.curlrc'), 'silent\nshow-error\n');
   for (const { code, language, prints } of examples) {
     expect(code).toContain(writtenAddress);

@@ -1,4 +1,4 @@
-// As test/server/api/rpc/hidden.test.ts, by HTTP and for a browser without scripts.
+// The checks of test/server/api/rpc/hidden.test.ts, for the HTTP API and the plain HTML pages.
 import { expect, onTestFinished, test } from 'vitest';
 import { prng } from '../../../../src/base/index.ts';
 import { compileGlob, type Path, path } from '../../../../src/core/paths/index.ts';
@@ -14,7 +14,7 @@ async function openWorld() {
   return { node: served.node, web: at, http: `http://${served.listener.address()}/v1/tree` };
 }
 
-test('two trees that differ in what a client may not read look the same by HTTP', async () => {
+test('gives identical responses for two trees that differ only in files the client cannot read', async () => {
   const worlds = [await openWorld(), await openWorld()];
   const chance = prng(1);
   const statuses = new Set<number>();
@@ -23,7 +23,7 @@ test('two trees that differ in what a client may not read look the same by HTTP'
     const globs = [...rights.read, ...rights.write].map((text) => compileGlob(text));
     const mayRead = (at: Path) => globs.some((glob) => glob?.matches(at));
     for (const { node } of worlds) {
-      // What the last rights left visible is to be the same.
+      // Remove the previous round's files, which the new permissions could make visible.
       for (const [at] of node.state.files.entries()) {
         if (!at.startsWith('/ctl')) node.apply({ kind: 'delete', path: at, guard: -1 });
       }
@@ -53,7 +53,7 @@ test('two trees that differ in what a client may not read look the same by HTTP'
   expect([...statuses].sort()).toEqual(expect.arrayContaining([200, 403, 404]));
 });
 
-test('a watch by HTTP ends when its secret does not count any more', async () => {
+test('ends a watch when its secret is revoked', async () => {
   const { node, http } = await openWorld();
   node.set('/ctl/access/app', accessFile({ read: ['/config/**'] }, 'app.one'));
   const headers = { authorization: 'Bearer app.one' };

@@ -2,14 +2,14 @@ import { expect, test } from 'vitest';
 import { Served } from '../listeners/support/served.ts';
 import { ask } from './support/ask.ts';
 
-/** A node of a cluster that gives keys. */
+/** Opens a node whose cluster supports unique keys. */
 async function open(secrets?: { rw: string; ro: string }): Promise<Served> {
   const served = await Served.open(secrets === undefined ? {} : { secrets });
   served.node.found(3);
   return served;
 }
 
-test('keys come a line each, or as JSON', async () => {
+test('returns keys one per line, or as JSON', async () => {
   const served = await open();
   const one = await ask(served, 'POST /v1/keys/orders');
   expect([one.status, one.headers['content-type']]).toEqual([200, 'text/plain']);
@@ -24,7 +24,7 @@ test('keys come a line each, or as JSON', async () => {
   expect((await ask(served, 'POST /v1/keys/orders', { headers })).json.keys).toHaveLength(1);
 });
 
-test('many keys come whole', async () => {
+test('returns a large batch of keys in full', async () => {
   const served = await open();
   const headers = { accept: 'application/json' };
   const { json } = await ask(served, 'POST /v1/keys/tickets?form=number&n=25001', { headers });
@@ -42,7 +42,7 @@ test.each([
   ['POST /v1/keys/orders?n=many', '"n" is a whole number'],
   ['POST /v1/keys/Orders%2FEU', 'take "orders-eu"'],
   ['POST /v1/keys/orders?count=5', 'there are n, form, start, skip'],
-])('%s is refused with the way out', async (request, words) => {
+])('rejects %s and explains the fix', async (request, words) => {
   const served = await open();
   await ask(served, 'POST /v1/keys/orders');
   const { json, status } = await ask(served, request);
@@ -50,14 +50,14 @@ test.each([
   expect(json.detail).toContain(words);
 });
 
-test('what is wanted is not sent in a body, nor asked for with GET', async () => {
+test('rejects a request body and the GET method', async () => {
   const served = await open();
   const { json } = await ask(served, 'POST /v1/keys/orders', { body: 'n=5' });
   expect(json.detail).toContain('"?n=1000"');
   expect((await ask(served, 'GET /v1/keys/orders')).status).toBe(405);
 });
 
-test('a read-only secret is told what it takes', async () => {
+test('rejects a read-only secret and names the required permission', async () => {
   const served = await open({ rw: 'w', ro: 'r' });
   const headers = { authorization: 'Bearer r' };
   const { json, status } = await ask(served, 'POST /v1/keys/orders', { headers });

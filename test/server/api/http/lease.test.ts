@@ -3,7 +3,7 @@ import { authorsVersion, leaseKey } from '../../../../src/core/tree/index.ts';
 import { Served } from '../listeners/support/served.ts';
 import { ask } from './support/ask.ts';
 
-test('?length: a file on a lease of its own; the same again is a sign of life and writes nothing', async () => {
+test('?length gives the file its own lease, and repeating the request only renews it', async () => {
   const served = await Served.open();
   const { node } = served;
   node.found(2);
@@ -22,12 +22,12 @@ test('?length: a file on a lease of its own; the same again is a sign of life an
   expect(await put('up', '10s')).toEqual([200, 1]);
   expect(node.kept).toEqual([first]);
   expect(node.state.appliedIndex).toBe(appliedIndex);
-  // Another body is a write, on the same lease; another length needs another lease.
+  // A different body is written under the same lease. A different length needs a new lease.
   expect(await put('busy', '10s')).toEqual([200, 2]);
   expect(lease()).toBe(first);
   expect(await put('busy', '20s')).toEqual([200, 3]);
   expect(lease()).not.toBe(first);
-  // A lock: who has the tag holds on to it.
+  // Used as a lock: only the client that has the ETag can renew it.
   expect(await put('busy', '20s', { 'if-none-match': '*' })).toEqual([412, 3]);
   expect(await put('busy', '20s', { 'if-match': '"3"' })).toEqual([200, 3]);
   const count = node.state.leases.size;
@@ -35,7 +35,7 @@ test('?length: a file on a lease of its own; the same again is a sign of life an
   expect(node.state.leases.size).toBe(count);
 });
 
-test('a lease with other files is not renewed, and one that nothing went with is ended', async () => {
+test('does not renew a lease shared with other files, and revokes an unused lease', async () => {
   const served = await Served.open();
   const { node } = served;
   node.found(2);
@@ -53,7 +53,7 @@ test('a lease with other files is not renewed, and one that nothing went with is
 });
 
 test.each(['10', '10S', ' 10s ', '0s', '500ms', '1e3s', 'P1D', '-5s', '25h', '"10s"', ''])(
-  'a length of %j is refused, with what one looks like',
+  'rejects the length %j and shows a valid example',
   async (length) => {
     const served = await Served.open();
     served.node.found(authorsVersion);
@@ -65,7 +65,7 @@ test.each(['10', '10S', ' 10s ', '0s', '500ms', '1e3s', 'P1D', '-5s', '25h', '"1
   },
 );
 
-test('a file that is deleted, or written without a length or with another, takes its lease along', async () => {
+test('revokes the lease when its file is deleted or rewritten with a different length or none', async () => {
   const served = await Served.open();
   const { node } = served;
   node.found(authorsVersion);
@@ -78,7 +78,7 @@ test('a file that is deleted, or written without a length or with another, takes
   expect(left).toEqual([10_000]);
 });
 
-test('one of an earlier epoch is not renewed: the file is written anew at once', async () => {
+test('rewrites the file instead of renewing a lease from an earlier epoch', async () => {
   const served = await Served.open();
   const { node } = served;
   node.found(2);
@@ -100,12 +100,12 @@ test.each([
   ['service/web/i-7.weight', 'less', 'a weight is from 0 to 1000'],
   ['service/web', '{"address":"10.0.0.5:80"}', 'the path has to be /service/NAME/INSTANCE'],
   ['service/web/i/7', '{"address":"10.0.0.5:80"}', 'the path has to be /service/NAME/INSTANCE'],
-])('an instance of a service at %s with %s: %s', async (path, body, why) => {
+])('validates a service instance at %s with body %s: %s', async (path, body, why) => {
   const served = await Served.open();
   served.node.found(2);
   const { json, status } = await ask(served, `PUT /v1/tree/${path}?length=10s`, { body });
   expect(status).toBe(why === null ? 201 : 400);
   if (why !== null) expect(json.detail).toContain(why);
-  // Without a length people may keep there what they like.
+  // Without a length, the file is not validated.
   expect((await ask(served, `PUT /v1/tree/${path}`, { body })).status).toBeLessThan(300);
 });

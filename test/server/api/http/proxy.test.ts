@@ -6,7 +6,7 @@ import { startProxy } from './support/proxy.ts';
 
 const bearer = (secret: string) => ({ headers: { authorization: `Bearer ${secret}` } });
 
-test('clients that share a connection behind a proxy have the rights of their own secrets', async () => {
+test('clients that share a proxy connection each get the permissions of their own secret', async () => {
   const served = await Served.open({ secrets: { rw: 'w', ro: 'r' } });
   const proxy = await startProxy(served, { prefix: '/doozer' });
   const url = '/doozer/v1/tree/a%2Fb';
@@ -23,8 +23,8 @@ test('clients that share a connection behind a proxy have the rights of their ow
   expect(proxy.sockets.size).toBe(1);
 });
 
-test('a watch outlives a proxy that cuts who is silent for a minute', async () => {
-  /** A minute takes 1.2 s. */
+test('a watch survives a proxy with a one-minute idle timeout', async () => {
+  /** Runs 50 times faster, so a minute takes 1.2 s. */
   const clock: Clock = { ...realClock, after: (ms, then) => realClock.after(ms / 50, then) };
   const served = await Served.open({ clock });
   const proxy = await startProxy(served, { idleMs: 60_000 / 50 });
@@ -35,7 +35,7 @@ test('a watch outlives a proxy that cuts who is silent for a minute', async () =
   expect(await watch.has(1)).toMatchObject([{ path: '/a', revision: 1 }]);
 });
 
-test('through a proxy that passes on only whole answers, "wait" tells each change', async () => {
+test('"wait" delivers every change through a proxy that buffers responses', async () => {
   const served = await Served.open();
   const proxy = await startProxy(served, { buffers: true });
   const seen: string[] = [];

@@ -10,7 +10,7 @@ async function open() {
   return { served, transact };
 }
 
-test('a transaction: every compare and operation, in the words of doozer txn', async () => {
+test('supports every compare and operation of doozer txn', async () => {
   const { transact } = await open();
   const first = await transact({
     compares: [{ compare: 'absent', path: '/a' }],
@@ -55,7 +55,7 @@ test('a transaction: every compare and operation, in the words of doozer txn', a
   expect((await transact({})).json.succeeded).toBe(true);
 });
 
-test('what cannot be read is told with its place, and nothing is done', async () => {
+test('rejects an invalid transaction, names the invalid field and writes nothing', async () => {
   const { served, transact } = await open();
   const wrong = async (transaction: unknown) => {
     const { json, status } = await transact(transaction);
@@ -89,7 +89,7 @@ test('what cannot be read is told with its place, and nothing is done', async ()
   );
   expect(await of({ operation: 'set', path: '/a', body: 'a\ud83d' })).toContain('half a character');
   expect(served.node.proposed).toEqual([]);
-  // What depends on the state is the tree's to say.
+  // Errors that depend on the state come from the tree.
   served.node.set('/a', 'x');
   const refused = await transact({
     ifTrue: [{ operation: 'set', path: '/a', body: '', guard: 0 }],
@@ -97,7 +97,7 @@ test('what cannot be read is told with its place, and nothing is done', async ()
   expect(refused.json).toMatchObject({ status: 412, code: 'ERR_REV_MISMATCH', effect: 'none' });
 });
 
-test('JSON with very many values is refused before it is parsed; commas in a body do not count', async () => {
+test('rejects JSON with too many values before parsing it, ignoring commas in strings', async () => {
   const { transact } = await open();
   const wide = await transact({ ifTrue: Array.from({ length: 20_000 }, () => ({})) });
   expect(wide.json).toMatchObject({ status: 413, detail: expect.stringMatching(/JSON values/) });

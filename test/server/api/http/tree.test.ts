@@ -6,7 +6,7 @@ import { ask, raw } from './support/ask.ts';
 const offerOf = (protocol: string): string =>
   `GET /none HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: ${protocol}\r\n\r\n`;
 
-test('a file is written, read and deleted; its tag is its revision', async () => {
+test('writes, reads and deletes a file, with its revision as the ETag', async () => {
   const served = await Served.open();
   const created = await ask(served, 'PUT /v1/tree/a/b', { body: 'one' });
   expect([created.status, created.headers.etag, created.json]).toEqual([
@@ -25,7 +25,7 @@ test('a file is written, read and deleted; its tag is its revision', async () =>
   });
   const head = await ask(served, 'HEAD /v1/tree/a/b');
   expect([head.status, head.text, head.headers['content-length']]).toEqual([200, '', '3']);
-  // Twice is as good as once.
+  // DELETE is idempotent.
   for (const revision of [3, 4]) {
     expect((await ask(served, 'DELETE /v1/tree/a/b')).json).toEqual({ path: '/a/b', revision });
   }
@@ -40,7 +40,7 @@ test('a file is written, read and deleted; its tag is its revision', async () =>
   });
 });
 
-test('a directory is its names, or with ?recursive the files below it, a line each', async () => {
+test('lists the names in a directory, or with ?recursive its files, one per line', async () => {
   const served = await Served.open();
   served.node.set('/a/x', 'text');
   served.node.apply({
@@ -67,7 +67,7 @@ test('a directory is its names, or with ?recursive the files below it, a line ea
   expect((await ask(served, 'PUT /v1/tree/a', { body: '' })).json.code).toBe('ERR_IS_DIRECTORY');
 });
 
-test('who wrote a file, and when, comes with it', async () => {
+test('returns the author and time of a write', async () => {
   const served = await Served.open();
   served.node.found(3);
   await ask(served, 'PUT /v1/tree/a', { body: 'x' });
@@ -80,21 +80,21 @@ test('who wrote a file, and when, comes with it', async () => {
   expect(JSON.parse(event)).toMatchObject({ event: 'del', by });
 });
 
-test('more names and files than go into a page come whole, as of one revision', async () => {
+test('returns a listing of several pages in full, at one revision', async () => {
   const served = await Served.open();
   const names = Array.from({ length: 2 * limits.pageEntriesMax + 1 }, (_, i) => String(10_000 + i));
   for (const name of names) served.node.set(`/n/${name}`, '');
   expect((await ask(served, 'GET /v1/tree/n')).json.names).toEqual(names);
   const lines = (await ask(served, 'GET /v1/tree/n?recursive')).text.trimEnd().split('\n');
   expect(lines.map((line) => JSON.parse(line).path)).toEqual(names.map((name) => `/n/${name}`));
-  // HEAD names no length but that of GET (RFC 9110, 8.6).
+  // HEAD must not send a Content-Length that differs from that of GET (RFC 9110, 8.6).
   for (const query of ['', '?recursive']) {
     const { headers, status } = await ask(served, `HEAD /v1/tree/n${query}`);
     expect([status, headers['content-length']], query).toEqual([200, undefined]);
   }
 });
 
-test('If-Match and If-None-Match hold for writes, at one moment, and 412 tells where the file is', async () => {
+test('applies If-Match and If-None-Match to writes atomically, and reports the revision with 412', async () => {
   const served = await Served.open();
   served.node.found(2);
   const put = async (headers: Record<string, string>) => {
@@ -108,7 +108,7 @@ test('If-Match and If-None-Match hold for writes, at one moment, and 412 tells w
   expect(await put({ 'if-match': '"1"' })).toEqual([200, 2]);
   expect(await put({ 'if-match': '"1"' })).toEqual([412, 2]);
   expect(await put({ 'if-match': '*' })).toEqual([200, 3]);
-  // Any of several; what is no tag of ours is another version.
+  // Any tag in the list may match. Tags that are not revisions never match.
   expect(await put({ 'if-match': '"1", "3","9" , "abc"' })).toEqual([200, 4]);
   expect(await put({ 'if-match': 'W/"4"' })).toEqual([412, 4]);
   expect(await put({ 'if-match': '""' })).toEqual([412, 4]);
@@ -122,11 +122,11 @@ test('If-Match and If-None-Match hold for writes, at one moment, and 412 tells w
   expect(await remove('"4"')).toBe(412);
   expect(await remove('"5"')).toBe(200);
   expect(await remove('*')).toBe(412);
-  // A refused write took no revision.
+  // The rejected writes did not consume a revision.
   expect(served.node.state.revision).toBe(6);
 });
 
-test('a file that somebody deletes at that moment is not written again', async () => {
+test('a conditional write does not recreate a file that is deleted concurrently', async () => {
   const served = await Served.open();
   served.node.found(2);
   served.node.set('/a', 'x');
@@ -138,7 +138,7 @@ test('a file that somebody deletes at that moment is not written again', async (
   expect((await asked).json).toMatchObject({ status: 412, revision: 0 });
 });
 
-test('a read with a tag that is known answers 304, with another one 412 or the file', async () => {
+test('a conditional read returns 304, 412 or the file', async () => {
   const served = await Served.open();
   served.node.set('/a', 'x');
   const get = async (headers: Record<string, string>) => {
@@ -152,11 +152,11 @@ test('a read with a tag that is known answers 304, with another one 412 or the f
   expect(await get({ 'if-match': '"1"' })).toEqual([200, 'x']);
   const same = await ask(served, 'GET /v1/tree/a', { headers: { 'if-none-match': '"1"' } });
   expect(same.headers['cache-control']).toBe('no-cache, no-transform');
-  // Parts are never sent: the whole is a right answer to who asks for one.
+  // Range is ignored: the whole file is a valid response.
   expect(await get({ range: 'bytes=0-0' })).toEqual([200, 'x']);
 });
 
-test('?revision: the past, what is forgotten, what is to come, and what is none', async () => {
+test('?revision handles past, compacted, future and invalid revisions', async () => {
   const served = await Served.open();
   for (const body of ['one', 'two', 'three']) served.node.set('/a', body);
   const get = (query: string) => ask(served, `GET /v1/tree/a?${query}`);
@@ -183,7 +183,7 @@ test('?revision: the past, what is forgotten, what is to come, and what is none'
   expect((await get('local')).headers['doozer-age-ms']).toBe('13');
 });
 
-test('a path is what it says: escapes, a plus, dots, slashes, and how long it may be', async () => {
+test('handles escapes, plus signs, dots, slashes and the length limit in paths', async () => {
   const served = await Served.open();
   const put = async (path: string) => {
     const { json, status } = await ask(served, `PUT /v1/tree${path}`, { body: 'x' });
@@ -199,7 +199,7 @@ test('a path is what it says: escapes, a plus, dots, slashes, and how long it ma
   expect(await put(`${longest}p`)).toBe('414 ERR_TOO_LARGE');
   for (const bad of [
     ...['/a%00b', '/a%20b', '/a%2520b', '//a', '/c/', '', '/'],
-    // An accent of its own, and one that is part of its letter.
+    // A precomposed accented letter, and a combining accent.
     ...['/caf%C3%A9', '/cafe%CC%81', '/a*', '/./c', '/c/..', '/%2e%2e/c'],
   ]) {
     expect(await put(bad), bad).toMatch(/^(400 ERR_BAD_PATH|409 ERR_IS_DIRECTORY)$/);
@@ -210,7 +210,7 @@ test('a path is what it says: escapes, a plus, dots, slashes, and how long it ma
   expect((await ask(served, 'GET /v1/tree/a/../b')).json.detail).toContain('"." and ".."');
 });
 
-test('a body: none, the largest, one byte more, in pieces, packed, a part', async () => {
+test('accepts empty, maximum-size and chunked bodies, and rejects oversized, compressed and partial ones', async () => {
   const served = await Served.open();
   const put = async (body: Uint8Array | string, headers = {}) =>
     (await ask(served, 'PUT /v1/tree/a', { body, headers })).status;
@@ -229,7 +229,7 @@ test('a body: none, the largest, one byte more, in pieces, packed, a part', asyn
   expect(served.node.proposed).toHaveLength(4);
 });
 
-test('of a body that is cut off nothing is done', async () => {
+test('writes nothing if the upload is interrupted', async () => {
   const served = await Served.open();
   const client = await served.dial();
   client.write(Buffer.from('PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\nhalf'));
@@ -239,7 +239,7 @@ test('of a body that is cut off nothing is done', async () => {
   expect(served.node.proposed).toEqual([]);
 });
 
-test('who asks whether to go on with a body is told so, or refused before it is sent', async () => {
+test('responds to Expect: 100-continue, or rejects the request before the body is sent', async () => {
   const served = await Served.open();
   const head = (length: number) =>
     `PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\nexpect: 100-continue\r\ncontent-length: ${length}\r\nconnection: close\r\n\r\n`;
@@ -249,7 +249,7 @@ test('who asks whether to go on with a body is told so, or refused before it is 
   expect(await raw(served, head(2e6))).toMatch(/^HTTP\/1\.1 413 /);
 });
 
-test('methods, protocols and targets that are seldom seen', async () => {
+test('handles unusual methods, protocol versions and request targets', async () => {
   const served = await Served.open();
   served.node.set('/a', 'x');
   const options = await ask(served, 'OPTIONS /v1/tree/a');
@@ -268,7 +268,7 @@ test('methods, protocols and targets that are seldom seen', async () => {
   );
 });
 
-test('a request that offers HTTP/2 is answered in this protocol, its body too', async () => {
+test('serves a request with a body over HTTP/1.1 when it offers an upgrade to HTTP/2', async () => {
   const served = await Served.open();
   const client = await served.dial();
   client.socket.removeAllListeners('data');
@@ -286,7 +286,7 @@ test('a request that offers HTTP/2 is answered in this protocol, its body too', 
   expect(textOf(served.node.state.files.get('/a' as never)?.body as Uint8Array)).toBe('hello');
 });
 
-test('what may have been done is 504, and nothing else is', async () => {
+test('responds with 504 only if the write may have been applied', async () => {
   const served = await Served.open();
   const put = async (error: ClusterError) => {
     served.node.failsWith = error;
@@ -307,14 +307,14 @@ test.each([
   ['asks for a WebSocket that is not there', offerOf('websocket')],
   ['offers another protocol', offerOf('h2c')],
 ])(
-  'a write whose answer is still to come is not answered with what follows, which %s',
+  'sends no error that could be mistaken for the response to a pending write if the next request %s',
   async (_, next) => {
     const served = await Served.open();
     expect(await raw(served, `PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\n\r\n${next}`)).toBe('');
   },
 );
 
-test('requests on one connection are answered in their order, and only so many wait', async () => {
+test('responds to pipelined requests in order and limits their number', async () => {
   const served = await Served.open();
   served.node.set('/a', 'x');
   const get = 'GET /v1/tree/a HTTP/1.1\r\nhost: x\r\n\r\n';
@@ -328,7 +328,7 @@ test('requests on one connection are answered in their order, and only so many w
   expect(await raw(served, get.repeat(limits.httpPipelinedMax + 1))).toBe('');
 });
 
-test('stop() answers what was asked, and takes nothing new', async () => {
+test('stop() completes pending requests and accepts no new ones', async () => {
   const served = await Served.open();
   served.node.holdsWrites = true;
   const asked = ask(served, 'PUT /v1/tree/a', { body: 'x' });

@@ -8,7 +8,7 @@ const set = (path: string, revision: number, body: string) => ({
   ...{ path, revision, event: 'set', body },
 });
 
-test('a watch tells changes as JSON lines, from now on or from an id, each once', async () => {
+test('streams each change once as a JSON line, from now or from an id', async () => {
   const served = await Served.open();
   served.node.set('/a/old', 'x');
   const watch = new Stream(served, '/v1/watch?glob=/a/**');
@@ -26,13 +26,13 @@ test('a watch tells changes as JSON lines, from now on or from an id, each once'
   });
   const again = new Stream(served, `/v1/watch?glob=/a/**&from=${id(3)}`);
   expect((await again.has(1))[0].revision).toBe(4);
-  // A revision alone does as well.
+  // A bare revision also works.
   expect((await new Stream(served, '/v1/watch?from=1').has(3)).length).toBe(3);
   watch.leave();
   await until(() => served.node.watches.size === 2);
 });
 
-test('who asks a node before it has joined its cluster gets ids that lead on', async () => {
+test('a watch started before the node joined its cluster gets valid ids', async () => {
   const served = await Served.open();
   const { node } = served;
   const status = node.status.bind(node);
@@ -44,7 +44,7 @@ test('who asks a node before it has joined its cluster gets ids that lead on', a
   expect((await watch.has(1))[0].id).toBe(id(1));
 });
 
-test('server-sent events have an id at the beginning, and Last-Event-ID beats "from"', async () => {
+test('server-sent events start with an id, and Last-Event-ID overrides "from"', async () => {
   const served = await Served.open();
   served.node.set('/a', 'one');
   const headers = { accept: 'text/event-stream' };
@@ -63,7 +63,7 @@ test('server-sent events have an id at the beginning, and Last-Event-ID beats "f
   expect(again.text).not.toContain('"revision":2');
 });
 
-test('what is forgotten, or of another cluster or epoch, is told, and then the files as they are', async () => {
+test('sends "forgotten" and all files if the id is compacted or from another cluster or epoch', async () => {
   const served = await Served.open();
   for (const body of ['one', 'two']) served.node.set('/a', body);
   served.node.set('/b', 'x');
@@ -74,7 +74,8 @@ test('what is forgotten, or of another cluster or epoch, is told, and then the f
     set('/b', 3, 'x'),
     { event: 'current', revision: 3, id: id(3) },
   ];
-  // Nothing is remembered; an earlier epoch; a revision that is still to come, so of another cluster; everything, please.
+  // A compacted revision, another epoch, a future revision (so another cluster), and two ways to
+  // request all files.
   for (const from of [id(1), 'CCCCDDDDEEEEFFFF-2ABC-2', '9', '0', id(0)]) {
     const watch = new Stream(served, `/v1/watch?from=${from}`);
     expect(await watch.has(4), from).toEqual(all);
@@ -89,7 +90,7 @@ test('what is forgotten, or of another cluster or epoch, is told, and then the f
   expect((await ask(served, 'GET /v1/watch?from=nonsense')).status).toBe(400);
 });
 
-test('with "wait" a watch answers once: what has happened, what happens first, or that nothing did', async () => {
+test('with "wait", responds once: with missed changes, with the next change, or on timeout', async () => {
   const served = await Served.open();
   served.node.set('/a', 'one');
   const values = async (query: string) =>
@@ -113,7 +114,7 @@ test('with "wait" a watch answers once: what has happened, what happens first, o
   }
 });
 
-test('a bad glob is refused, and so is another method', async () => {
+test('rejects an invalid glob and methods other than GET', async () => {
   const served = await Served.open();
   const bad = await ask(served, 'GET /v1/watch?glob=a');
   expect(bad.json).toMatchObject({ status: 400, code: 'ERR_BAD_GLOB' });
@@ -121,7 +122,7 @@ test('a bad glob is refused, and so is another method', async () => {
   expect((await ask(served, 'POST /v1/watch')).headers.allow).toBe('GET, OPTIONS');
 });
 
-test('a client that does not read is sent no more than fits, and misses nothing', async () => {
+test('applies backpressure to a client that does not read, without losing events', async () => {
   const served = await Served.open();
   const socket = (await served.dial()).socket;
   socket.removeAllListeners('data');
@@ -133,7 +134,7 @@ test('a client that does not read is sent no more than fits, and misses nothing'
     served.node.set('/a', 'x'.repeat(50_000));
     await new Promise((resolve) => setImmediate(resolve));
   }
-  // From here on the watch is kept as a number.
+  // From here on, the server stores only the position of the paused watch.
   for (let i = 0; i < 20; i++, count++) served.node.set('/a', 'later');
   let text = '';
   socket.on('data', (chunk: Buffer) => {
@@ -145,7 +146,7 @@ test('a client that does not read is sent no more than fits, and misses nothing'
   expect(revisions).toEqual(Array.from({ length: count }, (_, i) => i + 1));
 });
 
-test('a client that reads slowly is told everything; one that takes nothing for three beats is gone', async () => {
+test('keeps a slow reader, and disconnects a client that reads nothing for three heartbeats', async () => {
   let beat = () => {};
   const clock = {
     ...realClock,
@@ -184,13 +185,13 @@ test('a client that reads slowly is told everything; one that takes nothing for 
   });
 });
 
-test('a node that stops, or whose state is wrong, ends its watches with the reason', async () => {
+test('ends watches with the reason when the node stops or its state has diverged', async () => {
   const served = await Served.open();
   const first = new Stream(served, '/v1/watch');
   await until(() => served.node.watches.size === 1);
   served.node.diverge();
   expect(await first.has(1)).toMatchObject([{ event: 'end', code: 'ERR_CONDEMNED' }]);
-  // A browser tries again only after an answer with events.
+  // A browser reconnects only after an event-stream response.
   const headers = { accept: 'text/event-stream' };
   const [plain, events] = [
     await ask(served, 'GET /v1/watch'),

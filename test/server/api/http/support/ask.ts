@@ -14,16 +14,19 @@ export type Answer = {
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
   readonly text: string;
-  /** The text as JSON, for tests to look into. */
+  /** The body parsed as JSON. */
   readonly json: any;
 };
 
-/** A node, or what stands before it. */
+/** A node, or a proxy in front of it. */
 type Place = { readonly port: number };
 
 type Asked = { readonly headers?: OutgoingHttpHeaders; readonly body?: Uint8Array | string };
 
-/** Sends `PUT /v1/tree/a`, the path as it is written here, and waits for the whole answer. */
+/**
+ * Sends a request such as `PUT /v1/tree/a` without normalising the path, and waits for the whole
+ * response.
+ */
 export function ask(
   { port }: Place,
   what: string,
@@ -56,7 +59,7 @@ export function ask(
   });
 }
 
-/** What comes back for these very bytes, until the node closes the connection. */
+/** Sends raw bytes and returns everything received until the node closes the connection. */
 export function raw({ port }: Place, bytes: string | Uint8Array): Promise<string> {
   const socket = connect({ port, host: '127.0.0.1' });
   socket.on('error', () => {});
@@ -64,7 +67,7 @@ export function raw({ port }: Place, bytes: string | Uint8Array): Promise<string
   return text(socket);
 }
 
-/** An answer that goes on: what has come so far, and how to leave. */
+/** A streaming response that collects its body as it arrives. */
 export class Stream {
   text = '';
   isOver = false;
@@ -90,7 +93,7 @@ export class Stream {
     onTestFinished(() => this.leave());
   }
 
-  /** Every line of JSON. */
+  /** The complete lines received so far, parsed as JSON. */
   get values(): any[] {
     const whole = this.text.slice(0, this.text.lastIndexOf('\n') + 1);
     return whole.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line)]));

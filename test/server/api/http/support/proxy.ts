@@ -4,23 +4,23 @@ import { buffer } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
 
 export type ProxyHabits = {
-  /** Stands before `/v1`, and is taken away. */
+  /** A path prefix before `/v1`, which the proxy strips. */
   readonly prefix?: string;
-  /** Passes answers on only when they are whole. */
+  /** Buffers each response until it is complete. */
   readonly buffers?: boolean;
-  /** Cuts what has been silent for so long. */
+  /** The idle timeout. */
   readonly idleMs?: number;
 };
 
 export type Proxy = {
   readonly port: number;
-  /** Its connections to the node. */
+  /** The proxy's connections to the node. */
   readonly sockets: ReadonlySet<Socket>;
-  /** Ends its connections to clients. */
+  /** Closes the proxy's connections to clients. */
   readonly cut: () => void;
 };
 
-/** A reverse proxy before a node. What is asked through it takes turns on one connection. */
+/** Starts a reverse proxy that sends all requests to the node over one connection. */
 export async function startProxy(
   node: { readonly port: number },
   { buffers = false, idleMs = 0, prefix = '' }: ProxyHabits,
@@ -57,7 +57,7 @@ export async function startProxy(
   return { port, sockets, cut: () => proxy.closeAllConnections() };
 }
 
-/** The others are about the connection, of which there are two here. */
+/** Removes the hop-by-hop headers. */
 function passedOn({
   connection: _,
   'keep-alive': __,
