@@ -1,32 +1,35 @@
-/** One beat of a connection's own time. */
+/** The interval between liveness checks of a connection. */
 export const beatMs = 250;
 
-/** After two seconds in which nothing was heard a ping goes out; two unanswered ones are enough. */
+/**
+ * An idle connection is pinged after two seconds of silence, and is dead after two pings without a
+ * response.
+ */
 const idlePingBeats = [8, 11];
 const idleDeadBeats = 14;
-/** With a request open the node is asked sooner, and given up when that has no answer either. */
+/** With a request in flight, the client pings sooner and gives up sooner. */
 const promptPingBeats = 2;
 const promptDeadBeats = 6;
 
 /**
- * Tells a dead connection from a quiet one. A stopped process keeps its sockets open, and a cut cable closes
- * none, so only answers prove life.
+ * Distinguishes a dead connection from an idle one. A suspended process keeps its sockets open, and
+ * a network failure does not close them, so only a received message proves liveness.
  *
- * Time is counted in beats and not read off a clock: a stall of our own is one late beat, and what came
- * meanwhile is heard before the next one. So it is never counted against the node.
+ * Time is counted in ticks rather than read from a clock. A stall of this process is then one late
+ * tick, and messages that arrived meanwhile are read before the next, so the stall never counts
+ * against the node.
  */
 export class Liveness {
   #quietBeats = 0;
-  /** Of the quiet beats, those with a request open that should have been answered. */
+  /** The silent ticks during which a prompt request was in flight. */
   #owedBeats = 0;
 
-  /** Something came. */
   heard(): void {
     this.#quietBeats = 0;
     this.#owedBeats = 0;
   }
 
-  /** A beat passed; `owed`: requests are open that a node answers promptly. */
+  /** Advances by one tick. `owed` is true if requests are in flight that need a prompt response. */
   beat(owed: boolean): 'fine' | 'ping' | 'dead' {
     this.#quietBeats += 1;
     this.#owedBeats = owed ? this.#owedBeats + 1 : 0;

@@ -1,15 +1,18 @@
 import { type Lock, type PlaceOptions, type QueueClient, QueueEntry } from './queue.ts';
 import { headOf } from './queue-search.ts';
 
-/** How a lock is taken, and what ends the wait for it. */
+/** The options of `Client.lock` and `Client.tryLock`. */
 export type LockOptions = PlaceOptions & {
-  /** Ends the wait, with ERR_CANCELLED, once the file in the queue is deleted. */
+  /**
+   * Cancels the wait. The call fails with ERR_CANCELLED once its file in the queue has been
+   * deleted.
+   */
   readonly signal?: AbortSignal;
-  /** Ends it after this time, with ERR_TIMEOUT. Default: it waits as long as it takes. */
+  /** Fails with ERR_TIMEOUT after this time. By default the call waits indefinitely. */
   readonly timeoutMs?: number;
 };
 
-/** The lock at `folder`, waited for. One that is not had leaves no file. */
+/** Implements `Client.lock`. A failed attempt leaves no file behind. */
 export async function lock(
   client: QueueClient,
   folder: string,
@@ -20,14 +23,14 @@ export async function lock(
   return entry;
 }
 
-/** The lock at `folder`, or `null` when somebody has it or waits for it. */
+/** Implements `Client.tryLock`. */
 export async function tryLock(
   client: QueueClient,
   folder: string,
   options: LockOptions,
 ): Promise<Lock | null> {
   const { signal } = options;
-  // Looking disturbs nobody; the next client would wait for an entry in the queue.
+  // Read first, because joining the queue would make the next client wait for this entry.
   const { files } = await headOf(client, folder, signal ? { signal } : {});
   if (files.length > 0) return null;
   const entry = await QueueEntry.join(client, folder, options, signal);
@@ -36,7 +39,7 @@ export async function tryLock(
   return null;
 }
 
-/** What `waiting` comes to; when that is an error, after the entry was released. */
+/** Awaits `waiting`. If it fails, releases the entry before rethrowing. */
 async function orRelease<T>(entry: QueueEntry, waiting: Promise<T>): Promise<T> {
   try {
     return await waiting;

@@ -2,8 +2,8 @@ import { offAbort, onAbort } from '../io/async/index.ts';
 import type { EventOptions } from './types.ts';
 
 /**
- * What `run` yields. Its signal is aborted also when the loop is left: `return` of a generator alone would wait for what
- * comes next, perhaps for ever.
+ * Wraps the generator `run` so that its signal is also aborted when the caller leaves the loop. A
+ * generator's own `return` would wait for the next item, possibly forever.
  */
 export function loop<T>(
   { signal }: EventOptions,

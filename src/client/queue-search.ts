@@ -8,7 +8,7 @@ import type { CallOptions, ReadOptions } from './types.ts';
 /** A file in a queue's directory. */
 export type QueueFile = FileContent & { readonly path: string };
 
-/** The first files that match a glob, at revision `at`. `more`: others follow. */
+/** The first files that match a glob, at revision `at`. `more` is true if others follow. */
 export type QueuePage = {
   readonly at: number;
   readonly files: readonly QueueFile[];
@@ -47,14 +47,20 @@ export async function firstPage(
   }
 }
 
-/** The path of `name` in `folder`; for an empty name, the prefix of such paths. @throws ERR_BAD_PATH. */
+/**
+ * Returns the path of `name` in the directory, or the prefix of such paths for an empty name.
+ * @throws ERR_BAD_PATH.
+ */
 export function childOf(folder: string, name: string): string {
   if (folder === '/' || folder === '') return `/${name}`;
   if (compileGlob(folder) !== null) return `${folder}/${name}`;
   throw new ClusterError('ERR_BAD_PATH', `Nothing can be in "${shown(folder)}": ${pathForm}`);
 }
 
-/** The first entries of the queue in `folder`: at least one, unless the queue is empty. They exist at `at` or later. */
+/**
+ * Returns the first entries of a queue: at least one, unless the queue is empty. They exist at `at`
+ * or later.
+ */
 export async function headOf(
   reader: QueueReader,
   folder: string,

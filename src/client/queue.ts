@@ -10,7 +10,7 @@ import { createEntry, type EntryClient, forgetEntry } from './shared-lease.ts';
 import { type Compare, del, when } from './transaction.ts';
 import type { CallOptions, Created, Reading, WatchOptions } from './types.ts';
 
-/** What a queue needs of a client. */
+/** The client methods that a queue uses. */
 export type QueueClient = EntryClient & {
   readonly joins: JoinLimiter;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
@@ -18,66 +18,80 @@ export type QueueClient = EntryClient & {
   watch(glob: string, options?: WatchOptions): AsyncIterable<Event>;
 };
 
-/** How a lock or leadership is waited for and held. */
+/** The options for a caller's entry in the queue of a lock or election. */
 export type PlaceOptions = {
   /**
-   * How long it lasts beyond its holder's last keep-alive. Default 10,000 ms. A short one hands over soon
-   * when a holder dies; one that is shorter than a change of leaders is lost in it.
+   * How long the entry lasts after its holder's last keep-alive. Defaults to 10,000 ms. A short
+   * lease hands over sooner when the holder dies, but is lost during a leader election of the
+   * cluster that takes longer.
    */
   readonly lengthMs?: number;
-  /** What its file holds, for people. Default: nothing. */
+  /** The body of the entry's file, for example to identify the holder. Empty by default. */
   readonly body?: Uint8Array | string;
-  /** A lease that the file goes with, instead of one of its own: then everything on it is lost together. */
+  /**
+   * An existing lease to attach the file to, instead of a new one. Everything on that lease is then
+   * lost together.
+   */
   readonly lease?: Lease;
 };
 
 /**
- * A lock that is held: until it is released, or lost.
+ * A distributed lock, held until it is released or lost.
  *
- * What it gives: no two hold it at a time, as long as their clocks run alike. What no lock can give: that
- * its holder stops in time. A process that stood still, or whose write was long on its way, believes in a
- * lock that another one has by now. So whatever is written under a lock must be guarded: in the cluster
- * by `guard` in the transaction that writes, elsewhere by the token, which the place that is written to
- * compares with the highest it has seen.
+ * At most one client holds the lock at a time, provided that the clocks run at the same rate. But
+ * no lock can make its holder stop in time: a process that was paused, or whose write was delayed,
+ * may act after another has acquired the lock. So guard every write made under a lock. In the
+ * cluster, include `guard` in the transaction. Elsewhere, send `token`, and have the receiver
+ * compare it with the highest token that it has seen.
  *
- * @see https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html  fencing tokens
- * @see https://github.com/etcd-io/etcd/issues/11456  a lock granted on a lease that had ended
- * @see https://github.com/etcd-io/etcd/issues/11457  a lock without a fencing token
+ * @see https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html fencing tokens
+ * @see https://github.com/etcd-io/etcd/issues/11456 a lock granted on an expired lease
+ * @see https://github.com/etcd-io/etcd/issues/11457 a lock without a fencing token
  */
 export type Lock = {
-  /** Its file. */
+  /** The path of the holder's file. */
   readonly path: string;
-  /** The fencing token, the revision that made its file: above that of everybody who held it before. */
+  /**
+   * The fencing token: the revision that created the file. It is higher than that of every previous
+   * holder.
+   */
   readonly token: number;
-  /** What its file goes with. Files that are given to it go together with the lock. */
+  /** The lease of the holder's file. Other files attached to it are deleted when it ends. */
   readonly lease: Lease;
-  /** Aborted when the lease is lost, or when somebody deleted the file. Not by `release`. */
+  /**
+   * Aborted when the lease is lost or the file is deleted by someone else. `release` does not abort
+   * it.
+   */
   readonly lost: AbortSignal;
-  /** Lost or let go, as of now: after a standstill of this process known sooner than by `lost`. */
+  /**
+   * True if the lock has been lost or released. After a pause of this process, it reports a loss
+   * sooner than `lost` does.
+   */
   readonly isLost: boolean;
-  /** For the compares of a transaction: holds as long as the lock is held. */
+  /** A compare for transactions that is true as long as the lock is held. */
   readonly guard: Compare;
   /**
-   * Lets the next one in. Deletes its own file and never a later holder's (etcd#22082). May be called twice,
-   * and on a lock that is lost.
+   * Releases the lock. It deletes only this holder's file, never a later holder's (etcd#22082). It
+   * is idempotent, and safe to call on a lost lock.
    *
-   * @throws what `transact` throws. After an outage or a timeout the client keeps retrying in the background until
-   *   it is closed.
+   * @throws The same errors as `transact`. After an outage or a timeout the client keeps retrying
+   * in the background until it is closed.
    */
   readonly release: () => Promise<void>;
-  /** `await using`: as `release`. */
+  /** Supports `await using`, which calls `release`. */
   readonly [Symbol.asyncDispose]: () => Promise<void>;
 };
 
 const lengthMsByDefault = 10_000;
 
 /**
- * An entry in a queue: a file whose name only ever rises, on a lease. The lowest one is the first.
+ * An entry in a queue: a sequentially named file on a lease. The entry with the lowest name is
+ * first.
  *
- * Each waits for the one before it alone, so that one that leaves wakes one and not all.
+ * Each entry watches only its predecessor, so a release wakes one waiter rather than all.
  *
- * L4: an entry is first if a linearizable read showed it while its lease was certain (etcd#11456), and what its
- * holder does to it is guarded by the revision that made the file (etcd#22082).
+ * L4: an entry is first only if a linearizable read showed that while its lease was guaranteed
+ * (etcd#11456). The holder's writes to the file are guarded by its creation revision (etcd#22082).
  *
  * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks
  */
@@ -89,7 +103,7 @@ export class QueueEntry implements Lock {
   readonly #folder: string;
   readonly #ownsLease: boolean;
   readonly #lost = new AbortController();
-  /** Lost or released: its file is not watched any more. */
+  /** Aborted on loss or release, to stop watching the file. */
   readonly #over = new AbortController();
   #isReleased = false;
   /** The release that is under way or has succeeded. */
@@ -114,10 +128,10 @@ export class QueueEntry implements Lock {
   }
 
   /**
-   * Joins the queue in `folder` at its end.
+   * Joins the end of a queue.
    *
-   * The signal ends the wait for a lease, but not the writing of the file, which has an end of its own:
-   * after a write that was given up its file might block the queue.
+   * The signal cancels the grant but not the creation of the file, which has its own timeout. An
+   * abandoned write could leave a file that blocks the queue.
    */
   static async join(
     client: QueueClient,
@@ -137,14 +151,14 @@ export class QueueEntry implements Lock {
         const file = await client.create(prefix, body, { lease });
         return new QueueEntry(client, folder, file, lease, true);
       } catch (error) {
-        // If the file was made all the same it goes with the lease.
+        // If the file was created despite the error, revoking the lease deletes it.
         await lease.release().catch(() => undefined);
         throw error;
       }
     });
   }
 
-  /** The entry whose file was made at revision `token`, by whichever process; it owns its lease from now on. */
+  /** Takes over the entry that any process created at revision `token`, along with its lease. */
   static resume(
     client: QueueClient,
     { path, token }: Pick<Lock, 'path' | 'token'>,
@@ -168,9 +182,9 @@ export class QueueEntry implements Lock {
   }
 
   /**
-   * Resolves when this entry is the first.
+   * Resolves when this entry is first.
    *
-   * @throws ERR_LOCK_LOST, ERR_CANCELLED; what a read throws that will not pass.
+   * @throws ERR_LOCK_LOST, ERR_CANCELLED, or a permanent read error.
    */
   async first(signal: AbortSignal | undefined): Promise<void> {
     const ended = new AbortController();
@@ -192,7 +206,7 @@ export class QueueEntry implements Lock {
     }
   }
 
-  /** Whether it is the first now. @throws as `first`. */
+  /** Returns true if this entry is first now. @throws The same errors as waiting does. */
   async isFirst(signal: AbortSignal | undefined): Promise<boolean> {
     const before = await this.#find(signal);
     this.#check(signal);
@@ -227,12 +241,14 @@ export class QueueEntry implements Lock {
     if (file.status === 'rejected' && lease.status === 'rejected') throw file.reason;
   }
 
-  /** The entry before this one, `null` if it is the first, `undefined` if that is not to be known right now. */
+  /**
+   * Returns the predecessor, `null` if this entry is first, or `undefined` after a temporary error.
+   */
   async #before(signal: AbortSignal): Promise<SeenEntry | null | undefined> {
     try {
       return await this.#find(signal);
     } catch (error) {
-      // The cluster may be without a leader for a while; the lease bounds how long.
+      // The cluster may have no leader for a while. The lease limits how long this is retried.
       if (signal.aborted || mayPass(error)) return undefined;
       throw error;
     }
@@ -261,7 +277,7 @@ export class QueueEntry implements Lock {
     throw new ClusterError('ERR_CANCELLED', message, { cause: signal.reason });
   }
 
-  /** Whoever deletes the file takes the lock away. */
+  /** Deleting the file revokes the lock, so watch for that. */
   async #watchOwnFile(): Promise<void> {
     const { signal } = this.#over;
     let from = this.token + 1;
@@ -270,7 +286,7 @@ export class QueueEntry implements Lock {
         const deletion = await changed(this.#client, this.path, { from, signal }, isDeletion);
         if (signal.aborted) return;
         if (deletion !== null) return this.#lose('its file was deleted');
-        // History was forgotten: what is there now?
+        // The history was compacted, so read the current state.
         const { at, file } = await this.#client.read(this.path, { signal });
         if (file?.created !== this.token) return this.#lose('its file was deleted');
         from = at + 1;
@@ -287,8 +303,9 @@ export class QueueEntry implements Lock {
     const text = `The place "${this.path}" is lost: ${why}`;
     this.#lost.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
     this.#over.abort();
-    // Else it would be kept alive, with all that is to go with the lock. If this fails it ends by itself. While the file
-    // may still be there it holds off the next one, until the program has heard.
+    // Release the lease, or it would keep the files attached to it alive. If that fails, it
+    // expires. But if the file may still exist, keep it: it blocks the next waiter until the
+    // program has noticed the loss.
     const isGone = cause === undefined;
     if (isGone) forgetEntry(this.lease, this.path);
     if (isGone && this.#ownsLease && !this.lease.isLost)
@@ -304,7 +321,10 @@ export class QueueEntry implements Lock {
 
 const isDeletion = ({ kind }: Event): boolean => kind === 'delete';
 
-/** The next change that `matters`; `null` when history is forgotten from where it was to begin, or when aborted. */
+/**
+ * Returns the next event that `matters` accepts, or `null` if the start revision was compacted or
+ * the signal is aborted.
+ */
 export async function changed(
   client: Pick<QueueClient, 'watch'>,
   glob: string,

@@ -21,36 +21,42 @@ import type { Lease, LeaseOptions } from './lease.ts';
 import type { Leases } from './leases.ts';
 import type { EventOptions, GrantOptions, Reading, WatchOptions } from './types.ts';
 
-/** What is registered; all but the address may be left out. */
+/** The instance to register. Only `address` is required. */
 export type InstanceOptions = Partial<
   Pick<Instance, 'ports' | 'tags' | 'version' | 'meta' | 'state' | 'reason' | 'lengthMs'>
 > & {
-  /** IP:PORT, where others reach it. */
+  /** The IP:PORT at which clients reach the instance. */
   readonly address: string;
-  /** Its name among the instances of the service, a-z, 0-9 and `-`. Default: made of the address. */
+  /**
+   * The instance's name within its service, made of a-z, 0-9 and `-`. By default it is derived from
+   * the address.
+   */
   readonly id?: string;
 };
 
-/** An instance that is registered for as long as this client lives. */
+/** A service instance that stays registered until it or its client is closed. */
 export type Registration = {
   readonly service: string;
-  /** Another one than was asked for, if somebody else has that. */
+  /** The instance's id. It differs from the requested id if another instance has that one. */
   readonly id: string;
   /**
-   * Says how it is; `reason` is for people. It is written as soon as the cluster answers. `draining`: it gets no new
-   * requests from then on.
+   * Sets the instance's state, with an optional human-readable `reason`. The state is written as
+   * soon as the cluster is reachable. A `draining` instance receives no new requests.
    */
   readonly report: (state: InstanceState, reason?: string) => void;
-  /** It is at another IP:PORT now, under the same id. */
+  /** Changes the instance's IP:PORT and keeps its id. */
   readonly move: (address: string) => void;
-  /** Aborted when it is registered no more: it was closed, its client was, or may not write there. The reason is the error. */
+  /**
+   * Aborted, with the error as its reason, when the instance is no longer registered: it or its
+   * client was closed, or the client lacks write permission.
+   */
   readonly lost: AbortSignal;
   /**
    * Reports `draining`, then deregisters. Resolves within four seconds; if the cluster has not responded by then, the
    * client keeps retrying in the background until it is closed.
    */
   readonly close: () => Promise<void>;
-  /** `await using`: as `close`. */
+  /** Supports `await using`, which calls `close`. */
   readonly [Symbol.asyncDispose]: () => Promise<void>;
 };
 
@@ -69,14 +75,16 @@ type Parts = {
   readonly leases: Pick<Leases, 'release'>;
 };
 
-/** How long each of the last two requests may take. */
+/** The timeout for each of the two requests that deregister an instance. */
 const closeMs = 2000;
-/** Between two watches of its file, if the first one failed. */
+/** The delay before retrying a failed watch of the file. */
 const againMs = 1000;
-/** Characters of a reason; longer ones are cut. */
+/** A longer reason is truncated to this many characters. */
 const reasonMax = 200;
 
-/** Name and instance as they are registered. @throws TypeError, RangeError. */
+/**
+ * Validates the service name and the instance, and applies defaults. @throws TypeError, RangeError.
+ */
 export function checkedInstance(
   service: string,
   options: InstanceOptions,
@@ -103,10 +111,11 @@ function checkedAddress(given: string): string {
 }
 
 /**
- * Keeps one file on one lease, whatever happens to either.
+ * Keeps an instance's file on a lease, and recreates either if it is lost.
  *
- * S3: a sign of life writes nothing. After an outage the old lease is renewed by its id, also past its end; only when it
- * is really gone, or of an earlier epoch, the file is written anew, spread over a third of a length.
+ * A keep-alive writes nothing. After an outage, the old lease is renewed by id, even past its
+ * expiry time. The file is rewritten only if the lease is really gone or belongs to an earlier
+ * epoch, and then after a random delay of up to a third of the lease length.
  */
 export class Registered implements Registration {
   readonly service: string;
@@ -115,10 +124,10 @@ export class Registered implements Registration {
   readonly #lost = new AbortController();
   #id: string;
   #instance: Instance;
-  /** 0: none, or none that lasts. */
+  /** The lease id, or 0 if there is no usable lease. */
   #lease = 0;
   #hadLease = false;
-  /** What the cluster has; `null`: nothing of ours. As of `#knownAt`. */
+  /** The body stored in the cluster as of `#knownAt`, or `null` if our file is not stored. */
   #written: string | null = null;
   #knownAt = 0;
   #closing: Promise<void> | null = null;
@@ -163,7 +172,7 @@ export class Registered implements Registration {
     return this.closeWithin(closeMs);
   }
 
-  /** `timeoutMs` applies to each of the two last requests. */
+  /** `timeoutMs` applies to each of the two final requests. */
   closeWithin(timeoutMs: number): Promise<void> {
     this.#closing ??= this.#leave(timeoutMs);
     return this.#closing;
@@ -173,7 +182,10 @@ export class Registered implements Registration {
     return this.close();
   }
 
-  /** As `start`, until the signal ends it. @throws ERR_CANCELLED then; ERR_STOPPED when it was closed. */
+  /**
+   * Like `start`, but cancellable. @throws ERR_CANCELLED if the signal is aborted; ERR_STOPPED if
+   * the registration was closed.
+   */
   async startWithin(action: string, signal: AbortSignal | undefined): Promise<void> {
     const cancel = (): void => void this.close();
     try {
@@ -185,11 +197,11 @@ export class Registered implements Registration {
     if (signal?.aborted === true) {
       throw new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause: signal.reason });
     }
-    // Its client may have been closed before the cluster had it.
+    // The client may have been closed before the registration was stored.
     this.lost.throwIfAborted();
   }
 
-  /** Resolves when it is registered, or closed. @throws what would come again. */
+  /** Resolves when the instance is registered or closed. @throws Any permanent error. */
   async start(): Promise<void> {
     try {
       await this.#patiently(() => this.#takeId());
@@ -213,7 +225,7 @@ export class Registered implements Registration {
     await this.#parts.leases.release(leaseId(lease), { timeoutMs }).catch(() => undefined);
   }
 
-  /** Ends what waits when it is closed. */
+  /** Options that cancel a request when the registration ends. */
   get #bounds(): EventOptions {
     return { signal: this.lost };
   }
@@ -240,14 +252,14 @@ export class Registered implements Registration {
     }
   }
 
-  /** Until the cluster has what it is to have. */
+  /** Writes until the stored body matches the current instance. */
   async #update(): Promise<void> {
     while (!this.#isOver && this.#written !== this.#text) {
       await this.#patiently(() => this.#write());
     }
   }
 
-  /** Does `step`, again and again while it is refused for reasons that may pass. `null`: it is over. */
+  /** Retries `step` after temporary errors. Returns `null` if the registration has ended. */
   async #patiently<T>(step: () => Promise<T>): Promise<T | null> {
     const { clock, prng } = this.#parts;
     for (let failures = 0; !this.#isOver; failures++) {
@@ -269,7 +281,7 @@ export class Registered implements Registration {
     if (this.#isOver || lease === 0) return;
     try {
       const revision = await this.#client.set(path, text, -1, { lease, ...this.#bounds });
-      // Somebody may have written after it, and be known already.
+      // A later write by another client may already have been observed.
       if (path !== this.#path || lease !== this.#lease || revision <= this.#knownAt) return;
       this.#written = text;
       this.#knownAt = revision;
@@ -282,7 +294,7 @@ export class Registered implements Registration {
   async #takeLease(): Promise<void> {
     const { clock, keepAlives, prng } = this.#parts;
     const { lengthMs } = this.#instance;
-    // All that were registered may have lost theirs together.
+    // Add jitter, because all instances may have lost their leases at once.
     if (this.#hadLease) await pause(clock, prng.below(Math.ceil(lengthMs / 3)), this.lost);
     if (this.#isOver) return;
     const granted = await this.#client.grant(lengthMs, { keep: false, ...this.#bounds });
@@ -295,7 +307,8 @@ export class Registered implements Registration {
       lengthMs,
       goodUntilMs: clock.now() + granted.leftMs(),
       isLasting: true,
-      // One of an earlier epoch ends, whatever signs of life come; between clocks a millisecond may be lost.
+      // A lease from an earlier epoch expires despite keep-alives. The comparison allows for a
+      // millisecond of rounding.
       renewed: (goodUntilMs, sentAtMs) => {
         if (goodUntilMs - sentAtMs < lengthMs - 2) this.#dropLease(id);
       },
@@ -311,7 +324,10 @@ export class Registered implements Registration {
     this.#wake();
   }
 
-  /** After a restart the id is our own again; one that stands for another address is somebody else's. */
+  /**
+   * Reuses the id after a restart. If its file has another address, it belongs to another instance,
+   * so a new id is chosen.
+   */
   async #takeId(): Promise<void> {
     const { file } = await this.#client.read(this.#path, this.#bounds);
     const other = file && parseInstance(file.body);
@@ -327,7 +343,10 @@ export class Registered implements Registration {
     this.#id = `${this.#id.slice(0, 58)}-${ending}`;
   }
 
-  /** Somebody may delete the file, write over it, or register under the same id. */
+  /**
+   * Watches the file, because another client may delete it, overwrite it, or register with the same
+   * id.
+   */
   async #watch(): Promise<void> {
     let from = this.#knownAt + 1;
     while (!this.#isOver) {
@@ -342,14 +361,14 @@ export class Registered implements Registration {
       } catch (error) {
         if (this.#isOver) return;
         if (!isPassing(error)) throw error;
-        // What happened meanwhile may be forgotten.
+        // The missed events may have been compacted.
         from = ((await this.#patiently(() => this.#look())) ?? 0) + 1;
         await pause(this.#parts.clock, againMs, this.lost);
       }
     }
   }
 
-  /** Finds out what became of the file, and mends it. Resolves with the revision at which that was so. */
+  /** Reads the file and schedules a repair if necessary. Returns the revision of the read. */
   async #look(): Promise<number> {
     const lease = this.#lease;
     const { at, file } = await this.#client.read(this.#path, this.#bounds);
@@ -360,7 +379,8 @@ export class Registered implements Registration {
     if (file === null && (await this.#client.renew(lease, this.#bounds)) === null) {
       this.#dropLease(lease);
     }
-    // With a lease of its own: another program. Without: somebody wrote by hand.
+    // A file with another lease belongs to another program. One without a lease was written by
+    // hand.
     if (file !== null && file.lease !== 0) this.#takeOtherId();
     this.#wake();
     return at;
@@ -383,7 +403,7 @@ export class Registered implements Registration {
   }
 }
 
-/** Whether asking again may help. */
+/** Returns true if a retry may succeed. */
 const isPassing = (error: unknown): boolean =>
   mayPass(error) || isFull(error) || (error instanceof ClusterError && error.effect === 'unknown');
 

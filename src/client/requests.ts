@@ -20,10 +20,10 @@ type More<Kind extends RequestKind> = Pick<
   readonly defaultTimeoutMs?: number;
 };
 
-/** The requests of one client, and the highest revision that it has seen by them. */
+/** Sends the requests of one client, and tracks the highest revision in their responses. */
 export class Requests {
   readonly parts: Required<CallParts>;
-  /** For a request that says nothing else. */
+  /** The default timeout. */
   readonly timeoutMs: number;
   #floor = 0;
 
@@ -36,7 +36,9 @@ export class Requests {
     return this.#floor;
   }
 
-  /** The cluster has come to `revision`. Returns the highest that was seen: another node may be behind. */
+  /**
+   * Records a revision and returns the highest one seen so far, which is higher if this node lags.
+   */
   see(revision: number): number {
     if (revision > this.#floor) this.#floor = revision;
     return this.#floor;
@@ -82,13 +84,13 @@ export class Requests {
     return this.ask(action, request, options, { freshness, isPatient });
   }
 
-  /** As `Client.revision`. */
+  /** Implements `Client.revision`. */
   async revision(options: CallOptions): Promise<number> {
     const request = { kind: 'rev' } as const;
     return this.see((await this.ask('Cannot ask for the revision', request, options)).revision);
   }
 
-  /** The first page fixes the revision that all others are read at, by whichever node. */
+  /** The first page fixes the revision of all later pages, whichever node serves them. */
   listing<T>(
     options: ListOptions,
     keyOf: (item: T) => string,
@@ -105,7 +107,7 @@ export class Requests {
     return listing(fetchPage, keyOf, after);
   }
 
-  /** Which state a read wants. */
+  /** Converts the read options to the request fields that select a state. */
   #freshness({ atLeast, local = false, revision }: ReadOptions): () => Freshness {
     const given = [atLeast !== undefined, local, revision !== undefined].filter(Boolean).length;
     if (given > 1) throw new TypeError('Give at most one of "revision", "local" and "atLeast"');

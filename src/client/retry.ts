@@ -2,25 +2,28 @@ import type { ClusterError, ErrorCode } from '../base/index.ts';
 import type { InSession, NativeReply, NativeRequest } from '../protocol/native/index.ts';
 
 /**
- * How a request may be repeated.
+ * How a request may be retried.
  *
- * `read`: it changes nothing. `repeat`: doing it twice is doing it once. `once`: a write without a number: if
- * the connection goes before the answer, its effect is unknown, and a guard does not make a
- * repeat safe, since it fails on what the first copy did. `session`: a write with a number in a session, so
- * that any number of copies takes effect once; as `once` for a client without sessions.
+ * - `read`: the request changes nothing.
+ * - `repeat`: the request is idempotent.
+ * - `once`: a write without a request number. If the connection is lost before the response, its
+ *   effect is unknown. A guard does not make a retry safe, because the retry fails if the first
+ *   attempt succeeded.
+ * - `session`: a write that is numbered in a session, so it takes effect once however often it is
+ *   sent. Without sessions it behaves like `once`.
  */
 export type RetryRule = 'read' | 'repeat' | 'once' | 'session';
 
 type Rule = {
   readonly retry: RetryRule;
   readonly reply: NativeReply['kind'];
-  /** The caller makes whole parts of it: they are checked before it is sent. */
+  /** The request contains structures built by the caller, so it is validated before it is sent. */
   readonly isChecked?: true;
-  /** The node may answer when it likes: silence does not speak against the connection. */
+  /** The response may take a long time, so silence does not suggest a dead connection. */
   readonly isPatient?: true;
 };
 
-/** What a client asks, how that may be repeated, and what answers it. Watches have rules of their own. */
+/** The retry rule and expected reply for each kind of request. Watches have their own rules. */
 const requests = {
   ping: { retry: 'read', reply: 'pong' },
   get: { retry: 'read', reply: 'value' },
@@ -63,7 +66,7 @@ export type Freshness = Pick<Whole<'get'>, 'rev' | 'least'>;
 
 export type ReadKind = 'get' | 'stat' | 'list' | 'walk';
 
-/** A request without what each copy of it is given when it is sent. */
+/** A request without the fields that are filled in for each attempt. */
 export type Question<Kind extends RequestKind> = Omit<
   Whole<Kind>,
   'tag' | keyof InSession | (Kind extends ReadKind ? keyof Freshness : never)
@@ -74,23 +77,29 @@ export type ReplyTo<Kind extends RequestKind> = Extract<
 >;
 
 /**
- * What follows a refusal. `fail`: the caller gets it. `repeat`: the same is sent again after a pause, under the
- * same number. `renumber`: under a new number. `newSession`: in a new session.
+ * What to do after a rejection: throw it (`fail`), resend with the same number after a backoff
+ * (`repeat`), resend with a new number (`renumber`), or resend in a new session (`newSession`).
  */
 export type RetryDecision = 'fail' | 'repeat' | 'renumber' | 'newSession';
 
 export type Refusal = {
   readonly why: ClusterError;
-  /** The log refused it: every copy under its number gets this answer. */
+  /**
+   * The rejection went through the log, so every attempt with this number gets the same response.
+   */
   readonly decided: boolean;
-  /** Another copy was sent, with unknown effect. */
+  /** An earlier attempt was sent, and its effect is unknown. */
   readonly mayHaveRun: boolean;
 };
 
-/** Refusals that may pass, and whose reason the caller should weigh first. */
+/**
+ * Temporary rejections that are not retried, because the caller should consider the reason first.
+ */
 const forTheCaller: ReadonlySet<ErrorCode> = new Set(['ERR_MEMBERSHIP_REFUSED']);
 
-/** @param numbered  it has a number in a session. */
+/**
+ * Decides how to handle a rejection. `numbered` is true if the request has a number in a session.
+ */
 export function retryAfter(
   { why, decided, mayHaveRun }: Refusal,
   numbered: boolean,
@@ -101,11 +110,12 @@ export function retryAfter(
   if (!numbered && code === 'ERR_STORE_UNREACHABLE') return 'fail';
   const mayPass = retry === 'same' || retry === 'leader';
   if (!numbered) return effect === 'none' && mayPass ? 'repeat' : 'fail';
-  // This copy did nothing, and none ever will: if it was the only one, the write is still to be done.
+  // This attempt had no effect and no later one can. If it was the only attempt, the write can
+  // safely be sent again.
   if (code === 'ERR_SESSION_LOST') return mayHaveRun ? 'fail' : 'newSession';
   if (code === 'ERR_REQUEST_NUMBER') return 'fail';
   if (effect === 'unknown') return 'repeat';
-  // One node refused one copy; another copy may still be answered.
+  // One node rejected one attempt, but an earlier attempt may still have been applied.
   if (!mayPass) return mayHaveRun && !decided ? 'repeat' : 'fail';
   return decided ? 'renumber' : 'repeat';
 }

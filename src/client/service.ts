@@ -13,30 +13,44 @@ import { type Changes, type ChangesClient, changes } from './changes.ts';
 import { loop } from './loop.ts';
 import type { EventOptions, WaitOptions } from './types.ts';
 
-/** What is known of one service, kept up to date. While the cluster does not answer it stays as it was. */
+/**
+ * A live view of the instances of one service. While the cluster is unreachable, it keeps the last
+ * known state.
+ */
 export type Service = {
   readonly name: string;
-  /** Where requests may go now. */
+  /** The endpoints that may receive requests now. */
   readonly endpoints: readonly Endpoint[];
-  /** One of them, more often the higher its weight; `except` only if there is no other. `null`: there is none. */
+  /**
+   * Picks a random endpoint in proportion to its weight, or returns `null` if there is none.
+   * `except` is picked only if there is no other.
+   */
   readonly pick: (except?: Endpoint | null) => Endpoint | null;
-  /** The endpoints now, and again whenever they change. Ends when the loop is left or the service is closed. */
+  /**
+   * Yields the current endpoints, and again whenever they change. Ends when you leave the loop or
+   * close the service.
+   */
   readonly changes: () => AsyncIterableIterator<readonly Endpoint[], undefined>;
-  /** Ends the watch. It is ended with its client, too. */
+  /** Stops watching the service. Closing the client does that too. */
   readonly close: () => void;
-  /** `using`: as `close`. */
+  /** Supports `using`, which calls `close`. */
   readonly [Symbol.dispose]: () => void;
 };
 
-/** Which instances count, and what ends the first reading. */
+/**
+ * The options of `Client.service`. `timeoutMs` applies to the initial read; aborting `signal` later
+ * also closes the service.
+ */
 export type ServiceOptions = WaitOptions & {
-  /** Only instances with this tag: those that fail if no other one has it. */
+  /**
+   * Includes only instances with this tag. Failing instances are used if no other instance has it.
+   */
   readonly tag?: string;
 };
 
 type Parts = { readonly clock: Clock; readonly prng: Prng };
 
-/** A file as a table of services takes it. */
+/** Converts a file or event to the form that `ServiceTable` accepts. */
 export const serviceFileOf = ({
   body,
   by,
@@ -49,7 +63,10 @@ export const serviceFileOf = ({
   atMs: by?.time ?? null,
 });
 
-/** Takes a change into the table. @returns the services that may answer otherwise. */
+/**
+ * Applies a change to the table. Returns the names of the services whose endpoints may have
+ * changed.
+ */
 export function applyTo(table: ServiceTable, change: Changes, nowMs: number): ReadonlySet<string> {
   if (change.kind === 'all') return table.replace(change.files.map(serviceFileOf), nowMs);
   const isSet = change.kind === 'set';
@@ -58,9 +75,10 @@ export function applyTo(table: ServiceTable, change: Changes, nowMs: number): Re
 }
 
 /**
- * Resolves once its instances were read. `signal` ends it, then and later; `options` are for the first reading.
+ * Starts watching a service, and resolves once its instances have been read. `signal` closes it at
+ * any time; `options` apply to the initial read only.
  *
- * @throws what `walk` throws that would come again.
+ * @throws Any permanent error of `walk`.
  */
 export async function followService(
   client: ChangesClient,
@@ -73,7 +91,7 @@ export async function followService(
   const close = (): void => followed.close();
   for (const each of new Set([signal, options.signal])) {
     onAbort(each, close);
-    // A signal may outlive a thousand services.
+    // Remove the listener, because the signal may outlive many services.
     onAbort(followed.ended, () => offAbort(each, close));
   }
   const read = () => changes(client, `${serviceFolder(name)}/*`, { signal: followed.ended });
@@ -154,7 +172,10 @@ class FollowedService implements Service {
     this.#changed = new AbortController();
   }
 
-  /** Until it is closed, or its client is. `again` reads from the beginning. */
+  /**
+   * Applies changes until the service or its client is closed. `again` restarts the stream from a
+   * full read.
+   */
   async takeAll(all: AsyncIterable<Changes>, again: () => AsyncIterable<Changes>): Promise<void> {
     for (let from = all; !this.ended.aborted; from = again()) {
       try {
@@ -162,18 +183,18 @@ class FollowedService implements Service {
       } catch (error) {
         if (error instanceof ClusterError && error.code === 'ERR_STOPPED') this.close();
       }
-      // It may not read this, for now perhaps: what was known last stays.
+      // The read may be denied only temporarily, so keep the last known state and retry.
       await pause(this.#parts.clock, againMs, this.ended);
     }
   }
 }
 
-/** Between two attempts to read what was refused. */
+/** The delay before retrying a rejected read. */
 const againMs = 5000;
-/** What timers can hold. */
+/** The longest delay that a timer supports. */
 const longestMs = 2 ** 31 - 1;
 
-/** One of them, more often the higher its weight; `null`: there is none. */
+/** Picks a random item in proportion to its weight, or returns `null` if there is none. */
 export function pickByWeight<T extends Pick<Endpoint, 'weight'>>(
   all: readonly T[],
   prng: Prng,

@@ -6,25 +6,26 @@ import type { KeepAlives } from './keep-alives.ts';
 import { type Numbers, type RequestNumber, Session, type Waiter } from './session.ts';
 
 type Options = {
-  /** How long a session outlives its last keep-alive; `null`: writes go without one. */
+  /** How long a session lasts after its last keep-alive, or `null` to write without sessions. */
   readonly lengthMs: number | null;
-  /** Of a write, as a rule. */
+  /** The default timeout of a write. */
   readonly timeoutMs: number;
 };
 
-/** Requests of a session that may be open at once, at most. */
+/** The maximum number of open requests in a session. */
 const window = 256;
 /**
- * A node that looks for a leader takes its whole time to say that there is none, and all writes wait for
- * their numbers meanwhile: another one is asked soon, and each next one is given twice the time.
+ * The timeout of the first attempt to open a session; it doubles with each retry. It is short
+ * because a node without a leader uses its whole timeout before it says so, while all writes wait
+ * for their numbers.
  */
 const firstTryMs = 1500;
 
 /**
- * Numbers writes. Opens a session with the first one, keeps it alive, and opens the next when that is lost.
- * While its window is full writes wait here, in order.
+ * Assigns request numbers to writes. Opens a session for the first write, keeps it alive, and opens
+ * a new one if it is lost. Writes are queued in order while the window is full.
  *
- * Opening may be repeated: a session whose id was never received ends by itself.
+ * Opening a session is safe to retry: a session whose id was never received simply expires.
  */
 export class SessionManager implements Numbers {
   readonly #parts: CallParts;
@@ -63,7 +64,7 @@ export class SessionManager implements Numbers {
     this.#waiting.delete(waiter);
     if (number === null) return;
     number.session.close(number.seq, isInDoubt);
-    // Later: the signal that ended this one may end those that wait, too.
+    // Deferred, because the signal that cancelled this request may also cancel the queued ones.
     if (this.#waiting.size > 0) this.#parts.clock.soon(() => this.#admit());
   }
 
@@ -87,14 +88,14 @@ export class SessionManager implements Numbers {
     };
   }
 
-  /** What waits is refused, and so is what comes. */
+  /** Rejects all queued and future writes. */
   close(): void {
     this.#closed = true;
     this.#pause?.cancel();
     this.#refuseAll(closed());
   }
 
-  /** Gives numbers while there are any. What that sets off may come back here. */
+  /** Assigns numbers while the window has capacity. The callbacks may re-enter this method. */
   #admit(): void {
     for (const [first, lastHold] of this.#waiting) {
       const [oldestHold = Number.POSITIVE_INFINITY] = this.#holds;
@@ -118,7 +119,7 @@ export class SessionManager implements Numbers {
       action: 'Cannot open a session',
       request: { kind: 'grant', lengthMs, window },
       retry: 'repeat',
-      // A node that swallows it leaves those who wait time for another node.
+      // If one node does not respond, the queued writes still have time to try another.
       timeoutMs: backoffMs(this.#pauses, firstTryMs, this.#options.timeoutMs / 2),
     });
     this.#opening = opening;
@@ -145,7 +146,7 @@ export class SessionManager implements Numbers {
       lengthMs,
       goodUntilMs,
       renewed: () => undefined,
-      // What is open in it is answered in it, or fails because it is lost. Nothing new goes there.
+      // Open requests complete in the old session or fail with it. New requests use a new session.
       end: () => this.lost(session),
     });
     this.#admit();
@@ -154,7 +155,7 @@ export class SessionManager implements Numbers {
   #failed(why: ClusterError): void {
     if (this.#closed) return;
     if (why.retry === 'never') return this.#refuseAll(why);
-    // The requests that wait have times of their own.
+    // The queued requests have their own timeouts.
     this.#lastRefusal = why.cause instanceof ClusterError ? why.cause : why;
     const { clock, prng } = this.#parts;
     this.#pause = clock.after(pauseMs(this.#pauses++, prng), () => {

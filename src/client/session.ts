@@ -1,24 +1,24 @@
 import { assert, type ClusterError, type LeaseId, noSession, sessionId } from '../base/index.ts';
 import type { InSession } from '../protocol/native/index.ts';
 
-/** What a request in no session carries. */
+/** The session fields of a request that has no session. */
 export const sessionless: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
 
 /**
- * The numbers of one session's requests.
+ * The request numbers of one session.
  *
- * S3: a number is given once. Those that are open span less than the window, so that the cluster takes each of
- * them; and what is acknowledged is below every open one. A number that was given up is acknowledged before there is
- * another one, so that a late copy never runs once a later request did.
+ * S3: each number is used once. The open numbers span less than the window, so the cluster accepts
+ * all of them, and only numbers below every open one are acknowledged. An abandoned number is
+ * acknowledged before a new one is issued, so a delayed attempt never runs after a later request.
  */
 export class Session {
-  /** The lease that it is. */
+  /** The lease that represents the session. */
   readonly lease: LeaseId;
   readonly #window: number;
-  /** In rising order, as a set keeps the order in which they came. */
+  /** In ascending order, because a set keeps insertion order. */
   readonly #open = new Set<number>();
   #next = 1;
-  /** The highest that was given up, and of which a copy may be on its way. */
+  /** The highest abandoned number for which an attempt may still be in flight. */
   #doubted = 0;
 
   constructor(lease: LeaseId, window: number) {
@@ -26,7 +26,7 @@ export class Session {
     this.#window = window;
   }
 
-  /** The lowest number that is open, or the next one. */
+  /** The lowest open number, or the next number if none is open. */
   get ackedBelow(): number {
     const { value } = this.#open.values().next();
     return value ?? this.#next;
@@ -37,7 +37,7 @@ export class Session {
     return this.#doubted < ackedBelow && this.#next < ackedBelow + this.#window;
   }
 
-  /** The next number. */
+  /** Issues the next number. */
   take(): number {
     assert(this.hasRoom, 'a session has no more requests open than its window');
     const seq = this.#next++;
@@ -45,35 +45,34 @@ export class Session {
     return seq;
   }
 
-  /** Answered, or given up; `isInDoubt`: it may yet run. */
+  /** Closes a completed or abandoned number. `isInDoubt` means that the request may still run. */
   close(seq: number, isInDoubt = false): void {
     this.#open.delete(seq);
     if (isInDoubt) this.#doubted = Math.max(this.#doubted, seq);
   }
 
-  /** What request `seq` carries now. */
+  /** Returns the current session fields for request `seq`. */
   inSession(seq: number): InSession {
     assert(this.#open.has(seq), 'only an open number is sent');
     return { session: sessionId(this.lease), seq, ackedBelow: this.ackedBelow };
   }
 }
 
-/** A number in a session. */
 export type RequestNumber = { readonly session: Session; readonly seq: number };
 
 /** A request that waits for its number. */
 export type Waiter = {
-  /** Gets it; `null`: the client wants no sessions. */
+  /** Receives the number, or `null` if the client does not use sessions. */
   readonly admit: (number: RequestNumber | null) => void;
-  /** There will be none. */
+  /** Called if no number can be assigned. */
   readonly refused: (why: ClusterError) => void;
 };
 
-/** Where numbers are given. */
+/** Assigns request numbers to writes. */
 export type Numbers = {
   readonly enter: (waiter: Waiter) => void;
   readonly leave: (waiter: Waiter, number: RequestNumber | null, isInDoubt?: boolean) => void;
   readonly lost: (session: Session) => void;
-  /** Why there is no session, as far as is known. */
+  /** The error from the last attempt to open a session, if it failed. */
   readonly lastRefusal: ClusterError | null;
 };

@@ -1,5 +1,6 @@
-// Queue entries on a lease that the caller supplied. Revoking the lease is no option there, so an entry whose creation
-// has an unknown outcome must be found and deleted, or it would block the queue for as long as the lease lives.
+// Queue entries on a lease that the caller supplied. Such a lease must not be revoked, so an entry
+// whose creation has an unknown outcome must be found and deleted, or it would block the queue for
+// as long as the lease lives.
 import { ClusterError } from '../base/index.ts';
 import type { Cleanups } from './cleanups.ts';
 import type { Lease } from './lease.ts';
@@ -29,7 +30,7 @@ type Entries = {
 /** By lease and not by client, because the clients of a process can share a lease. */
 const entriesByLease = new WeakMap<Lease, Entries>();
 
-/** Creates an entry in the queue `folder`. It counts as in use until `forgetEntry`. */
+/** Creates an entry in a queue. It counts as in use until `forgetEntry`. */
 export async function createEntry(
   client: EntryClient,
   folder: string,

@@ -13,16 +13,19 @@ type Piece = Extract<NativeReply, { readonly kind: 'piece' }>;
 type StateReaderParts = {
   readonly connections: ConnectionManager;
   readonly clock: Clock;
-  /** What a request takes that the node answers at once. */
+  /** The timeout of an ordinary request, which is added to each wait. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 };
 
-/** Pieces that wait here for whoever reads them, at most: the node has credit for no more. */
+/** The maximum number of buffered chunks, enforced by the node's credit. */
 const piecesMax = 8;
 const action = 'Cannot read a snapshot';
 
-/** A snapshot on its way from one node. If the connection is lost so is the rest: another node has another one. */
+/**
+ * Streams a snapshot from one node. It cannot resume after a lost connection, because another node
+ * has a different snapshot.
+ */
 export class StateReader implements PendingRequest {
   readonly prompt = false;
   readonly size = 0;
@@ -31,14 +34,14 @@ export class StateReader implements PendingRequest {
   #sentAs: { readonly connection: Connection; readonly tag: number } | null = null;
   #received = 0;
   #why: ClusterError | null = null;
-  /** Something came, or nothing more will. */
+  /** Wakes the reader when a chunk arrives or the stream ends. */
   #news: () => void = () => undefined;
 
   constructor(parts: StateReaderParts) {
     this.#parts = parts;
   }
 
-  /** Resolves with the first piece. */
+  /** Resolves when the first chunk has arrived. */
   async open(): Promise<LogState> {
     const { connections, signal } = this.#parts;
     if (signal?.aborted === true) this.#abort();

@@ -16,19 +16,22 @@ import { counterTerms, creationTerms, otherConditions } from './option-rules.ts'
 import { captureOptions, type OptionRules } from './options.ts';
 import type { Counted, Created } from './types.ts';
 
-/** Something that must hold of a file; `when` makes them. */
+/** A condition on a file, for the `compares` of a transaction. Create one with `when`. */
 export type Compare = NativeCompare;
 
-/** Something that a transaction does; `put`, `del`, `create`, `count` and `get` make them. */
+/** One step of a transaction. Create one with `put`, `del`, `create`, `count` or `get`. */
 export type Operation = NativeOperation;
 
-/** One kind of them. */
+/** An `Operation` of the given kind. */
 export type OperationOf<Kind extends Operation['kind']> = Extract<Operation, { kind: Kind }>;
 
-/** How what is there compares to what is given. */
+/** A comparison operator, with the stored value on the left and the given value on the right. */
 export type Relation = '=' | '!=' | '<' | '>';
 
-/** If all of `compares` hold, `ifTrue` is done, else `ifFalse`; whole, or not at all. */
+/**
+ * A transaction: if all `compares` hold, `ifTrue` is applied, otherwise `ifFalse`. The branch is
+ * applied atomically.
+ */
 export type Transaction<
   T extends readonly Operation[] = readonly Operation[],
   F extends readonly Operation[] = readonly Operation[],
@@ -38,7 +41,7 @@ export type Transaction<
   readonly ifFalse?: F;
 };
 
-/** What one operation came to. */
+/** The result of one operation. */
 export type ResultOf<O extends Operation> =
   O extends OperationOf<'create'>
     ? Created
@@ -48,12 +51,15 @@ export type ResultOf<O extends Operation> =
         ? FileContent | null
         : { readonly revision: number };
 
-/** What operations came to, in order. */
+/** The results of a list of operations, in the same order. */
 export type ResultsOf<Some extends readonly Operation[]> = {
   readonly [At in keyof Some]: ResultOf<Some[At]>;
 };
 
-/** Which branch was done, and what came of each of its operations. `revision`: the tree's afterwards. */
+/**
+ * The result of a transaction: whether the compares held, the results of the branch that ran, and
+ * the revision after it.
+ */
 export type Decision<
   T extends readonly Operation[] = readonly Operation[],
   F extends readonly Operation[] = readonly Operation[],
@@ -72,8 +78,8 @@ function aPath(path: string): string {
 }
 
 /**
- * What must hold for the first branch. Of a missing file both revisions are 0; it has no lease, and its
- * value is only ever `!=`.
+ * Creates the compares of a transaction. For a missing file, both revisions are 0, there is no
+ * lease, and only `!=` holds for its value.
  *
  * @example
  * const free = [when.absent('/owner')];
@@ -82,28 +88,28 @@ function aPath(path: string): string {
 export const when = {
   exists: (path: string): Compare => ({ kind: 'exists', path: aPath(path), exists: true }),
   absent: (path: string): Compare => ({ kind: 'exists', path: aPath(path), exists: false }),
-  /** The revision of its last write. */
+  /** Compares the revision of the file's last write. */
   changed: (path: string, relation: Relation, revision: number): Compare => ({
     kind: 'changed',
     path: aPath(path),
     relation: aRelation(relation),
     revision: aWhole(revision, 'revision'),
   }),
-  /** The revision that made it. */
+  /** Compares the revision that created the file. */
   created: (path: string, relation: Relation, revision: number): Compare => ({
     kind: 'created',
     path: aPath(path),
     relation: aRelation(relation),
     revision: aWhole(revision, 'revision'),
   }),
-  /** Its bytes, compared one by one. */
+  /** Compares the file's body, byte by byte. */
   value: (path: string, relation: Relation, body: Uint8Array | string): Compare => ({
     kind: 'value',
     path: aPath(path),
     relation: aRelation(relation),
     body: aBody(body),
   }),
-  /** Its lease; `null`: it has none. */
+  /** Compares the file's lease. `null` means no lease. */
   lease: (path: string, relation: '=' | '!=', lease: Lease | number | null): Compare => ({
     kind: 'lease',
     path: aPath(path),
@@ -113,11 +119,11 @@ export const when = {
 } as const;
 
 type WriteTerms = {
-  /** As for `Client.set`. Default -1: whatever is there. */
+  /** A guard, as for `Client.set`. Defaults to -1, which is unconditional. */
   readonly guard?: number;
-  /** There is no such file: the same as a guard of 0. */
+  /** Requires that the file does not exist, like a guard of 0. */
   readonly ifAbsent?: boolean;
-  /** The lease that the file goes with. */
+  /** The lease to attach the file to. */
   readonly lease?: Lease | number;
 };
 
@@ -136,14 +142,16 @@ const countRules = { names: ['guard'], unsupported: counterTerms } as const sati
 const leaseOf = (path: string, lease: Lease | number | undefined): LeaseId =>
   heldLease(`Cannot write ${aText(path, 'path')}`, lease);
 
-/** JavaScript would pass over it, and the write take what others wrote. */
+/**
+ * Rejects `ifRevision`. If it were ignored, the operation would overwrite other clients' writes.
+ */
 function refuseRevision(path: string, terms: object): void {
   if (!('ifRevision' in Object(terms))) return;
   const instead = `when.changed(${aText(path, 'path')}, '=', revision)`;
   throw new TypeError(`In a transaction a compare stands for "ifRevision": ${instead}`);
 }
 
-/** Writes a file. */
+/** Returns a transaction operation that writes a file. */
 export const put = (
   path: string,
   body: Uint8Array | string,
@@ -161,7 +169,7 @@ export const put = (
   };
 };
 
-/** Deletes a file. */
+/** Returns a transaction operation that deletes a file. */
 export function del(path: string, terms: Pick<WriteTerms, 'guard'> = {}): OperationOf<'delete'> {
   // biome-ignore lint/complexity/noArguments: the array that `map` passes is not part of the signature
   if (isArrayCallback([...arguments])) return del(path);
@@ -170,7 +178,10 @@ export function del(path: string, terms: Pick<WriteTerms, 'guard'> = {}): Operat
   return { kind: 'delete', path: aPath(path), rev: aWhole(guard ?? -1, 'guard') };
 }
 
-/** Makes a file with a name of its own, as `Client.create`. */
+/**
+ * Returns a transaction operation that creates a sequentially named file, like
+ * `Client.createNumbered`.
+ */
 export const create = (
   prefix: string,
   body: Uint8Array | string,
@@ -187,7 +198,7 @@ function counterGuard(terms: Pick<WriteTerms, 'guard'>): number {
   return guard;
 }
 
-/** Adds to a number, as `Client.count`. */
+/** Returns a transaction operation that adds to a counter, like `Client.count`. */
 export const count = (
   path: string,
   delta: number,
@@ -199,7 +210,9 @@ export const count = (
   rev: aWhole(counterGuard(terms), 'guard'),
 });
 
-/** Reads a file, as those before it in the branch left it. */
+/**
+ * Returns a transaction operation that reads a file. It sees the earlier operations of its branch.
+ */
 export const get = (path: string): OperationOf<'get'> => ({ kind: 'get', path: aPath(path) });
 
 export type Branches = {
@@ -208,7 +221,10 @@ export type Branches = {
   readonly ifFalse: readonly Operation[];
 };
 
-/** The answer, each result as its operation says. @throws ERR_BAD_FRAME when they do not fit together. */
+/**
+ * Converts the reply to one result for each operation. @throws ERR_BAD_FRAME if the results do not
+ * match the operations.
+ */
 export function decisionOf(
   action: string,
   { ifTrue, ifFalse }: Branches,
@@ -224,7 +240,7 @@ export function decisionOf(
   });
 }
 
-/** `undefined`: it is not of this kind of operation. */
+/** Returns `undefined` if the result does not match the kind of operation. */
 function resultOf(
   operation: Operation,
   result: NativeResult | undefined,

@@ -10,233 +10,264 @@ import type {
 } from '../protocol/native/index.ts';
 import type { FileContent } from './bodies.ts';
 
-/** What a client reaches the world through. */
+/** The dependencies of a client: network, clock and randomness. */
 export type ClientParts = {
   readonly dial: Dial;
   readonly clock: Clock;
-  /** Shuffles addresses and spreads pauses. */
+  /** Shuffles addresses and adds jitter to delays. */
   readonly prng: Prng;
   readonly logger?: Logger;
   /** Called once, when the client is closed. */
   readonly closed?: () => void;
-  /** Tells the programmer of a mistake that is no error. */
+  /** Reports a likely programming mistake that is not an error. */
   readonly warn?: (text: string) => void;
 };
 
-/** Which cluster a client is of, and how patient it is. */
+/** The cluster that a client connects to, and its timeouts. */
 export type ClientOptions = {
-  /** host:port of nodes; one is enough, since the others are learnt from it. */
+  /**
+   * Node addresses as host:port. One is enough, because the client discovers the others from it.
+   */
   readonly addresses: readonly string[];
   /**
-   * host:port of nodes that are used rather than others as long as one of them answers, such as replicas nearby; when none did,
-   * the client comes back within 10 s. Default: none.
+   * Addresses (host:port) of nodes to use whenever one of them is reachable, such as nearby
+   * replicas. After a failover, the client tries to switch back every 10 s. Empty by default.
    */
   readonly prefer?: readonly string[];
-  /** Only these addresses, whatever members the cluster names: to reach one certain node. Default `false`. */
+  /**
+   * Uses only the given addresses and ignores discovered members, for example to reach one specific
+   * node. Defaults to `false`.
+   */
   readonly onlyThese?: boolean;
-  /** The cluster meant; a node of another one is not talked to. Default: whichever is there. */
+  /**
+   * The expected cluster name. The client does not use nodes of another cluster. By default any
+   * name is accepted.
+   */
   readonly clusterName?: string | null;
-  /** The cluster and its epoch, where they are known: a node of another one or of an earlier epoch is not talked to. */
+  /**
+   * The expected cluster id and epoch, if known. The client does not use nodes of another cluster
+   * or an earlier epoch.
+   */
   readonly lineage?: Lineage | null;
-  /** Default: none. */
+  /** The secret to authenticate with. By default none is sent. */
   readonly secret?: string;
   /**
-   * How long a request may take, finding a node included. Default 5,500 ms: a node's own bound and a bit. It restarts
-   * while a large message is moving over a slow link, for up to two minutes.
+   * The timeout of a request, including the time to find a node. Defaults to 5,500 ms, slightly
+   * more than a node's own timeout. It restarts while a large message is moving over a slow link,
+   * for up to two minutes.
    */
   readonly requestTimeoutMs?: number;
-  /** How long one attempt to connect to one address may take, longer when all addresses were too slow. Default 1,500 ms. */
+  /**
+   * The timeout for connecting to one address. It grows if all addresses were too slow. Defaults to
+   * 1,500 ms.
+   */
   readonly connectTimeoutMs?: number;
   /**
-   * How long the session of this client outlives its last keep-alive, so that writes are repeated
-   * without harm: as long as it may be cut off. Default 30,000 ms. `null`: no session; a write whose
-   * answer is lost is ERR_OUTCOME_UNKNOWN.
+   * How long the client's session lasts after its last keep-alive. The session makes writes safe to
+   * retry, so this is the longest outage that they can survive. Defaults to 30,000 ms. With `null`
+   * there is no session, and a write whose response is lost fails with ERR_OUTCOME_UNKNOWN.
    */
   readonly sessionLengthMs?: number | null;
-  /** Name and version of the program, as `doozer clients` shows them. Default: that of its script. */
+  /**
+   * The program's name and version, as shown by `doozer clients`. Defaults to the name of its
+   * script.
+   */
   readonly client?: string;
 };
 
-/** Bounds of one request. */
+/** The timeout and cancellation signal of one request. */
 export type CallOptions = {
-  /** Gives up when aborted, with ERR_CANCELLED. */
+  /** Cancels the request, which then fails with ERR_CANCELLED. */
   readonly signal?: AbortSignal;
-  /** Instead of the client's `requestTimeoutMs`. A fixed deadline, also on a slow link. */
+  /** Overrides the client's `requestTimeoutMs`. This deadline is fixed, even on a slow link. */
   readonly timeoutMs?: number;
 };
 
 /**
- * Bounds of a read, and which state is read. Default: the newest, which holds everything acknowledged to
- * anybody before the call. Of the three others at most one may be given.
+ * The options of a read. By default a read is linearizable: it sees every write that was
+ * acknowledged to any client before the call. Pass at most one of `revision`, `local` and
+ * `atLeast`.
  */
 export type ReadOptions = CallOptions & {
-  /** The state after this revision; waited for if it is still to come. */
+  /** Reads the state as of this revision, and waits for it if it is in the future. */
   readonly revision?: number;
   /**
-   * Whatever the node that is asked has, without asking the others; only never a state before what this
-   * client has seen. Also answers while there is no majority.
+   * Reads the connected node's own state without consulting the other nodes, so it also works
+   * without a majority. The state may be stale, but is never older than one that this client has
+   * seen.
    */
   readonly local?: boolean;
-  /** As `local`, once the node has come to this revision. */
+  /** Like `local`, but waits until the node has reached this revision. */
   readonly atLeast?: number;
 };
 
-/** Which state a listing reads, and where it starts. */
+/** The options of `Client.list` and `Client.walk`: which state to read, and where to start. */
 export type ListOptions = ReadOptions & {
   /** Start after this name (`list`) or path (`walk`), which need not exist. It resumes an interrupted listing. */
   readonly after?: string | undefined;
 };
 
-/** What a read saw, and when that was. */
+/** The result of `Client.read`: the file, and the revision at which it was read. */
 export type Reading = {
-  /** `null`: there is none. */
+  /** The file, or `null` if it does not exist. */
   readonly file: FileContent | null;
   /** The revision of the state that was read. */
   readonly at: number;
   /**
-   * Of a `local` or `atLeast` read: for how long the node has not heard of a leader or, if it
-   * leads itself, of a majority. The state may be older by what was on its way to the node, and by the time
-   * in which a leader that is cut off gives up. `null`: it knows of no leader, has not caught up with it since
-   * it started, or it was no such read.
+   * For a `local` or `atLeast` read, the time since the node last heard from the leader or, if it
+   * is the leader, from a majority. The state may be older than that by the network delay, and by
+   * the time that a partitioned leader takes to step down. `null` for other reads, and if the node
+   * knows no leader or has not caught up since it started.
    */
   readonly ageMs: number | null;
 };
 
-/** What is at a path. */
+/** The metadata of a file or directory. */
 export type FileStat =
   | {
       readonly kind: 'file';
       readonly revision: number;
       readonly size: number;
       readonly created: number;
-      /** 0: none. */
+      /** The id of the file's lease, or 0 if it has none. */
       readonly lease: number;
-      /** As in `FileContent`. */
+      /** See `FileContent.by`. */
       readonly by?: WrittenBy | null;
     }
-  /** `count`: names in it. */
+  /** `count` is the number of entries in the directory. */
   | { readonly kind: 'directory'; readonly count: number };
 
-/** The file that a create made. */
+/** The path and revision of a newly created file. */
 export type Created = { readonly path: string; readonly revision: number };
 
-/** What a counter holds now. */
+/** The new value of a counter, and the revision of the write. */
 export type Counted = { readonly value: number; readonly revision: number };
 
-/** Bounds of a count. */
+/** The options of `Client.count`. */
 export type CountOptions = CallOptions & {
-  /** As for `Client.set`. Default -1: whatever is there. */
+  /** A guard, as for `Client.set`. Defaults to -1, which is unconditional. */
   readonly guard?: number;
 };
 
-/** Bounds of a grant. */
+/** The options of `Client.grant`. */
 export type GrantOptions = CallOptions & {
   /**
-   * Default `true`: kept alive by this client, and ended when it is closed. `false`: it lasts its length
-   * from each `renew`, by whomever.
+   * If `true` (the default), the client keeps the lease alive and revokes it on close. If `false`,
+   * the lease expires one length after its grant or the last `renew` by any client.
    */
   readonly keep?: boolean;
 };
 
-/** A lease as the cluster knows it. */
+/** The state of a lease in the cluster. */
 export type LeaseReport = {
   readonly lengthMs: number;
-  /** How long it lasts at least, from the call on, if it is not kept alive. */
+  /** The minimum remaining time without another keep-alive, counted from the call. */
   readonly leftMs: number;
-  /** The files that go with it, in byte order. */
+  /** The paths of the attached files, in byte order. */
   readonly paths: readonly string[];
 };
 
-/** What ends a watch: only the signal. */
+/** The options of a stream, which has a cancellation signal but no timeout. */
 export type EventOptions = { readonly signal?: AbortSignal };
 
-/** What ends a wait; without both, nothing does. */
+/** The timeout and cancellation signal of a wait. Without either, it waits indefinitely. */
 export type WaitOptions = EventOptions & {
-  /** Gives up after this time, with ERR_TIMEOUT. */
+  /** Fails with ERR_TIMEOUT after this time. */
   readonly timeoutMs?: number;
 };
 
-/** What a watch shows, and what ends it. */
+/** The options of `Client.watch`. */
 export type WatchOptions = EventOptions & {
-  /** The first revision wanted. Default: what comes after now. */
+  /** The first revision to include. Defaults to the one after the current revision. */
   readonly from?: number;
-  /** The last revision wanted: the loop ends behind it. Default: there is none. */
+  /** The last revision to include, after which the loop ends. By default there is no end. */
   readonly to?: number;
-  /** Each event with what the file held before it, as far as the node knows. Default `false`. */
+  /** Includes the file's previous body in each event, if the node knows it. Defaults to `false`. */
   readonly previous?: boolean;
 };
 
-/** A node that wants to be taken in. */
+/** A node that requests to join a cluster. */
 export type Joiner = {
   readonly nodeId: NodeId;
   readonly address: string;
   readonly clusterName: string;
   readonly lineage: Lineage | null;
-  /** The log index of the membership the asker knows; `null`: of none. */
+  /** The log index of the membership that the caller knows, or `null` if it knows none. */
   readonly seenAt: LogIndex | null;
 };
 
-/** How one node is: its report, and what an operator wants to see beyond that. */
+/** A node's status report together with its health details. */
 export type Health = NodeReport & NodeHealth;
 
-/** How far somebody has the log. */
+/** A reader's position in the log. */
 export type LogPlace = {
-  /** Of the cluster's epoch; empty in its first. */
+  /** The id of the cluster's epoch. It is empty in the first epoch. */
   readonly epochId: string;
   readonly index: number;
   readonly term: number;
 };
 
-/** How much of the log is asked for. */
+/** The options of `Admin.entries`. */
 export type EntriesOptions = CallOptions & {
-  /** How long to wait where there is nothing yet, 30,000 at most. Default 0. */
+  /** How long to wait if there are no entries yet, at most 30,000 ms. Defaults to 0. */
   readonly waitMs?: number;
-  /** So many bytes, or a single larger entry. Default, and at most: 1 MiB. */
+  /**
+   * The size limit of the response, which a single entry may exceed. The default and maximum is 1
+   * MiB.
+   */
   readonly bytesMax?: number;
-  /** host:port of the replica that asks. Default: nobody's. */
+  /** The host:port of the requesting replica, if the caller is one. */
   readonly replica?: string;
 };
 
-/** What follows a place in the log, as one node has it. */
+/** The entries that follow a position in one node's log. */
 export type LogEntries = {
-  /** `compacted`: the log begins later. `diverged`: the place is of another history. */
+  /**
+   * `compacted` means that the log starts after the position, and `diverged` that the position
+   * belongs to another history.
+   */
   readonly outcome: 'entries' | 'compacted' | 'diverged';
-  /** As they stand in the log, without a gap; none when nothing came in time. */
+  /** Consecutive entries, encoded as in the log. Empty if none arrived in time. */
   readonly entries: readonly Uint8Array[];
-  /** The last one that the node knows to be committed, and holds. */
+  /** The last entry that the node has and knows to be committed. */
   readonly committed: LogPosition;
-  /** What the trees of a majority of the voters held, newest first. */
+  /** State digests on which a majority of the voters agreed, latest first. */
   readonly digests: readonly LogDigest[];
-  /** For the time at which these entries were committed; `null`: not known. */
+  /**
+   * The clock readings for the time at which these entries were committed, or `null` if unknown.
+   */
   readonly clock: ClockPair | null;
-  /** As in `Reading`. */
+  /** See `Reading.ageMs`. */
   readonly ageMs: number | null;
   readonly clusterName: string;
-  /** The epoch that the log is of; `null`: the node is in no cluster yet. */
+  /** The cluster and epoch of the log, or `null` if the node has not joined a cluster yet. */
   readonly lineage: Lineage | null;
-  /** This node leads, as far as it knows. */
+  /** True if the node believes that it is the leader. */
   readonly leads: boolean;
-  /** Who leads; `null`: it knows of nobody, or is an older node. */
+  /** The leader, or `null` if the node knows none or is too old to report it. */
   readonly leader: NodeId | null;
-  /** The replicas through which the log came, this node first; of a member none. `null`: an older node. */
+  /**
+   * The replicas that relayed the log, starting with this node. Empty for a member, and `null` if
+   * the node is too old to report it.
+   */
   readonly via: readonly NodeId[] | null;
 };
 
-/** The newest snapshot of one node. */
+/** The latest snapshot of one node, as a stream of chunks. */
 export type LogState = {
-  /** What it stands for: index, term, time, membership. */
+  /** The encoded metadata of the snapshot: index, term, time and membership. */
   readonly meta: Uint8Array;
-  /** Of all pieces together. */
+  /** The total size of all chunks. */
   readonly bytes: number;
   readonly pieces: AsyncIterable<Uint8Array>;
 };
 
-/** Who belongs to a cluster, and which cluster it is. */
+/** The identity and membership of a cluster. */
 export type Members = {
   readonly clusterName: string;
-  /** `null`: the node was never attached to a cluster. */
+  /** `null` if the node has never joined a cluster. */
   readonly lineage: Lineage | null;
   readonly membership: Membership;
-  /** Where in the log that membership stands. */
+  /** The log position of that membership. */
   readonly membershipAt: LogPosition;
 };

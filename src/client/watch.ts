@@ -9,24 +9,24 @@ import { Event } from './bodies.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
 
-/** Events that a watch queues for its reader, at most: the node has credit for no more. */
+/** The maximum number of events that a watch buffers, enforced by the node's credit. */
 export const watchCapacity = 256;
-/** Credits are given back in lots, not one by one. */
+/** Credits are returned to the node in batches of at least this size. */
 const creditsTogether = 64;
 
-/** The version of the protocol in which events have the lease. */
+/** The first protocol version whose events include the lease. */
 const leasesSince = 8;
 
 type WatchPlan = {
-  /** What cannot be done, for errors; the revision it stands at is added. */
+  /** The prefix of error messages. The watch appends its current revision. */
   readonly action: string;
   readonly glob: string;
-  /** See `watchCapacity`. For one event: 1. */
+  /** See `watchCapacity`. A wait for a single event uses 1. */
   readonly capacity: number;
   readonly previous: boolean;
-  /** The first revision wanted; `null`: the one after `now`. */
+  /** The first revision to include, or `null` for the one after `now`. */
   readonly from: number | null;
-  /** The last one wanted; `null`: there is none. */
+  /** The last revision to include, or `null` for no end. */
   readonly to: number | null;
   readonly now: () => Promise<number>;
   readonly signal: AbortSignal | undefined;
@@ -46,11 +46,11 @@ type Reader = {
 };
 
 /**
- * A stream of events that outlives connections.
+ * A stream of events that survives failovers.
  *
- * W1: every matching event from `from` on comes once, in order, or an error that says where to resume. A
- * watch knows the next revision it wants; with each new connection it begins there. What a node
- * repeats below that is dropped, and a node that is behind waits until it gets there.
+ * W1: every matching event from `from` on is delivered once and in order, or the watch fails with
+ * an error that says where to resume. The watch tracks the next revision and resumes there on each
+ * new connection. Earlier events are dropped, and a lagging node waits until it has caught up.
  */
 export class Watch implements PendingRequest, AsyncIterableIterator<Event, undefined> {
   readonly prompt = false;
@@ -58,17 +58,20 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   readonly #parts: WatchParts;
   readonly #plan: WatchPlan;
   readonly #last: number;
-  /** Everything that matches below this was queued or given out. Never falls. */
+  /** All matching events below this revision have been queued or delivered. It never decreases. */
   #next: number;
   readonly #queue: Event[] = [];
   readonly #readers: Reader[] = [];
-  /** Where the events come from now. */
+  /** The connection and tag of the active request. */
   #sentAs: { readonly connection: Connection; readonly tag: number } | null = null;
-  /** Events the node may still send; with the queue never more than the capacity. */
+  /**
+   * The number of events that the node may still send. Credits plus queued events never exceed the
+   * capacity.
+   */
   #credits = 0;
   #pauses = 0;
   #pause: Timer | null = null;
-  /** How it ended: `null` in order, or with an error. What is queued is given out first. */
+  /** Set when the watch ends, with the error or `null`. Queued events are delivered first. */
   #ended: { readonly why: ClusterError | null } | null = null;
 
   constructor(parts: WatchParts, plan: WatchPlan) {
@@ -114,7 +117,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     return new Promise((resolve, reject) => this.#readers.push({ resolve, reject }));
   }
 
-  /** The consumer left its loop: the watch is cancelled, and what is queued is dropped. */
+  /** Called when the consumer leaves its loop. Cancels the watch and drops queued events. */
   return(): Promise<IteratorResult<Event, undefined>> {
     this.#queue.length = 0;
     this.#end(null);
@@ -142,7 +145,8 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     const action = `${this.#plan.action} from revision ${this.#next}`;
     if (reply.kind === 'error') {
       this.#refusedBy(errorOf(reply, action));
-      // Last: the connection may end by it, and this hears that it is lost. Else it would be sent there again.
+      // Switch nodes, or the retry would go to the same one. This comes last because it may close
+      // the connection, which calls `lost`.
       const isElsewhere = reply.code === 'ERR_CONDEMNED' || reply.code === 'ERR_NO_LEADER';
       if (isElsewhere) connection?.avoid();
     } else this.#end(new ClusterError('ERR_BAD_FRAME', `${action}: answered with "${reply.kind}"`));
@@ -159,7 +163,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   }
 
   #take(sent: NativeEvent): void {
-    // A node owes nothing below what was asked for; a repeat would be a step back for the consumer.
+    // Drop events below the requested revision, which the consumer would see as duplicates.
     if (sent.revision < this.#next) return;
     if (sent.revision > this.#last) return this.#end(null);
     const event = new Event(sent, this.#tellsLeases);
@@ -173,7 +177,9 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     this.#advance(event.revision + 1);
   }
 
-  /** An older node does not say which lease a file goes with, and no lease is not the same as an unknown one. */
+  /**
+   * An older node does not report leases, and an unknown lease must not be mistaken for no lease.
+   */
   get #tellsLeases(): boolean {
     return (this.#sentAs?.connection.welcome.version ?? leasesSince) >= leasesSince;
   }

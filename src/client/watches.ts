@@ -36,7 +36,7 @@ export class Watches {
     return new Watch(this.#requests.parts, plan).start();
   }
 
-  /** The first event, over as many nodes as it takes. @throws ERR_CANCELLED. */
+  /** Waits for the first event, across failovers. @throws ERR_CANCELLED. */
   async first(action: string, glob: string, from: number, options: EventOptions): Promise<Event> {
     const watch = this.start(action, glob, { ...options, from }, 1);
     const { value: event } = await watch.next();
@@ -49,8 +49,9 @@ export class Watches {
   }
 
   /**
-   * The present revision. Writes that this client is asked for meanwhile are held back: sent together with
-   * the question they could be in the answer, and a watch from the next revision on would miss them.
+   * Returns the current revision, and delays this client's later writes until it is known.
+   * Otherwise the revision might include those writes, and a watch from the next revision would
+   * miss them.
    */
   async #now(options: EventOptions = {}): Promise<number> {
     const release = this.#sessions.holdLaterWrites();

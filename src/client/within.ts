@@ -5,10 +5,13 @@ import { aTime } from './arguments.ts';
 import { deadline } from './deadline.ts';
 import type { EventOptions, WaitOptions } from './types.ts';
 
-/** So long a wait whose time is up may tidy up, such as its place in a queue. */
+/** How long a timed-out wait may take to clean up, for example to leave a queue. */
 const tidyMs = 500;
 
-/** What `wait` comes to, whose signal is aborted when the time is up, too. @throws ERR_TIMEOUT then. */
+/**
+ * Runs `wait` with a signal that is also aborted by the timeout. @throws ERR_TIMEOUT if that
+ * expires.
+ */
 export async function within<T>(
   clock: Clock,
   action: string,

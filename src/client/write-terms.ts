@@ -4,35 +4,40 @@ import { createRules, isCondition, writeRules } from './option-rules.ts';
 import { captureOptions } from './options.ts';
 import type { CallOptions } from './types.ts';
 
-/** What must hold for a write; at most one of them. Default: nothing. */
+/** The condition of a write. Pass at most one; by default the write is unconditional. */
 type Condition = {
-  /** The file was last written at this revision; 0: there is no such file. */
+  /**
+   * Requires that the file was last written at this revision. 0 requires that it does not exist.
+   */
   readonly ifRevision?: number;
-  /** Its revision is this or less; 0: there is no such file; -1: in any case. */
+  /**
+   * Requires that the file's revision is at most this. 0 requires that it does not exist, and -1 is
+   * unconditional.
+   */
   readonly guard?: number;
 };
 
-/** Bounds and terms of a write. */
+/** The options of `Client.set`. */
 export type SetOptions = LeaseOptions &
   Condition & {
-    /** There is no such file. */
+    /** Requires that the file does not exist. */
     readonly ifAbsent?: boolean;
   };
 
-/** Bounds and terms of a deletion. */
+/** The options of `Client.delete`. */
 export type DeleteOptions = CallOptions & Condition;
 
 type Terms = {
   readonly guard: number;
-  /** `null`: the guard says it all. */
+  /** `null` if the guard alone expresses the condition. */
   readonly ifRevision: number | null;
   readonly options: LeaseOptions;
 };
 
 /**
- * What stands behind path and body: options, or a guard and options. A term that is given and has no value, as
- * the `ifRevision` of a file that was not there, is refused: without it the write would take what others wrote. So is
- * one that is misspelt.
+ * Parses the arguments after the path and body: options, or a guard and options. Rejects a misspelt
+ * condition, and one that is present but `undefined` (such as the revision of a missing file),
+ * because ignoring it would overwrite other clients' writes.
  */
 export function writeTerms(given: readonly [(SetOptions | number)?, LeaseOptions?]): Terms {
   const [first, options = {}] = given;
@@ -50,7 +55,7 @@ export function writeTerms(given: readonly [(SetOptions | number)?, LeaseOptions
   if (!('ifRevision' in first)) return guarded(ifAbsent === true ? 0 : -1);
   const revision = aWhole(ifRevision, 'ifRevision');
   if (revision < 0) throw new RangeError(`The ifRevision must not be below 0, not ${revision}`);
-  // In a plain write a guard of 0 says the same.
+  // A guard of 0 is equivalent, and needs no transaction.
   return revision === 0 ? guarded(0) : { guard: -1, ifRevision: revision, options: rest };
 }
 

@@ -6,14 +6,14 @@ const bookOf = (...given: string[]): AddressBook => new AddressBook(given, prng(
 const sorted = (book: AddressBook): string[] => book.inOrder().sort();
 
 describe('AddressBook', () => {
-  it('keeps what it was given for ever, and of the members those that were named last', () => {
+  it('keeps the configured addresses and only the latest member list', () => {
     const book = bookOf('given');
     book.learn(['a', 'b']);
     book.learn(['b', 'c']);
     expect(sorted(book)).toEqual(['b', 'c', 'given']);
   });
 
-  it('takes the word of a node that may be behind for an addition', () => {
+  it('treats the members listed by one node as additional hints', () => {
     const book = bookOf('given');
     book.learn(['new']);
     book.hear(['old']);
@@ -24,14 +24,14 @@ describe('AddressBook', () => {
     expect(sorted(book)).toEqual(['given', 'new']);
   });
 
-  it('learns nothing from a node that knows of no members', () => {
+  it('ignores an empty member list', () => {
     const book = bookOf('given');
     book.learn(['a']);
     book.learn([]);
     expect(sorted(book)).toEqual(['a', 'given']);
   });
 
-  it('drops an address behind which another cluster answers, unless the user gave it', () => {
+  it('drops an address of another cluster, unless it was configured', () => {
     const book = bookOf('given');
     book.learn(['a']);
     book.hear(['b']);
@@ -39,7 +39,7 @@ describe('AddressBook', () => {
     expect(book.inOrder()).toEqual(['given']);
   });
 
-  it('tries first what never failed, then what failed longest ago', () => {
+  it('orders addresses without failures first, then by oldest failure', () => {
     const book = bookOf('a', 'b', 'c');
     for (const address of ['a', 'c', 'a']) book.failed(address);
     expect(book.inOrder()).toEqual(['b', 'c', 'a']);
@@ -48,7 +48,7 @@ describe('AddressBook', () => {
     expect(book.inOrder()).toEqual(['a', 'c', 'b']);
   });
 
-  it('tries what is near before all others, as long as that did not fail last time', () => {
+  it('tries a preferred address first, unless its last attempt failed', () => {
     const book = new AddressBook(['a', 'b'], prng(1), ['near']);
     expect(book.inOrder()[0]).toBe('near');
     book.failed('near');

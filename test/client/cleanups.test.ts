@@ -62,7 +62,7 @@ describe.each(Object.entries(leaseOptions))('a queue entry with %s', (_, options
   });
 });
 
-it('keeps an entry whose creation is still unanswered while orphans are deleted', async () => {
+it('keeps an entry whose creation has no response yet while orphans are deleted', async () => {
   const { client, node, world } = begin();
   const lease = await client.grant(hourMs);
   node.mute = ({ kind }) => kind === 'create';

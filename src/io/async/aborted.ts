@@ -1,6 +1,9 @@
 const known = new WeakMap<AbortSignal, Promise<void>>();
 
-/** Resolves when `signal` is aborted, or was. One listener does for all: Node warns of a leak at the eleventh. */
+/**
+ * Resolves once `signal` is aborted. All callers share one listener, because Node warns of a leak
+ * at the eleventh.
+ */
 export function aborted(signal: AbortSignal): Promise<void> {
   const before = known.get(signal);
   if (before !== undefined) return before;

@@ -1,14 +1,17 @@
 type Listening = { readonly calls: Set<() => void>; readonly stop: () => void };
 
-/** Who listens to each signal. Kept beside the signal and gone with it: clients share nothing through this. */
+/**
+ * The callbacks of each signal. An entry is collected with its signal, so clients share no state
+ * through this map.
+ */
 const listening = new WeakMap<AbortSignal, Listening>();
 
 /**
- * Calls `call` when `signal` is aborted, now if it is already, unless `offAbort` comes first. Without a signal, for
- * which programs also pass `null`, never.
+ * Calls `call` when `signal` is aborted, or immediately if it already is. `offAbort` unregisters
+ * it. Does nothing without a signal, for which programs also pass `null`.
  *
- * However many wait for a signal, it has one listener: a program may well end a hundred calls with one, and
- * Node warns of a leak at the eleventh listener.
+ * All callbacks share one listener: a program may cancel a hundred calls with one signal, and Node
+ * warns of a leak at the eleventh listener.
  */
 export function onAbort(signal: AbortSignal | undefined, call: () => void): void {
   if (!signal) return;
@@ -27,7 +30,7 @@ export function onAbort(signal: AbortSignal | undefined, call: () => void): void
   listening.set(signal, { calls, stop: () => signal.removeEventListener('abort', callAll) });
 }
 
-/** Takes it back; the last one removes the listener. */
+/** Unregisters a callback, and removes the listener if it was the last one. */
 export function offAbort(signal: AbortSignal | undefined, call: () => void): void {
   if (!signal) return;
   const known = listening.get(signal);

@@ -1,7 +1,10 @@
 import type { Clock } from '../interfaces/index.ts';
 import { offAbort, onAbort } from './on-abort.ts';
 
-/** Resolves after `ms`, or when a signal is aborted. Leaves nothing behind on them: a node may wait for days. */
+/**
+ * Resolves after `ms`, or when any signal is aborted. Always removes its listeners, because a node
+ * may reuse a signal for days.
+ */
 export function pause(clock: Clock, ms: number, ...signals: readonly AbortSignal[]): Promise<void> {
   return new Promise((resolve) => {
     if (signals.some(({ aborted }) => aborted)) return resolve();

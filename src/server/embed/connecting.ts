@@ -3,20 +3,21 @@ import { type Client, connect } from '../../client/connect/index.ts';
 import type { NodeOrders } from './messages.ts';
 import type { ClientOfNode } from './types.ts';
 
-/** Leads to `addresses`, without a secret. */
+/** Returns a URI for `addresses`, without a secret. */
 export function uriOf(addresses: readonly string[], { tls }: NodeOrders): string {
   const pairs = addresses.map((address) => `ca=${address}`);
   if (tls?.caFile !== undefined) pairs.push(`tlsca=${encodeURIComponent(tls.caFile)}`);
   return `${tls === null ? 'doozer' : 'doozers'}:?${pairs.join('&')}`;
 }
 
-/** A client with the secret and the certificates of the nodes, unless `options` has others. */
+/** Connects a client with the nodes' secret and certificates, unless `options` overrides them. */
 export async function connectTo(
   addresses: readonly string[],
   { clusterName, secrets, tls }: NodeOrders,
   options: ClientOfNode,
 ): Promise<Client> {
-  // The default would hide a misspelled `secret` from `connect`, and give the client the right to write.
+  // The default would hide a misspelled `secret` from `connect`, and give the client write
+  // permission.
   const namesSecret = (name: string): boolean =>
     name !== 'secrets' && intendedOption(name, ['secret']) !== null;
   const hasOwnSecret = Object.keys(options ?? {}).some(namesSecret);

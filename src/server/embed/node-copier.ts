@@ -1,4 +1,4 @@
-// The process that copies beside a node of `startNode`, as `doozerd copier` does beside its own.
+// The backup process of a node started with `startNode`, equivalent to `doozerd copier`.
 import { runCopier } from '../daemon/index.ts';
 
 runCopier();

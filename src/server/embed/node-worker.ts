@@ -1,4 +1,4 @@
-// The thread in which nodes run. It ends when the program says so, and not by itself.
+// The worker thread that runs embedded nodes. It exits only when the program terminates it.
 import { readFileSync, writeSync } from 'node:fs';
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { limits } from '../../base/index.ts';
@@ -53,7 +53,7 @@ async function run(port: MessagePort, orders: Orders, logTo: ToThread['logTo']):
   }
 }
 
-/** What is not done within `limits.stopMs` is left, which is safe. */
+/** Gives up after `limits.stopMs`. Abandoning a shutdown is safe. */
 function stop(daemon: Daemon, withAll: boolean): Promise<void> {
   return new Promise((resolve) => {
     setTimeout(resolve, limits.stopMs).unref();
@@ -61,7 +61,7 @@ function stop(daemon: Daemon, withAll: boolean): Promise<void> {
   });
 }
 
-/** Last words of a copier that failed are no JSON. */
+/** Parses a log line. The output of a crashed backup process is not JSON. */
 function lineOf(text: string): LogLine {
   if (text.startsWith('{')) return JSON.parse(text) as LogLine;
   return { level: 'error', time: new Date().toISOString(), msg: text };
@@ -70,7 +70,7 @@ function lineOf(text: string): LogLine {
 class NodeLog {
   readonly #port: MessagePort;
   readonly #to: ToThread['logTo'];
-  /** Lines that a busy program has not taken yet. */
+  /** The number of lines that the program has not acknowledged yet. */
   #waiting = 0;
 
   constructor(port: MessagePort, to: ToThread['logTo']) {

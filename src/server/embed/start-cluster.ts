@@ -7,7 +7,9 @@ import { NodeThread } from './thread.ts';
 import type { ThreadNode } from './thread-node.ts';
 import type { RunningCluster, StartClusterOptions } from './types.ts';
 
-/** Without work since its cluster was stopped. What takes time is to load the server into a thread. */
+/**
+ * The thread of a stopped cluster, kept for reuse because loading the server into a thread is slow.
+ */
 let idle: NodeThread | null = null;
 
 const ofOneNode = [
@@ -22,7 +24,10 @@ const ofOneNode = [
   'web',
 ];
 
-/** A free port is let go before a node listens on it, and another process may be faster: then on others. */
+/**
+ * Retries with other ports, because another process may take a free port before the node listens on
+ * it.
+ */
 async function started(
   count: number,
   orders: NodeOrders,
@@ -42,10 +47,10 @@ async function started(
 }
 
 /**
- * Starts a cluster of `count` nodes in memory, on free ports of this machine, and resolves once all vote and may be asked.
- * They share one thread: this is for tests.
+ * Starts an in-memory cluster of `count` nodes on free local ports, and resolves once all are
+ * voters and ready for requests. The nodes share one thread, so use it for tests only.
  *
- * @throws as `startNode`.
+ * @throws The same errors as `startNode`.
  *
  * @example
  * await using cluster = await startCluster(3);

@@ -8,11 +8,12 @@ import { ThreadNode } from './thread-node.ts';
 import type { RunningNode, StartNodeOptions } from './types.ts';
 
 /**
- * Starts a node in this program, in a thread of its own, and resolves once it is in its cluster and may be asked. No signal of
- * the process is handled: stop the node before the program ends.
+ * Starts a node in a worker thread of this program, and resolves once it has joined its cluster and
+ * is ready for requests. It installs no signal handlers, so stop the node before the program exits.
  *
- * @throws ClusterError with what was in the way, as `doozerd` tells it; ERR_TIMEOUT with what it waited for; ERR_CANCELLED by
- *   the signal. Nothing is left running then. An option that is none is a `TypeError`, a number beyond its bounds a `RangeError`.
+ * @throws `ClusterError` with the same reason that `doozerd` would report; ERR_TIMEOUT with the
+ * step that it was waiting for; ERR_CANCELLED if the signal is aborted; `TypeError` for an invalid
+ * option; `RangeError` for a number out of range. Nothing is left running after an error.
  *
  * @example
  * const node = await startNode({ data: './data' });
@@ -21,12 +22,15 @@ import type { RunningNode, StartNodeOptions } from './types.ts';
 export async function startNode(options: StartNodeOptions = {}): Promise<RunningNode> {
   const orders = ordersOf(options);
   const thread = new NodeThread();
-  // What a node that failed left of sockets and locks goes with its thread.
+  // Terminating the thread releases any sockets and locks that a failed node left behind.
   const [node] = await startedIn(thread, 1, orders, options, () => thread.end());
   return node;
 }
 
-/** Resolves when all of `count` nodes may be asked; else ends the thread. `over`: as for `ThreadNode`. */
+/**
+ * Starts `count` nodes and resolves when all are ready. Terminates the thread on failure. The last
+ * argument runs after each node exits.
+ */
 export async function startedIn(
   thread: NodeThread,
   count: number,

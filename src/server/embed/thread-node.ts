@@ -6,20 +6,21 @@ import { type FromNode, type NodeOrders, type ToNode, unpackError } from './mess
 import type { NodeThread } from './thread.ts';
 import type { ClientOfNode, RunningNode, StartNodeOptions } from './types.ts';
 
-/** A node in a thread, as its program has it. */
+/** The program's handle for a node that runs in a worker thread. */
 export class ThreadNode implements RunningNode {
   readonly #orders: NodeOrders;
   readonly #tell: (message: ToNode) => void;
   #id = '';
   #address = '';
   #webAddress: string | null = null;
-  /** What its start waits for. */
+  /** The reason why startup has not finished. */
   #awaited: string | null = null;
   readonly #started: Promise<void>;
   readonly ended: Promise<Error | null>;
 
   /**
-   * `here`: where it speaks. `over`: run when it has ended, before `ended` says so.
+   * The port connects to the node. The last argument runs after the node exits and before `ended`
+   * resolves.
    */
   constructor(
     here: MessagePort,
@@ -74,7 +75,10 @@ export class ThreadNode implements RunningNode {
     this.#started.catch(() => {});
   }
 
-  /** Resolves when it may be asked. @throws what was in the way; ERR_TIMEOUT, ERR_CANCELLED by the signal. */
+  /**
+   * Resolves when the node is ready for requests. @throws The startup error, ERR_TIMEOUT or
+   * ERR_CANCELLED.
+   */
   async ready(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     let isOver = () => {};
     const givenUp = new Promise<never>((_, reject) => {
@@ -125,7 +129,7 @@ export class ThreadNode implements RunningNode {
     await this.ended;
   };
 
-  /** All nodes of its cluster stop. */
+  /** Stops the node as part of a shutdown of its whole cluster. */
   async stopWithAll(): Promise<void> {
     this.#tell('stop with all');
     await this.ended;

@@ -1,17 +1,17 @@
 import { Worker } from 'node:worker_threads';
 import type { ToThread } from './messages.ts';
 
-/** Beside this file, also where the package's files were made few. */
+/** The worker script is next to this file, also in the bundled package. */
 const program = new URL('./node-worker.js', import.meta.url);
 
-/** A thread in which nodes run. The program stays alive as long as it does. */
+/** A worker thread that runs nodes. It keeps the program alive. */
 export class NodeThread {
   readonly #worker: Worker;
-  /** Resolves when it has ended, with the reason if that was not `end`. */
+  /** Resolves with an error that gives the reason when the thread exits. */
   readonly ended: Promise<Error>;
 
   constructor() {
-    // Options of the program, such as loaders for its own source, are nothing to a node.
+    // The program's Node options, such as loaders for its own source, do not apply to the worker.
     this.#worker = new Worker(program, { name: 'doozer', execArgv: [] });
     this.ended = new Promise((resolve) => {
       this.#worker.once('error', resolve);
@@ -19,18 +19,18 @@ export class NodeThread {
     });
   }
 
-  /** Starts the nodes that speak through `ports`. */
+  /** Starts one node for each port in the message. */
   run(orders: ToThread): void {
     this.#worker.postMessage(orders, orders.ports);
   }
 
-  /** Whether it keeps the program alive: one that has nothing to do does not. */
+  /** Sets whether the thread keeps the program alive. An idle thread should not. */
   keepAlive(isWanted: boolean): void {
     if (isWanted) this.#worker.ref();
     else this.#worker.unref();
   }
 
-  /** Ends whatever runs in it, as a crash would. */
+  /** Terminates the thread. For its nodes this is like a crash. */
   async end(): Promise<void> {
     await this.#worker.terminate();
   }

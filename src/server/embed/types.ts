@@ -1,95 +1,134 @@
 import type { Client, ConnectOptions } from '../../client/connect/index.ts';
 
-/** How a node runs. What stands behind a default in brackets is the flag of `doozerd` that does the same. */
+/**
+ * The options of `startNode`. Each description ends with the equivalent `doozerd` flag in
+ * parentheses.
+ */
 export type StartNodeOptions = {
-  /** HOST or HOST:PORT, for clients and other nodes. Default `127.0.0.1:0`, any free port. (-l) */
+  /**
+   * The HOST or HOST:PORT to listen on for clients and peers. Defaults to `127.0.0.1:0`, which
+   * picks a free port. (-l)
+   */
   readonly listen?: string;
-  /** Where others reach this node, HOST or HOST:PORT. Default: where it listens. (-advertise) */
+  /**
+   * The HOST or HOST:PORT at which others reach this node. Defaults to the listen address.
+   * (-advertise)
+   */
   readonly advertise?: string;
   /**
-   * The folder that it keeps its data in. Absent: in memory; it is a new node at each start, and a cluster whose nodes all
-   * end is gone. (-data)
+   * The data directory. Without one the node runs in memory: it is a new node on every start, and
+   * the cluster's data is lost if all its nodes stop. (-data)
    */
   readonly data?: string;
   /**
-   * All first nodes of the cluster, this one too, as others reach them; the same list for each. Together they form one
-   * cluster, once. (-seed)
+   * The advertised addresses of all initial nodes, including this one. Give every node the same
+   * list. They bootstrap one cluster together, only once. (-seed)
    */
   readonly seed?: readonly string[];
-  /** Nodes of a cluster that takes this one in. (-a) */
+  /** Addresses of nodes in an existing cluster to join. (-a) */
   readonly attach?: readonly string[];
-  /** The cluster in which this one is announced, found, and founded once. (-b) */
+  /**
+   * The URI of a boot cluster, through which this cluster is announced, discovered and bootstrapped
+   * only once. (-b)
+   */
   readonly bootUri?: string;
-  /** Default `local`. (-c) */
+  /** The name of the cluster. Defaults to `local`. (-c) */
   readonly clusterName?: string;
-  /** No member: it copies what a node of `attach` has, answers clients, and counts in no majority. (-replica) */
+  /**
+   * Runs as a replica, which copies the data from a node in `attach` and serves clients, but is not
+   * a member and does not vote. (-replica)
+   */
   readonly replica?: boolean;
-  /** Lets nodes in, and clients that read and write. All nodes have the same. Default: none is asked for. */
+  /**
+   * The secret for peers and read-write clients. It must be the same on all nodes. By default none
+   * is required.
+   */
   readonly secret?: string;
-  /** Lets clients in that only read. */
+  /** The secret for read-only clients. */
   readonly readOnlySecret?: string;
-  /** What `secret` and `readOnlySecret` replace: accepted too, while they are changed. (DOOZER_RWSECRET_OLD, DOOZER_ROSECRET_OLD) */
+  /**
+   * The previous `secret` and `readOnlySecret`, which are still accepted during a rotation.
+   * (DOOZER_RWSECRET_OLD, DOOZER_ROSECRET_OLD)
+   */
   readonly oldSecret?: string;
   readonly oldReadOnlySecret?: string;
-  /** TLS on every port and to every other node. (-tlscert, -tlskey, -tlsca, -tlsclients) */
+  /** Enables TLS on all ports and for peer connections. (-tlscert, -tlskey, -tlsca, -tlsclients) */
   readonly tls?: NodeTls;
-  /** HOST or HOST:PORT of the web view. Default: there is none. (-w) */
+  /** The HOST or HOST:PORT of the web view, which is disabled by default. (-w) */
   readonly web?: string;
-  /** Pages from there may use HTTP here, such as `https://app.example`. (-origin) */
+  /** Browser origins that may use the HTTP API, such as `https://app.example`. (-origin) */
   readonly origins?: readonly string[];
-  /** Names of this node that HTTP without a secret may use. (-host) */
+  /** Host names of this node that HTTP requests without a secret may use. (-host) */
   readonly hosts?: readonly string[];
-  /** How far back one can look. Default: 2,000 revisions, and changes for a day. (-hist) */
+  /** How much history to retain. Defaults to 2,000 revisions, and one day of events. (-hist) */
   readonly historyMs?: number;
-  /** The same as a count of revisions. (-hist) */
+  /** How much history to retain, as a number of revisions. (-hist) */
   readonly historyRevisions?: number;
-  /** A member that was silent this long is removed; 0: never. Default 60,000. (-timeout) */
+  /**
+   * Removes a member that has been unresponsive for this long; 0 disables removal. Defaults to
+   * 60,000. (-timeout)
+   */
   readonly silenceMs?: number;
-  /** The cluster never shrinks by itself below so many voters. Default 2. (-min-voters) */
+  /**
+   * The cluster never shrinks automatically below this many voters. Defaults to 2. (-min-voters)
+   */
   readonly minVoters?: number;
-  /** How many connections clients at one address may have. Default: as many as the node takes, 10,000. (-clients-per-ip) */
+  /**
+   * The maximum number of client connections from one IP address. Defaults to the node's total
+   * limit, 10,000. (-clients-per-ip)
+   */
   readonly clientsPerAddress?: number;
-  /** The least pause between two writes of this node's own state. Default 1,000. (-pulse) */
+  /**
+   * The minimum interval between two writes of this node's own status. Defaults to 1,000. (-pulse)
+   */
   readonly pulseMs?: number;
-  /** How much old log stays for backups and others that read it. Default 1 GiB. (-log-kept) */
+  /** How much old log to retain for backups and other readers. Defaults to 1 GiB. (-log-kept) */
   readonly logKeptBytes?: number;
   /**
    * Writes that add data are rejected once the data uses this much memory. Default: derived from the heap limit and
    * from half the memory of the container or machine. (-quota)
    */
   readonly quotaBytes?: number;
-  /** Copies what is committed, all the time, in a process of its own. (-backup) */
+  /** Backs up committed data continuously, in a separate process. (-backup) */
   readonly backup?: NodeBackup;
   /** Paths or globs, such as `/config/**`. The node logs which client changed a matching file, but never its contents. (-audit) */
   readonly audit?: readonly string[];
-  /** Gets what the node logs. Default: nothing is logged. */
+  /** Receives the node's log lines. By default nothing is logged. */
   readonly log?: (line: LogLine) => void;
-  /** How much is logged: `error`, `info` or `debug`. Without `log` it goes to standard error, as JSON. (-log-level) */
+  /**
+   * The log level. Without `log`, setting it writes the log to standard error as JSON. (-log-level)
+   */
   readonly logLevel?: 'error' | 'info' | 'debug';
-  /** How long the start may take, with the wait for the other nodes. Default 300,000. */
+  /** The timeout for startup, including the wait for other nodes. Defaults to 300,000. */
   readonly timeoutMs?: number;
-  /** Gives the start up. Without meaning once the node is there. */
+  /** Cancels the startup. It has no effect once the node is ready. */
   readonly signal?: AbortSignal;
 };
 
-/** Names of PEM files, read again when they change. */
+/** The paths of a node's PEM files, which are reloaded when they change. */
 export type NodeTls = {
   readonly certFile: string;
   readonly keyFile: string;
   /** The CA that must have signed the certificate of every node. */
   readonly caFile?: string;
-  /** Clients too must show a certificate that `caFile` signed. */
+  /** Also requires clients to present a certificate signed by `caFile`. */
   readonly clientsCertified?: boolean;
 };
 
 export type NodeBackup = {
-  /** A folder, or `s3://BUCKET/PREFIX`. Credentials are read from the environment, as by `doozerd`. */
+  /**
+   * A directory, or `s3://BUCKET/PREFIX`. Credentials are read from the environment, as in
+   * `doozerd`.
+   */
   readonly store: string;
-  /** Encrypts it with the key in this file. (-backup-key) */
+  /** Encrypts the backup with the key in this file. (-backup-key) */
   readonly keyFile?: string;
-  /** The most that is lost when everything is lost at once. Default 1,000. (-backup-every) */
+  /**
+   * The backup interval, which bounds the writes lost if all nodes are lost at once. Defaults to
+   * 1,000. (-backup-every)
+   */
   readonly everyMs?: number;
-  /** How far back any moment can be restored. Default: a week. (-backup-keep) */
+  /** How far back any moment can be restored. Defaults to one week. (-backup-keep) */
   readonly keepMs?: number;
   /**
    * How long one state per day is retained. Default: 30 days, or `keepMs` if that is longer. This differs from
@@ -98,42 +137,54 @@ export type NodeBackup = {
   readonly keepDailyMs?: number;
 };
 
-/** What the node says in its log, with more fields about it. Never a secret, never a file's body. */
+/**
+ * One line of a node's log, with additional fields that depend on the message. It never contains a
+ * secret or a file's body.
+ */
 export type LogLine = {
   readonly level: 'error' | 'info' | 'debug';
-  /** ISO 8601. */
+  /** The timestamp, in ISO 8601 format. */
   readonly time: string;
   readonly msg: string;
   readonly [field: string]: unknown;
 };
 
-/** What a client of the node may have of its own. */
+/** The options of `RunningNode.connect` and `RunningCluster.connect`. */
 export type ClientOfNode = Omit<ConnectOptions, 'addresses' | 'bootUri' | 'clusterName' | 'uri'>;
 
-/** A node that runs in this program, in a thread of its own. The program stays alive until it has ended. */
+/**
+ * A node that runs in a worker thread of this program. It keeps the program alive until it exits.
+ */
 export type RunningNode = {
-  /** Its id. A node that the cluster removed comes back under a new one. */
+  /** The node id. A node that was removed from the cluster rejoins with a new id. */
   readonly id: string;
-  /** host:port where others reach it. */
+  /** The host:port at which others reach the node. */
   readonly address: string;
-  /** A URI that leads to it, without a secret. */
+  /** A URI for the node, without a secret. */
   readonly uri: string;
-  /** host:port of the web view; `null`: there is none. */
+  /** The host:port of the web view, or `null` if it is disabled. */
   readonly webAddress: string | null;
-  /** Resolves when the node has ended: with `null` after `stop`, else with what ended it. Never rejected. */
+  /**
+   * Resolves when the node has exited: with `null` after `stop`, otherwise with the error that
+   * stopped it. It never rejects.
+   */
   readonly ended: Promise<Error | null>;
-  /** A client that keeps to this node while it answers, with its secret and certificates. As `connect` of `doozer`. */
+  /**
+   * Connects a client that prefers this node and uses its secret and certificates. See `connect` in
+   * `doozer`.
+   */
   readonly connect: (options?: ClientOfNode) => Promise<Client>;
   /**
-   * Hands leadership over, lets what was asked be answered, and ends. One without a folder leaves the cluster. Takes nine seconds
-   * at most; may be called twice, and on a node that has ended.
+   * Stops the node gracefully: it transfers leadership and finishes pending requests. A node
+   * without a data directory leaves the cluster. Takes at most nine seconds. It is idempotent, and
+   * safe to call after the node has exited.
    */
   readonly stop: () => Promise<void>;
-  /** The same, for `await using`. */
+  /** Supports `await using`, which calls `stop`. */
   readonly [Symbol.asyncDispose]: () => Promise<void>;
 };
 
-/** What all nodes of a cluster in memory have. */
+/** The options of `startCluster`, which apply to all its nodes. */
 export type StartClusterOptions = Pick<
   StartNodeOptions,
   | 'clusterName'
@@ -150,16 +201,16 @@ export type StartClusterOptions = Pick<
   | 'tls'
 >;
 
-/** A cluster in memory, in this program. */
+/** An in-memory cluster that runs in this program. */
 export type RunningCluster = {
-  /** Each can be stopped alone, to see what a program makes of it. */
+  /** The nodes. Stop them individually to test how a program handles failures. */
   readonly nodes: readonly RunningNode[];
-  /** A URI that leads to all of them, without a secret. */
+  /** A URI with the addresses of all nodes, without a secret. */
   readonly uri: string;
-  /** A client of the cluster, with its secret and certificates. */
+  /** Connects a client with the cluster's secret and certificates. */
   readonly connect: (options?: ClientOfNode) => Promise<Client>;
-  /** Ends all nodes at once, and what they hold. May be called twice. */
+  /** Stops all nodes at once and discards their data. It is idempotent. */
   readonly stop: () => Promise<void>;
-  /** The same, for `await using`. */
+  /** Supports `await using`, which calls `stop`. */
   readonly [Symbol.asyncDispose]: () => Promise<void>;
 };

@@ -1,4 +1,4 @@
-// The library against real nodes: what the made-up ones of test/client cannot vouch for.
+// Tests the library against real nodes, for behaviour that the fakes in test/client cannot verify.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { textOf, utf8 } from '../../../src/base/index.ts';
@@ -31,7 +31,7 @@ const bodyOf = async (path: string): Promise<string | null> => {
 };
 
 describe('a client of real nodes', () => {
-  it('transacts one branch or the other, whole', async () => {
+  it('applies one branch of a transaction atomically', async () => {
     const first = await client.transact({
       compares: [when.absent('/t/a')],
       ifTrue: [put('/t/a', 'one'), create('/t/seq-', 'x'), count('/t/n', 3), get('/t/a')],
@@ -56,7 +56,7 @@ describe('a client of real nodes', () => {
     expect(await client.get('/t/b')).toBe(null);
   });
 
-  it('creates names that rise, and counts', async () => {
+  it('creates sequentially named files and increments counters', async () => {
     const made = [await client.create('/q/', 'a'), await client.create('/q/', 'b')];
     const names: string[] = [];
     for await (const { path } of client.walk('/q/*')) names.push(path);
@@ -68,7 +68,7 @@ describe('a client of real nodes', () => {
     });
   });
 
-  it('gives two processes keys that differ, and rise for each', async () => {
+  it('issues distinct, increasing keys to two clients', async () => {
     const other = await town.client(...nodes);
     const [ours, theirs] = [client, other].map((each) => each.keys('rows', { form: 'uuid' }));
     const taken: string[][] = [[], []];
@@ -80,7 +80,7 @@ describe('a client of real nodes', () => {
     expect(new Set(taken.flat()).size).toBe(600);
   });
 
-  it('keeps a lease alive beyond its length, and its files with it', async () => {
+  it('keeps a lease and its files alive beyond the lease length', async () => {
     const lease = await client.grant(2000);
     expect(lease.isLost).toBe(false);
     const revision = await client.set('/mine', 'x', 0, { lease });
@@ -99,7 +99,7 @@ describe('a client of real nodes', () => {
     await expect(client.revoke(lease.id)).rejects.toMatchObject({ code: 'ERR_NO_LEASE' });
   });
 
-  it('lets a lease that it does not keep end by itself', async () => {
+  it('lets a lease with keep: false expire', async () => {
     const lease = await client.grant(1000, { keep: false });
     await client.set('/let-go', 'x', 0, { lease });
     expect(await client.renew(lease)).toBeGreaterThan(0);
@@ -108,7 +108,7 @@ describe('a client of real nodes', () => {
     expect(await client.renew(lease.id)).toBe(null);
   });
 
-  it('takes its leases and its session with it when it is closed', async () => {
+  it('revokes its leases and its session on close', async () => {
     const other = await town.client(...nodes);
     const lease = await other.grant(60_000);
     await other.set('/other', 'x', 0, { lease });
@@ -117,7 +117,7 @@ describe('a client of real nodes', () => {
     expect(await client.get('/other')).toBe(null);
   });
 
-  it('reads what a node has, never behind what it has seen', async () => {
+  it('never returns a local read older than a revision that it has seen', async () => {
     const revision = await client.set('/fresh', '1', -1);
     const local = await client.read('/fresh', { local: true });
     expect(local.at).toBeGreaterThanOrEqual(revision);
@@ -125,7 +125,7 @@ describe('a client of real nodes', () => {
     expect(local.ageMs).toBeLessThan(5000);
     const coming = client.read('/fresh', { atLeast: revision + 1 });
     const next = await client.set('/fresh', '2', -1);
-    // It may be that a node took that revision to say how far it is.
+    // A node's own status write may have taken that revision.
     expect((await coming).at).toBeGreaterThan(revision);
     expect(await client.read('/none')).toMatchObject({ file: null, ageMs: null });
     const listing = client.list('/', { local: true });
@@ -133,7 +133,7 @@ describe('a client of real nodes', () => {
     expect(listing.at).toBeGreaterThanOrEqual(next);
   });
 
-  it('registers a service that others follow, whose changes bear its lease', async () => {
+  it('registers an instance that other clients see, with its lease in the events', async () => {
     const other = await town.client(...nodes);
     const web = await client.service('web');
     expect(web.pick()).toBe(null);
@@ -146,7 +146,7 @@ describe('a client of real nodes', () => {
     for await (const endpoints of web.changes()) {
       seen.push(endpoints.map(({ address }) => address));
       if (seen.at(-1)?.length === 1) {
-        // Longer than its lease.
+        // Wait longer than the lease length.
         await new Promise((resolve) => setTimeout(resolve, 1500));
         expect(web.pick()?.address).toBe('10.0.0.5:80');
         await registration.close();
@@ -156,7 +156,7 @@ describe('a client of real nodes', () => {
     web.close();
   });
 
-  it('watches with what was there before, from now on', async () => {
+  it('watches from the current revision, with previous bodies', async () => {
     await client.set('/w', 'zero', -1);
     for (let round = 0; round < 20; round++) {
       const watch = client.watch('/w', { previous: true });
@@ -169,7 +169,7 @@ describe('a client of real nodes', () => {
     }
   });
 
-  it('hands a lock on among clients of different nodes, tokens rising, and leaves nothing', async () => {
+  it('passes a lock between clients of different nodes with increasing tokens, and leaves no files', async () => {
     const clients = await Promise.all([...nodes, ...nodes].map((node) => town.client(node)));
     const tokens: number[] = [];
     let inside = 0;
@@ -191,7 +191,7 @@ describe('a client of real nodes', () => {
     expect(await client.stat('/lock')).toBeNull();
   });
 
-  it('counts every call once while its node goes away', async () => {
+  it('applies every count exactly once while a node stops', async () => {
     const [victim] = nodes.slice(2);
     const patient = await town.clientWith({
       addresses: [victim?.address ?? '', nodes[0]?.address ?? ''],

@@ -8,7 +8,7 @@ import { codeOf } from '../world.ts';
 const start = (cluster = new FakeCluster()) => serve(cluster);
 
 describe('connect()', () => {
-  it('opens a client of the cluster behind a URI', async () => {
+  it('connects to the cluster in a URI', async () => {
     const { address, node } = await start();
     const client = await connected(`doozer:?ca=${address}`);
     expect(await client.set('/a', 'body', 0)).toBe(1);
@@ -16,7 +16,7 @@ describe('connect()', () => {
     expect(await client.self()).toBe(node.id);
   });
 
-  it('carries a body of a mebibyte, byte for byte', async () => {
+  it('round-trips a 1 MiB body', async () => {
     const { address } = await start();
     const client = await connected({ addresses: [address] });
     const body = Uint8Array.from({ length: 2 ** 20 }, (_, i) => i * 31);
@@ -24,7 +24,7 @@ describe('connect()', () => {
     expect(sameBytes((await client.get('/big'))?.body ?? noBytes, body)).toBe(true);
   });
 
-  it('gives the secret of the URI', async () => {
+  it('sends the secret in the URI', async () => {
     const cluster = new FakeCluster();
     cluster.secret = 'open sesame';
     const { address } = await start(cluster);
@@ -37,7 +37,7 @@ describe('connect()', () => {
     );
   });
 
-  it('goes on over real sockets when a node dies', async () => {
+  it('fails over on real sockets when a node dies', async () => {
     const cluster = new FakeCluster();
     const [first, second] = [await start(cluster), await start(cluster)];
     const client = await connected(`doozer:?ca=${first.address}`);
@@ -61,7 +61,7 @@ describe('connect()', () => {
     expect(await codeOf(connect({ uri: 'doozer:?cn=none', bootUri }))).toBe('ERR_UNREACHABLE');
   });
 
-  it('asks the boot cluster as its own URI says, whatever the options say of the other one', async () => {
+  it('uses the secret of the boot URI for the boot cluster, not the one in the options', async () => {
     const boot = await start(Object.assign(new FakeCluster(), { secret: 'of boot' }));
     const prod = await start(Object.assign(new FakeCluster(), { name: 'prod', secret: 'own' }));
     boot.node.cluster.set('/ctl/ns/prod/X', prod.address);
@@ -70,7 +70,7 @@ describe('connect()', () => {
     expect(await client.self()).toBe(prod.node.id);
   });
 
-  it.each(['ping', 'walk'])('looks a name up within its time (%s)', async (kind) => {
+  it.each(['ping', 'walk'])('times out while looking up a name (%s)', async (kind) => {
     const boot = await start();
     boot.node.mute = (request) => request.kind === kind;
     const bootUri = `doozer:?ca=${boot.address}`;
@@ -80,7 +80,7 @@ describe('connect()', () => {
     );
   });
 
-  it('stops looking a name up when it is told to', async () => {
+  it('cancels a name lookup when the signal is aborted', async () => {
     const boot = await start();
     boot.node.mute = (request) => request.kind === 'walk';
     const abort = new AbortController();
@@ -91,13 +91,13 @@ describe('connect()', () => {
     expect(await opening).toBe('ERR_CANCELLED');
   });
 
-  it('ignores a name that there is no boot cluster for', async () => {
+  it('ignores the cluster name if there is no boot cluster', async () => {
     const { address } = await start();
     await connected(`doozer:?cn=whatever&ca=${address}`);
     await expect(connect('doozer:?cn=whatever')).rejects.toThrow(TypeError);
   });
 
-  it('takes a text that is no URI for a mistake of the caller', async () => {
+  it('rejects an invalid URI or timeout', async () => {
     await expect(connect('http://127.0.0.1:8046')).rejects.toThrow('as in "doozer:?ca=HOST:PORT"');
     const forEver = { addresses: ['127.0.0.1:1'], openTimeoutMs: Infinity };
     await expect(connect(forEver)).rejects.toThrow(/^The openTimeoutMs must be/);
@@ -114,7 +114,7 @@ describe('connect()', () => {
     [{ addresses: ['h'], tls: 'yes' }, '"tls" is true, false, files'],
     [{ addresses: ['h'], signal: {} }, 'The signal must be an AbortSignal'],
     [{ uri: 5 }, 'A URI must be a text'],
-  ])('refuses %j at once, and keeps no process alive', async (options, reason) => {
+  ])('rejects %j immediately and leaves no timer running', async (options, reason) => {
     const timers = () => process.getActiveResourcesInfo().filter((each) => each === 'Timeout');
     const before = timers().length;
     const refused = connect(options as Parameters<typeof connect>[0]);
@@ -123,7 +123,7 @@ describe('connect()', () => {
     expect(timers()).toHaveLength(before);
   });
 
-  it('outlives addresses that nodes give and no URL can hold', async () => {
+  it('tolerates a discovered address that is not valid in a URL', async () => {
     const cluster = new FakeCluster();
     const first = await start(cluster);
     cluster.node('db^1:8046');
@@ -132,7 +132,7 @@ describe('connect()', () => {
     expect(await codeOf(client.rev())).toBe('ERR_UNREACHABLE');
   });
 
-  it('says which address refused it, within its time', async () => {
+  it('reports the address that refused the connection', async () => {
     const { address, close } = await silentPort();
     await close();
     await expect(connect({ addresses: [address], openTimeoutMs: 300 })).rejects.toMatchObject({
@@ -141,7 +141,7 @@ describe('connect()', () => {
     });
   });
 
-  it('gives up on a port that takes connections and says nothing', async () => {
+  it('times out on a port that accepts connections but never responds', async () => {
     const { address } = await silentPort();
     const options = { addresses: [address], openTimeoutMs: 500, connectTimeoutMs: 200 };
     await expect(connect(options)).rejects.toMatchObject({
@@ -150,7 +150,7 @@ describe('connect()', () => {
     });
   });
 
-  it('stops looking when it is told to', async () => {
+  it('stops connecting when the signal is aborted', async () => {
     const { address } = await silentPort();
     const abort = new AbortController();
     const opening = codeOf(connect({ addresses: [address], signal: abort.signal }));

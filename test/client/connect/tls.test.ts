@@ -21,7 +21,7 @@ function called(name: string): FakeCluster {
 const pem = (name: string) => readFileSync(pemFile(name));
 
 describe('connect() with TLS', () => {
-  it('takes files from the URI, from the options, or what a function returns', async () => {
+  it('takes certificates from the URI, the options or a function', async () => {
     const { server } = await start('node');
     const { address } = server;
     const caFile = pemFile('ca');
@@ -36,7 +36,7 @@ describe('connect() with TLS', () => {
     }
   });
 
-  it('looks names up in a boot cluster that may have TLS, or not, for itself', async () => {
+  it('looks names up in a boot cluster with its own TLS settings', async () => {
     const { server: plain } = await start(null, called('plain'));
     const { server: secured } = await start('node', called('secured'));
     const { cluster: names, server: boot } = await start('node2');
@@ -50,7 +50,7 @@ describe('connect() with TLS', () => {
     expect(await second.self()).toBe(secured.node.id);
   });
 
-  it('never goes without TLS where TLS was asked for, nor with it where it was not', async () => {
+  it('uses TLS if and only if it was requested', async () => {
     const { cluster, server } = await start(null);
     const uri = `doozer:?ca=${server.address}`;
     await expect(connect({ uri, tls: true })).rejects.toThrow('must begin with "doozers:?"');
@@ -63,7 +63,7 @@ describe('connect() with TLS', () => {
     expect(await (await connected(uri)).get('/a')).toMatchObject({ body: utf8('1') });
   });
 
-  it('says at once that a file is of no use', async () => {
+  it('rejects an unusable TLS file immediately', async () => {
     for (const tls of [{ caFile: '/nowhere' }, { certFile: pemFile('client') }]) {
       const failed = connect({ addresses: ['127.0.0.1:1'], tls });
       await expect(failed).rejects.toMatchObject({ code: 'ERR_BAD_ARGUMENT' });
