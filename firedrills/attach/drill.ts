@@ -5,9 +5,9 @@ import { acknowledgedAreThere } from '../support/read-back.ts';
 import type { Story } from '../support/story.ts';
 import { expect, nowMs } from '../support/wait.ts';
 
-/** Together more than two snapshots' worth of log. */
+/** In total, enough log for more than two snapshots. */
 const bodies = 640;
-/** Written over and over: a snapshot holds each once. */
+/** Files are overwritten repeatedly, so a snapshot is smaller than the log. */
 const files = 128;
 const bodyBytes = 256 * 1024;
 

@@ -3,12 +3,12 @@ import { ClusterError, trimmed } from '../../base/index.ts';
 import type { Env } from './env.ts';
 import { endpointOf, type Profile, readProfile } from './shared-files.ts';
 
-/** Where a bucket is, and what of it is ours. */
+/** The location of an S3 bucket and the key prefix that doozer uses in it. */
 export type Bucket = {
   readonly bucket: string;
   /** Empty, or ends with a slash. */
   readonly prefix: string;
-  /** `null`: AWS's own. */
+  /** `null` for the default AWS endpoint. */
   readonly endpoint: string | null;
   readonly region: string;
   /** The bucket is addressed in the host name instead of the path. */
@@ -19,9 +19,12 @@ export type Bucket = {
 
 const bad = (message: string): ClusterError => new ClusterError('ERR_BAD_ARGUMENT', message);
 
-/** The bucket that `url` names, where the environment says that S3 is. @throws ERR_BAD_ARGUMENT */
+/**
+ * Parses an `s3://` URL, and reads the endpoint and region from the environment or profile. @throws
+ * ERR_BAD_ARGUMENT
+ */
 export async function findBucket(url: string, env: Env): Promise<Bucket> {
-  // Some programs take credentials or options there: they are not repeated.
+  // Some programs accept credentials or options in the URL, so the error does not quote it.
   const [, bucket = '', rest = ''] =
     /^s3:\/\/([a-z0-9][a-z0-9._-]*)(?:\/+([^?#]*))?$/i.exec(url) ?? [];
   const parts = rest.split('/').filter((part) => part !== '');
@@ -90,7 +93,7 @@ function encryptionHeaders(env: Env): Record<string, string> {
   return { [encryptionHeader]: algorithm, [`${encryptionHeader}-aws-kms-key-id`]: keyId };
 }
 
-/** Where AWS has a service; China's regions are a world of their own. */
+/** Returns the host name of an AWS service. Regions in China use a separate domain. */
 export const awsHost = (service: string, region: string): string =>
   `${service}.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
 
@@ -100,7 +103,9 @@ function isEndpoint(text: string): boolean {
   return /^https?:$/.test(protocol) && username + password + search + hash === '';
 }
 
-/** A URL for each key, every byte of it encoded that a server could read as something else. */
+/**
+ * Returns the URL of an object, with every byte that a server could misinterpret percent-encoded.
+ */
 export function urlOf(
   { bucket, endpoint, isVirtualHosted }: Bucket,
   region: string,
@@ -117,10 +122,10 @@ export const encoded = (text: string): string =>
     (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`,
   );
 
-/** As it is given to commands. */
+/** Returns the `s3://` URL in the form that commands accept. */
 export const nameOf = ({ bucket, prefix }: Bucket): string =>
   `s3://${bucket}/${prefix}`.replace(/\/$/, '');
 
-/** For people who look for what is wrong. */
+/** Returns the URL and any custom endpoint, for error messages. */
 export const placeOf = (bucket: Bucket): string =>
   nameOf(bucket) + (bucket.endpoint === null ? '' : ` at ${new URL(bucket.endpoint).host}`);

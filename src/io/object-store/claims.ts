@@ -2,13 +2,16 @@ import { randomUUID } from 'node:crypto';
 import { utf8 } from '../../base/index.ts';
 import type { ObjectStore } from '../interfaces/index.ts';
 
-/** Whether of two claims of one name the second one loses. Some servers and file systems overwrite instead. */
+/**
+ * Returns true if a second claim of the same name fails. Some servers and file systems overwrite
+ * the first instead.
+ */
 export async function holdsClaims(store: ObjectStore): Promise<boolean> {
   const name = `probe/${randomUUID()}`;
   try {
     return (await store.claim(name, utf8('first'))) && !(await store.claim(name, utf8('second')));
   } finally {
-    // Who may not remove leaves a few bytes behind.
+    // Without permission to delete, the probe leaves a few bytes behind.
     await store.remove([name]).catch(() => {});
   }
 }

@@ -8,9 +8,9 @@ export type Credentials = {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken: string | undefined;
-  /** `null`: no end is known. */
+  /** The expiry time, or `null` if unknown. */
   readonly endsMs: number | null;
-  /** Where they were found, for people. */
+  /** Where the credentials were found, for error messages. */
   readonly source: string;
 };
 

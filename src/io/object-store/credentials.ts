@@ -1,4 +1,5 @@
-// Credentials as AWS's own programs find them: environment, web identity, shared files, container, instance.
+// Finds credentials in the same order as AWS's tools: environment, web identity, shared files,
+// container, instance.
 import { exec } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
@@ -11,14 +12,14 @@ import { endpointOf, type Profile, readProfile } from './shared-files.ts';
 import { assumeRole, assumeRoleWithWebIdentity, type Sts } from './sts.ts';
 import type { Fetch } from './web.ts';
 
-/** Where AWS gives credentials without being told where. */
+/** The default endpoints of AWS's credential providers. */
 const places = {
   container: 'http://169.254.170.2',
   instance: 'http://169.254.169.254',
   instance6: 'http://[fd00:ec2::254]',
 } as const;
 
-/** The credentials that now hold, renewed before they end. */
+/** Caches credentials and renews them before they expire. */
 export class CredentialSource {
   readonly #find: () => Promise<Credentials>;
   #held: Credentials | null = null;
@@ -38,13 +39,13 @@ export class CredentialSource {
     try {
       return await this.#ask();
     } catch (error) {
-      // Who cannot renew them uses them to their end, and then hears from the store.
+      // If renewal fails, keep using the cached credentials until they expire.
       if (now < held.endsMs) return held;
       throw error;
     }
   }
 
-  /** The store refused `old`: whether there are others now. */
+  /** Renews the credentials after the store rejected `old`. Returns true if they changed. */
   async renew(old: Credentials): Promise<boolean> {
     const held = this.#held === old ? await this.#ask() : await this.get();
     return held.secretAccessKey !== old.secretAccessKey || held.sessionToken !== old.sessionToken;
@@ -193,7 +194,7 @@ async function byCommand(env: Env, command: string, source: string): Promise<Cre
     return fromJson(what, stdout);
   } catch (error) {
     if (error instanceof ClusterError) throw error;
-    // What it prints as output may hold the secret; what it complains of is for people.
+    // The command's stdout may contain the secret, so only stderr is quoted.
     const stderr = error instanceof Error && 'stderr' in error ? String(error.stderr) : '';
     const why = trimmed(stderr).split('\n').at(-1)?.slice(0, 200) || 'it failed or took too long';
     throw refused(`${what} gave no credentials: ${why}`);
@@ -211,7 +212,7 @@ async function ofContainer(env: Env): Promise<Credentials | null> {
       'AWS_CONTAINER_CREDENTIALS_FULL_URI is neither https nor an address of this machine',
     );
   const file = env['AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE'];
-  // Read each time: it is exchanged while we run.
+  // The token is rotated while the process runs, so read it on every request.
   const token = file
     ? trimmed(await readFile(file, 'utf8').catch(() => ''))
     : env['AWS_CONTAINER_AUTHORIZATION_TOKEN'];
@@ -219,7 +220,10 @@ async function ofContainer(env: Env): Promise<Credentials | null> {
   return fromJson(source, await ask(source, url, limits.storeCredentialsMs, { headers }));
 }
 
-/** As AWS's own clients have it: a token goes to no stranger in the clear. */
+/**
+ * As in AWS's clients, the token is sent unencrypted only to loopback and the known container
+ * endpoints.
+ */
 function mayHaveToken(url: string): boolean {
   if (!URL.canParse(url)) return false;
   const { protocol, hostname } = new URL(url);
@@ -246,7 +250,7 @@ async function ofInstance(env: Env): Promise<Credentials | null> {
       headers: { 'x-aws-ec2-metadata-token-ttl-seconds': '21600' },
     });
   } catch {
-    // Most machines have no such place.
+    // Most machines have no metadata service.
     return null;
   }
   const headers = { 'x-aws-ec2-metadata-token': trimmed(token) };

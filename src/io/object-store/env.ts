@@ -1,2 +1,2 @@
-/** What programs find in their environment. */
+/** Environment variables. */
 export type Env = Readonly<Record<string, string | undefined>>;

@@ -1,13 +1,13 @@
 import { ClusterError, limits } from '../../base/index.ts';
 
-/** Somebody has to change something first; the message says what. */
+/** Creates a permanent error, which the operator must fix. The message says how. */
 export const refused = (message: string, cause?: unknown): ClusterError =>
   new ClusterError('ERR_STORE_REFUSED', message, { cause });
 
-/** It may pass by itself. */
+/** Creates an error that may be transient. */
 export const unreachable = (message: string, cause?: unknown): ClusterError =>
   new ClusterError('ERR_STORE_UNREACHABLE', message, { cause });
 
-/** How long a call that moves so many bytes may take. */
+/** Returns the timeout for a call that transfers `bytes`. */
 export const callMs = (bytes: number): number =>
   limits.storeCallMs + Math.ceil(bytes / limits.storeBytesPerMs);

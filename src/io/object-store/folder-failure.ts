@@ -2,7 +2,7 @@ import { constants } from 'node:os';
 import { ClusterError, errorCodeOf } from '../../base/index.ts';
 import { refused, unreachable } from './failure.ts';
 
-/** What a refusal of the file system means, in words for people. */
+/** Converts a file system error to a store error that tells the operator what to do. */
 export function folderFailure(root: string, cause: unknown): unknown {
   const code = codeOf(cause);
   if (cause instanceof ClusterError || code === '') return cause;
@@ -33,7 +33,10 @@ export function folderFailure(root: string, cause: unknown): unknown {
   }
 }
 
-/** The `code` of a system error, or an empty text. Node has no name for a quota that is reached. */
+/**
+ * Returns the `code` of a system error, or an empty string. Node has no name for EDQUOT, so it is
+ * detected by number.
+ */
 export function codeOf(error: unknown): string {
   const isQuota =
     error instanceof Error && 'errno' in error && error.errno === -constants.errno.EDQUOT;

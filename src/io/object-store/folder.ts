@@ -19,12 +19,13 @@ import { codeOf, folderFailure } from './folder-failure.ts';
 import { isObjectName } from './names.ts';
 
 const draft = '.draft-';
-/** Sizes and times of so many files are asked for at once. */
+/** The number of concurrent `stat` calls in a listing. */
 const looksTogether = 64;
 
 /**
- * Backups in a folder, also one of a network file system. An object is written aside, made durable and put in its place
- * whole. The folder itself is never made: it may be a place where nothing is mounted now.
+ * An object store in a directory, which may be on a network file system. Each object is written to
+ * a temporary file, synced and then moved into place atomically. The root directory is never
+ * created, because it may be missing only while a volume is unmounted.
  */
 export class FolderStore implements ObjectStore {
   readonly name: string;
@@ -32,7 +33,10 @@ export class FolderStore implements ObjectStore {
   readonly #turns = new Turns();
   readonly #boundMs: (bytes: number) => number;
 
-  /** `root` is absolute; `boundMs`: how long a call may take that moves so many bytes. */
+  /**
+   * `root` is an absolute path. `timeoutMs` returns the timeout for a call that transfers the given
+   * number of bytes.
+   */
   constructor(root: string, boundMs = callMs) {
     this.#root = root;
     this.#boundMs = boundMs;
@@ -47,9 +51,9 @@ export class FolderStore implements ObjectStore {
     let begun = false;
     let givenUp = false;
     let isOurs = true;
-    // Of two links to one name the second fails, on network file systems too.
+    // A second hard link to the same name fails, even on network file systems.
     const put = async (from: string, to: string) => {
-      // What hung and was told as failed must not come true later.
+      // A call that hung and was reported as failed must not take effect later.
       if (givenUp) return;
       begun = true;
       try {
@@ -57,7 +61,7 @@ export class FolderStore implements ObjectStore {
       } catch (error) {
         if (cannotLink.has(codeOf(error))) return rename(from, to);
         if (codeOf(error) !== 'EEXIST') throw error;
-        // It may be our own, made before an answer was lost.
+        // The existing file may be our own, if the response to an earlier attempt was lost.
         isOurs = sameBytes(await readAll(to), bytes);
       }
     };
@@ -78,7 +82,7 @@ export class FolderStore implements ObjectStore {
     range?: { readonly from: number; readonly bytes: number },
   ): Promise<Uint8Array | null> {
     const path = this.#at(name);
-    // Its size says how long reading may take.
+    // The timeout for the read depends on the size of the file.
     const found = await this.#call(0, () => unlessGone(stat(path)));
     if (found === null) {
       await this.#call(0, () => stat(this.#root));
@@ -96,7 +100,9 @@ export class FolderStore implements ObjectStore {
     return names.map((name) => name.slice(0, -1));
   }
 
-  /** One folder's names at a time; `folder` is empty or ends with a slash. */
+  /**
+   * Lists recursively, reading one directory at a time. `directory` is empty or ends with a slash.
+   */
   async *#listFolder(folder: string, prefix: string, after: string): AsyncGenerator<StoredObject> {
     const isWanted = (name: string) =>
       name.endsWith('/')
@@ -129,7 +135,8 @@ export class FolderStore implements ObjectStore {
         entry.isDirectory() ||
         (entry.isSymbolicLink() &&
           (await unlessGone(stat(join(path, entry.name))))?.isDirectory() === true);
-      // A folder stands where its files' names do: `a-b`, `a/b`, `a0`.
+      // The trailing slash sorts a directory where the names of its files belong: `a-b`, `a/b`,
+      // `a0`.
       const name = `${folder}${entry.name}${isFolder ? '/' : ''}`;
       if (isWanted(name)) names.push(name);
     }
@@ -155,7 +162,10 @@ export class FolderStore implements ObjectStore {
     }
   }
 
-  /** The clock that dates the objects: a file server's, if there is one. */
+  /**
+   * Returns the time of the clock that timestamps the objects, which is the file server's if there
+   * is one.
+   */
   nowMs(): Promise<number> {
     return this.#call(0, async () => {
       await stat(this.#root);
@@ -164,7 +174,7 @@ export class FolderStore implements ObjectStore {
         const file = await open(path, 'wx');
         return await closing(file, async () => Math.floor((await file.stat()).mtimeMs));
       } catch (error) {
-        // Who may only read has no better clock than this machine's.
+        // Without write access, fall back to the local clock.
         if (mayNotWrite.has(codeOf(error))) return Date.now();
         throw error;
       } finally {
@@ -192,14 +202,14 @@ export class FolderStore implements ObjectStore {
         await put(aside, path);
         break;
       } catch (error) {
-        // No such folder yet, or another process removed it as empty.
+        // The directory does not exist yet, or another process removed it because it was empty.
         if (codeOf(error) !== 'ENOENT' || tries === 5) throw error;
         await this.#makeFolders(dirname(name));
       } finally {
         await rm(aside, { force: true }).catch(() => {});
       }
     }
-    // Another process may have made the folders and not have synced them yet.
+    // Another process may have created the directories without syncing them yet.
     for (let at = folder; at !== this.#root; at = dirname(at)) await syncFolder(at);
     await syncFolder(this.#root);
   }
@@ -324,7 +334,7 @@ async function syncFolder(path: string): Promise<void> {
   try {
     await closing(folder, () => folder.sync());
   } catch (error) {
-    // Some network file systems have no such call, and need none.
+    // Some network file systems neither support nor need syncing a directory.
     if (!['EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF'].includes(codeOf(error))) throw error;
   }
 }

@@ -8,8 +8,8 @@ import type { Env } from './env.ts';
 import { FolderStore } from './folder.ts';
 
 /**
- * The store at `url`: `s3://bucket/prefix`, or a folder as `file:///path` or a plain path. Nothing is read or written
- * yet, so that a store that is out of reach can be opened and waited for.
+ * Opens the store at `url`: `s3://bucket/prefix`, or a directory as `file:///path` or a plain path.
+ * It does not access the store, so a caller can open an unreachable store and wait for it.
  *
  * @throws ERR_BAD_ARGUMENT
  */
@@ -19,18 +19,18 @@ export async function openStore(url: string, env: Env): Promise<ObjectStore> {
   if (scheme === undefined) return new FolderStore(resolve(url));
   if (scheme === 'file') return new FolderStore(resolve(pathOf(url)));
   if (scheme === 's3') return openBucket(url, env);
-  // The rest of it may hold a secret.
+  // The rest of the URL may contain a secret.
   throw bad(`"${scheme}://" names no store of backups: take s3://BUCKET/PREFIX or a folder`);
 }
 
-/** `tryMs` and `pageNames`: for tests, which have less time and fewer objects. */
+/** Tests override `tryMs` and `pageNames` to get short timeouts and small pages. */
 export async function openBucket(
   url: string,
   env: Env,
   tryMs: number = limits.storeTryMs,
   pageNames: number = limits.storePageNames,
 ): Promise<ObjectStore> {
-  // Only here: who keeps backups in a folder does not load it.
+  // Imported lazily, so that a directory store does not load the S3 code.
   const [{ CredentialSource, findCredentials }, { S3Calls }, { S3Store }] = await Promise.all([
     import('./credentials.ts'),
     import('./s3-calls.ts'),

@@ -26,21 +26,21 @@ export type S3Call = {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
-  /** What is wanted is an object, not words about it. */
+  /** The response body is an object, not XML. */
   readonly isObject?: boolean;
-  /** Errors that the caller knows what to do with. */
+  /** Error codes that the caller handles. */
   readonly expects?: readonly string[];
 };
 
-/** What can be put right at once, and only once in a call. */
+/** The problems already corrected in this call. Each is corrected at most once. */
 type Mended = Set<'region' | 'clock' | 'credentials'>;
 
 type Transfer = { readonly watchdog: ProgressWatchdog; readonly download: Download };
 
-/** AWS takes what was signed up to 15 minutes before or after. */
+/** The clock skew above which the signing time is corrected. AWS accepts up to 15 minutes. */
 const clockOffMs = 300_000;
 
-/** Signed calls to one bucket, repeated while that may help. */
+/** Sends signed requests to one bucket, and retries transient failures. */
 export class S3Calls {
   readonly #bucket: Bucket;
   readonly #credentials: CredentialSource;
@@ -60,9 +60,10 @@ export class S3Calls {
   }
 
   /**
-   * A success or an expected error.
+   * Returns a successful response, or an error response listed in `call.expects`.
    *
-   * @throws ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED; with effect `unknown` if it may be done all the same
+   * @throws ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED; with effect `unknown` if the request may have
+   * been executed
    */
   async ask(call: S3Call): Promise<S3Answer> {
     let until = performance.now() + limits.storeCallMs;
@@ -100,7 +101,10 @@ export class S3Calls {
     });
   }
 
-  /** `null`: something was put right, and the call may work now. */
+  /**
+   * Makes one attempt. Returns `null` if it corrected a problem and the call should be repeated at
+   * once.
+   */
   async #try(call: S3Call, mended: Mended, transfer: Transfer): Promise<S3Answer | Failure | null> {
     let credentials: Credentials;
     try {
@@ -115,7 +119,7 @@ export class S3Calls {
     } catch (error) {
       return error instanceof ClusterError ? unsentFailure(error) : networkFailure(error);
     }
-    // A web server that is none of S3's may answer "200" to anything.
+    // A web server that is not S3 may respond with 200 to any request.
     const isTagged = call.key === '' || call.method === 'DELETE' || answer.headers.has('etag');
     const isGood = answer.status >= 200 && answer.status < 300 && answer.code === '' && isTagged;
     const wantsEncryption =
@@ -130,7 +134,10 @@ export class S3Calls {
     return answerFailure(answer, region, credentials.source);
   }
 
-  /** Whether the same call may work now. */
+  /**
+   * Corrects the region, clock offset or credentials. Returns true if repeating the call may now
+   * succeed.
+   */
   async #mend(
     answer: S3Answer,
     region: string,
@@ -172,7 +179,7 @@ export class S3Calls {
       const answer = await this.#send(url, call, credentials, transfer);
       const location =
         answer.status === 307 || answer.status === 308 ? answer.headers.get('location') : null;
-      // `#mend` handles a response that names another region.
+      // `#correct` handles a response that names another region.
       if (location === null || (answer.region ?? region) !== region) return answer;
       url = redirectTarget(url, location, call.key);
     }
@@ -194,7 +201,8 @@ export class S3Calls {
     };
     const { resumeRange } = download;
     if (resumeRange !== null) headers['range'] = resumeRange;
-    // Signed too, so that a plain connection can change nothing unnoticed; not every server compares it.
+    // The hash is signed to detect tampering on an unencrypted connection. Not every server
+    // verifies it.
     headers['x-amz-content-sha256'] = createHash('sha256')
       .update(body ?? '')
       .digest('hex');
@@ -212,7 +220,7 @@ export class S3Calls {
       datetime: new Date(Date.now() + this.#aheadMs).toISOString().replace(/[:-]|\.\d{3}/g, ''),
       cache: this.#keys,
     }).sign();
-    // Not signed: proxies change it. Objects come as they were stored.
+    // Requests objects exactly as stored. The header is not signed, because proxies change it.
     signed.headers.set('accept-encoding', 'identity');
     // A streamed body would be sent in chunked encoding, which S3 rejects.
     if (body !== undefined) signed.headers.set('content-length', String(body.length));
@@ -242,7 +250,7 @@ export class S3Calls {
       body,
       code: textIn(error, 'Code') ?? '',
       message: textIn(error, 'Message') ?? '',
-      // It becomes part of a host's name.
+      // Validated because it becomes part of a host name.
       region: /^[\w-]+$/.test(region) ? region : null,
     };
   }

@@ -1,4 +1,4 @@
-// What an S3 server's refusals mean, in words for people.
+// Classifies S3 and network errors, and explains them to the operator.
 import { type ErrorCode, trimmed } from '../../base/index.ts';
 import { ProxyFailure } from './connection.ts';
 
@@ -6,27 +6,30 @@ export type S3Answer = {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Uint8Array;
-  /** Of an error; empty where none is told. */
+  /** The S3 error code, or empty if the response has none. */
   readonly code: string;
   readonly message: string;
-  /** Where the bucket is, if the answer says so. */
+  /** The bucket's region, if the response names it. */
   readonly region: string | null;
 };
 
-/** Why a try failed. */
+/** The reason why an attempt failed. */
 export type Failure = {
   readonly code: ErrorCode;
   readonly message: string;
   readonly cause?: unknown;
   /** Other objects of the bucket may be usable, so the error names this one. */
   readonly isAboutObject?: boolean;
-  /** It may pass: worth another try. */
+  /** The failure may be transient, so a retry is worthwhile. */
   readonly isPassing: boolean;
-  /** The server may have done it, or may do it yet. */
+  /** The server may have executed the request, or may still do so. */
   readonly isSent: boolean;
 };
 
-/** Codes that pass by themselves, whatever their status. https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html */
+/**
+ * Error codes that are transient whatever the HTTP status.
+ * https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html
+ */
 const passing =
   /^(?:SlowDown|Throttling|RequestTimeout|InternalError|ServiceUnavailable|OperationAborted|ConditionalRequestConflict|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch|RequestLimitExceeded|TooManyRequests|BandwidthLimitExceeded)/;
 const passingStatus: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
@@ -66,7 +69,7 @@ const advice = new Map([
   ['RequestTimeTooSkewed', "this machine's clock is off: correct it"],
 ]);
 
-/** What an answer that is no success means; `region` is what the request was signed for. */
+/** Classifies an error response. `region` is the region for which the request was signed. */
 export function answerFailure(answer: S3Answer, region: string, source: string): Failure {
   const { status, code, region: other } = answer;
   const isPassing = passing.test(code) || passingStatus.has(status) || isOriginStatus(status);
@@ -97,7 +100,7 @@ const notSent =
   /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|UND_ERR_CONNECT_TIMEOUT)$/;
 const ofCertificates = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ERR_TLS|ERR_SSL|^EPROTO$/;
 
-/** What it means that there was no whole answer. */
+/** Classifies an attempt that received no complete response. */
 export function networkFailure(error: unknown): Failure {
   const { code, message } = innermost(error);
   const via = error instanceof ProxyFailure ? ` through the proxy ${error.proxyHost}` : '';
@@ -125,7 +128,7 @@ export function networkFailure(error: unknown): Failure {
   };
 }
 
-/** `fetch` tells what happened in the cause of its error, or in the errors for each address. */
+/** `fetch` reports the real failure in the cause of its error, or in one error per address. */
 function innermost(error: unknown): { readonly code: string; readonly message: string } {
   let inner = error;
   while (inner instanceof Error && inner.cause instanceof Error) inner = inner.cause;

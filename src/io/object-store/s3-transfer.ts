@@ -88,7 +88,7 @@ export class Download {
     return this.#furthestBytes;
   }
 
-  /** The `Range` header for the next attempt; `null`: it starts from the beginning. */
+  /** The `Range` header for the next attempt, or `null` to start from the beginning. */
   get resumeRange(): string | null {
     const range = this.#head?.range;
     if (!range || this.#bytes === 0 || range.first + this.#bytes > range.last) return null;

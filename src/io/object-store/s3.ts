@@ -7,7 +7,7 @@ import type { S3Calls } from './s3-calls.ts';
 import type { S3Answer } from './s3-failure.ts';
 import { parseXml, textIn, type Xml } from './xml.ts';
 
-/** Backups in a bucket of S3, or of a server that speaks as it does. */
+/** An object store in a bucket of S3 or a compatible server. */
 export class S3Store implements ObjectStore {
   readonly name: string;
   readonly #prefix: string;
@@ -41,16 +41,16 @@ export class S3Store implements ObjectStore {
     }
     if (answer.code === 'NotImplemented') await this.create(name, body);
     if (answer.code !== 'PreconditionFailed') return true;
-    // The one that was first may be our own, whose answer was lost.
+    // The existing object may be our own, if the response to an earlier attempt was lost.
     const found = await this.read(name);
     return found !== null && sameBytes(found, body);
   }
 
-  /** An answer was lost: whose the name is now. */
+  /** Determines whether a claim succeeded after its response was lost. */
   async #settle(name: string, body: Uint8Array, why: ClusterError): Promise<boolean> {
     const found = await this.read(name).catch(() => null);
     if (found !== null) return sameBytes(found, body);
-    // What is still on its way may arrive later.
+    // A request that is still in flight may be executed later.
     const message = `It is not known whether "${name}" was claimed: ${why.message}`;
     throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause: why });
   }
@@ -70,7 +70,7 @@ export class S3Store implements ObjectStore {
     if (answer.code === 'NoSuchKey') return null;
     if (answer.code === 'InvalidRange') return new Uint8Array(0);
     if (range === undefined) return answer.body;
-    // Some servers give the whole object.
+    // Some servers ignore the range and return the whole object.
     const skipped = answer.status === 206 ? 0 : range.from;
     const part = answer.body.subarray(skipped, skipped + range.bytes);
     const [, from, all] =
@@ -88,7 +88,7 @@ export class S3Store implements ObjectStore {
     const start = after === '' ? {} : { 'start-after': this.#prefix + after };
     for await (const page of this.#pages(prefix, start)) {
       for (const object of namedIn(page, this.#prefix, prefix)) {
-        // Not every server knows `start-after`.
+        // Not every server supports `start-after`.
         if (!isObjectName(object.name) || object.name <= after) continue;
         if (object.name <= last)
           throw refused(`${this.name} does not list names in order: take another kind of bucket`);
@@ -127,7 +127,7 @@ export class S3Store implements ObjectStore {
       yield page;
       if (textIn(page, 'IsTruncated') !== 'true') return;
       const token = textIn(page, 'NextContinuationToken');
-      // The same one again would never end.
+      // A repeated token would loop forever.
       if (token === undefined || token === query['continuation-token'])
         throw refused(`${this.name} does not list page by page: take another server`);
       delete query['start-after'];
@@ -136,7 +136,8 @@ export class S3Store implements ObjectStore {
   }
 
   async remove(names: readonly string[]): Promise<void> {
-    // One by one: not every server takes a list, and AWS charges for neither.
+    // Deletes objects individually, because not every server supports batch deletion. AWS charges
+    // for neither.
     const all = [...names];
     const worker = async () => {
       for (let name = all.pop(); name !== undefined; name = all.pop())
@@ -157,7 +158,10 @@ export class S3Store implements ObjectStore {
   }
 }
 
-/** The objects of a page that are asked for, their names without `folder`: SeaweedFS 4.18 may give others too. */
+/**
+ * Yields the objects of a page that match `prefix`, with `root` removed from their names. SeaweedFS
+ * 4.18 may also return objects that do not match.
+ */
 function* namedIn(page: Xml, folder: string, prefix: string): Generator<StoredObject> {
   for (const object of page.children) {
     if (object.name !== 'Contents') continue;
@@ -177,7 +181,8 @@ function keyIn(page: Xml, element: Xml, name: string): string {
   try {
     return decodeURIComponent(key.replaceAll('+', ' '));
   } catch {
-    // Not in UTF-8, which Ceph allows: somebody else's, and no name with its percent signs.
+    // Ceph allows keys that are not UTF-8. Such a key is not ours, and its percent signs make
+    // `isObjectName` reject it.
     return key;
   }
 }

@@ -9,15 +9,18 @@ type Settings = ReadonlyMap<string, string>;
 
 export type Profile = {
   readonly name: string;
-  /** `null`: no file has such a profile. */
+  /** `null` if neither file defines the profile. */
   readonly settings: Settings | null;
-  /** The `services` section that it refers to. */
+  /** The `services` section that the profile refers to. */
   readonly services: Settings | undefined;
-  /** Files that are there and cannot be read, for people. */
+  /** Files that exist but cannot be read, for error messages. */
   readonly unreadable: readonly string[];
 };
 
-/** The profile that the environment names. A service often cannot read its home, and needs no such file then. */
+/**
+ * Reads a profile, by default the one named in the environment. An unreadable file is not an error,
+ * because a service often cannot read its home directory and does not need to.
+ */
 export async function readProfile(
   env: Env,
   name: string = env['AWS_PROFILE'] || env['AWS_DEFAULT_PROFILE'] || 'default',
@@ -67,7 +70,10 @@ export function endpointOf(env: Env, profile: Profile, service: 's3' | 'sts'): s
   );
 }
 
-/** Sections, their names without quotes, and what stands in them. `s3 =` with indented lines below gives `s3.name`. */
+/**
+ * Returns the settings of each section, with quotes removed from section names. Indented lines
+ * below `s3 =` become `s3.name`.
+ */
 export function parseIni(text: string): ReadonlyMap<string, Settings> {
   const sections = new Map<string, Map<string, string>>();
   let section: Map<string, string> | null = null;
@@ -87,7 +93,7 @@ export function parseIni(text: string): ReadonlyMap<string, Settings> {
     const [key, value] = [words.slice(0, equals).trimEnd(), words.slice(equals + 1).trimStart()];
     if (!/^\s/.test(line)) group = '';
     if (value === '') group = `${key}.`;
-    // Quotes in a command are the shell's.
+    // Quotes in a command are left for the shell.
     else section.set(group + key, key === 'credential_process' ? value : unquoted(value));
   }
   return sections;

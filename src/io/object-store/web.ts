@@ -2,7 +2,7 @@ import { joined, limits, textOf } from '../../base/index.ts';
 
 export type Fetch = (url: string | URL, init: RequestInit) => Promise<Response>;
 
-/** The body of an answer. @throws when it is cut, or longer than `bytesMax` */
+/** Reads a response body. @throws if it is truncated or longer than `bytesMax` */
 export async function bodyOf(
   response: Response,
   bytesMax: number,
@@ -21,7 +21,7 @@ export async function bodyOf(
   return joined(pieces);
 }
 
-/** @throws when there is no answer, or it is too long */
+/** @throws if there is no response, or it is too long */
 export async function fetchText(
   url: string,
   init: RequestInit,

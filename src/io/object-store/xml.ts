@@ -1,4 +1,7 @@
-/** An element of an answer; attributes and namespaces say nothing there that matters. */
+/**
+ * An XML element. Attributes and namespaces are dropped, because doozer needs neither from S3 or
+ * STS.
+ */
 export type Xml = { readonly name: string; text: string; readonly children: Xml[] };
 
 const piece =
@@ -12,7 +15,10 @@ const entities: ReadonlyMap<string, string> = new Map([
   ['apos', "'"],
 ]);
 
-/** Responses of S3 and STS nest about five levels. The bound keeps `textIn` from exhausting the stack. */
+/**
+ * Responses of S3 and STS nest about five levels. The bound keeps `findText` from exhausting the
+ * stack.
+ */
 const depthMax = 64;
 
 const decoded = (text: string): string =>
@@ -22,7 +28,10 @@ const decoded = (text: string): string =>
     return code <= 0x10ffff ? String.fromCodePoint(code) : whole;
   });
 
-/** The outermost element; `null`: the text is not XML, is truncated, or is nested too deeply. */
+/**
+ * Returns the root element, or `null` if the text is not XML, is truncated, or is nested too
+ * deeply.
+ */
 export function parseXml(text: string): Xml | null {
   const all: Xml = { name: '', text: '', children: [] };
   const open = [all];
@@ -42,7 +51,7 @@ export function parseXml(text: string): Xml | null {
   return open.length === 1 && all.children.length === 1 ? (all.children[0] ?? null) : null;
 }
 
-/** What stands in the first element of that name, however deep. */
+/** Returns the text of the first descendant with this name. */
 export function textIn(element: Xml | null, name: string): string | undefined {
   for (const child of element?.children ?? []) {
     const found = child.name === name ? child.text : textIn(child, name);

@@ -19,7 +19,7 @@ afterEach(async () => {
   await server.close();
 });
 
-/** Every place that could be asked is the test's own, or none. */
+/** Every credential source is either disabled or points at this test's own files and server. */
 const env = (more: Readonly<Record<string, string>> = {}) => ({
   PATH: process.env['PATH'],
   HOME: home,
@@ -57,7 +57,7 @@ describe('credentials', () => {
     await expect(find({ AWS_ACCESS_KEY_ID: 'AK' })).rejects.toThrow('one half is missing');
   });
 
-  test('come from the files that AWS tools share, as people save them', async () => {
+  test('come from the shared AWS files, in the formats that editors save', async () => {
     write(
       '.aws/credentials',
       '\ufeff# mine\r\n[ default ]\r\naws_access_key_id = "AK"\r\n  aws_secret_access_key=SK/+= ; old\r\n\r\n[backup]\naws_access_key_id=AK2\naws_secret_access_key = SK2\n',
@@ -85,7 +85,7 @@ describe('credentials', () => {
     await expect(find()).rejects.toThrow(/^(?!.*SECRET).*gave no credentials: log in first$/);
   });
 
-  test('of a profile that logs in elsewhere are asked for by a command', async () => {
+  test('of an SSO profile are rejected with advice to use credential_process', async () => {
     write('.aws/config', '[profile dev]\nsso_session = x\n[sso-session x]\nsso_region = y\n');
     await expect(find({ AWS_PROFILE: 'dev' })).rejects.toThrow(
       'aws configure export-credentials --profile dev --format process',
@@ -117,7 +117,7 @@ describe('credentials', () => {
     await expect(find(given)).rejects.toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
   });
 
-  test('come from a container, whose token goes to no stranger', async () => {
+  test('come from the container endpoint, which receives the authorization token', async () => {
     server.answers.set('GET /role', { body: json() });
     write('token', 'first\n');
     const given = {
@@ -128,7 +128,7 @@ describe('credentials', () => {
     expect(server.asked[0]?.headers.authorization).toBe('first');
   });
 
-  test('come from an instance, which is asked with a token', async () => {
+  test('come from instance metadata, requested with a session token', async () => {
     const roles = '/latest/meta-data/iam/security-credentials/';
     server.answers.set('PUT /latest/api/token', { body: 'a token' });
     server.answers.set(`GET ${roles}`, { body: 'backup\n' });
@@ -142,7 +142,7 @@ describe('credentials', () => {
     expect(server.asked).toEqual([]);
   });
 
-  test('are renewed before they end, once for all who ask', async () => {
+  test('are renewed before they expire, once for all concurrent callers', async () => {
     let given = 0;
     const inMs = [60_000, 3_600_000];
     const source = new CredentialSource(async () => {
@@ -152,20 +152,20 @@ describe('credentials', () => {
     });
     const [first] = await Promise.all([source.get(), source.get()]);
     expect(given).toBe(1);
-    // The store says that they have ended already.
+    // The store reports that they have already expired.
     expect(await Promise.all([source.renew(first!), source.renew(first!)])).toEqual([true, true]);
     expect((await source.get()).secretAccessKey).toBe('SK2');
     expect(given).toBe(2);
   });
 });
 
-describe('where S3 is', () => {
+describe('the S3 endpoint', () => {
   const url = async (name: string, more = {}) => {
     const bucket = await findBucket(name, env(more));
     return urlOf(bucket, bucket.region, `${bucket.prefix}a=b`).href;
   };
 
-  test('is told by the environment, or is AWS', async () => {
+  test('comes from the environment, and defaults to AWS', async () => {
     expect(await url('s3://b/p/')).toBe('https://b.s3.us-east-1.amazonaws.com/p/a%3Db');
     const china = { AWS_REGION: 'cn-north-1' };
     expect(await url('s3://b.c', china)).toBe('https://s3.cn-north-1.amazonaws.com.cn/b.c/a%3Db');
@@ -178,7 +178,7 @@ describe('where S3 is', () => {
     );
   });
 
-  test('may stand in a profile', async () => {
+  test('can be set in a profile', async () => {
     write(
       '.aws/config',
       '[default]\nendpoint_url = http://all\nservices = mine\ns3 =\n  max_queue_size = 1\n[services mine]\ns3 =\n  endpoint_url = http://s3\n',

@@ -33,10 +33,10 @@ function newFolder(): string {
   return folder;
 }
 
-describe('a folder', () => {
+describe('the directory store', () => {
   describeStore(() => openStore(newFolder(), {}));
 
-  test('is named by a path or as a URL', async () => {
+  test('opens from a path or a file URL', async () => {
     const folder = newFolder();
     await (await openStore(folder, {})).create('a', utf8('x'));
     const url = pathToFileURL(folder).href;
@@ -53,13 +53,13 @@ describe('a folder', () => {
   });
 
   test.each(['', 'http://host/x', 'gs://bucket', 'file://host/path'])(
-    'is not named by "%s"',
+    'rejects the URL "%s"',
     async (name) => {
       await expect(openStore(name, {})).rejects.toMatchObject({ code: 'ERR_BAD_ARGUMENT' });
     },
   );
 
-  test('is never made: it may be a place where nothing is mounted', async () => {
+  test('never creates its root directory, which may be on an unmounted volume', async () => {
     const folder = join(newFolder(), 'mnt');
     const store = await openStore(folder, {});
     const refusal = {
@@ -75,7 +75,7 @@ describe('a folder', () => {
     expect(existsSync(folder)).toBe(false);
   });
 
-  test('may hold what others put there, and what dead processes left goes after a day', async () => {
+  test('ignores unrelated files, and removes temporary files older than a day', async () => {
     const folder = newFolder();
     const store = await openStore(folder, {});
     await store.create('a/b', utf8('x'));
@@ -89,7 +89,7 @@ describe('a folder', () => {
     expect(readdirSync(folder).sort()).toEqual(['#x', '.DS_Store', 'a', 'lost+found']);
   });
 
-  test('keeps no empty folders and no drafts', async () => {
+  test('leaves no empty directories or temporary files', async () => {
     const folder = newFolder();
     const store = await openStore(folder, {});
     await store.create('a/b/c', utf8('x'));
@@ -98,10 +98,10 @@ describe('a folder', () => {
     await store.remove(['a/b/c']);
     expect(readdirSync(folder)).toEqual([]);
   });
-  test('that hangs ends each call, and works again when it does', async () => {
+  test('times out calls while the file system hangs, and recovers afterwards', async () => {
     const folder = newFolder();
     const pipes = ['a', 'b'].map((name) => join(folder, name));
-    // To open one waits until somebody writes to it.
+    // Opening a FIFO blocks until it has a writer.
     execFileSync('mkfifo', pipes);
     const store = new FolderStore(folder, () => 100);
     const late = {

@@ -4,10 +4,10 @@ import { holdsClaims } from '../../../src/io/object-store/index.ts';
 import { describeStore } from '../../contracts/store.contract.ts';
 import { memoryStore } from './support/memory-store.ts';
 
-describe('the store in memory that tests use', () => {
+describe('the in-memory test store', () => {
   describeStore(async () => memoryStore());
 
-  test('is out of reach, refuses, is full and loses answers as told', async () => {
+  test('simulates outages, rejections, a full store and lost responses', async () => {
     const store = memoryStore();
     store.fault = (call) => (call === 'read' ? 'unreachable' : 'refused');
     await expect(store.read('a')).rejects.toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });

@@ -10,7 +10,7 @@ import { describeStore, namesOf } from '../../contracts/store.contract.ts';
 import { s3Env } from './support/env.ts';
 import { hasMinio, type Minio, minioKeys, startMinio } from './support/minio.ts';
 
-describe.skipIf(!hasMinio)('a real S3 server (left out without MinIO)', () => {
+describe.skipIf(!hasMinio)('a real S3 server (skipped without MinIO)', () => {
   let server: Minio;
   let opened = 0;
   beforeAll(async () => {
@@ -23,7 +23,7 @@ describe.skipIf(!hasMinio)('a real S3 server (left out without MinIO)', () => {
 
   describeStore(() => open());
 
-  test('lists page by page', async () => {
+  test('paginates listings', async () => {
     const env = s3Env(server.endpoint, { AWS_SECRET_ACCESS_KEY: minioKeys.secretAccessKey });
     const store = await openBucket('s3://backups/pages', env, 10_000, 3);
     const names = Array.from({ length: 10 }, (_, i) => `${i % 2}/${i}`).sort();
@@ -49,7 +49,7 @@ describe.skipIf(!hasMinio)('a real S3 server (left out without MinIO)', () => {
     await verifyStore(await openStore('s3://backups/role', env));
   });
 
-  test('refuses a wrong secret and a bucket that is not there', async () => {
+  test('rejects a wrong secret and a missing bucket', async () => {
     const stranger = await open('wrong');
     await expect(stranger.create('a', utf8('x'))).rejects.toMatchObject({
       code: 'ERR_STORE_REFUSED',

@@ -18,7 +18,7 @@ afterEach(() => server.close());
 const open = (more = {}, url = 's3://backups/some/where') =>
   openStore(url, s3Env(server.endpoint, more));
 
-/** A fault for the first calls of one kind, and none for those after them. */
+/** Injects `fault` into the first `times` requests with this method. */
 function first(times: number, method: string, fault: ReturnType<S3Server['fault']>): void {
   let left = times;
   server.fault = (asked) => (asked.method === method && left-- > 0 ? fault : undefined);
@@ -30,7 +30,7 @@ async function failureOf(call: Promise<unknown>): Promise<ClusterError> {
     (reason: unknown) => reason,
   );
   if (!(error instanceof ClusterError)) throw new Error(`no refusal, but ${String(error)}`);
-  // Neither of them may stand in a log.
+  // Neither the secret nor the signature may reach a log.
   expect(error.message).not.toMatch(/SKTEST|Signature=/);
   return error;
 }
@@ -38,7 +38,7 @@ async function failureOf(call: Promise<unknown>): Promise<ClusterError> {
 describe('S3', () => {
   describeStore(() => open());
 
-  test('lists page by page, from keys that need encoding', async () => {
+  test('paginates listings with keys that need encoding', async () => {
     const store = await openBucket('s3://backups/a b+c/é&%20/', s3Env(server.endpoint), 10_000, 3);
     const names = Array.from({ length: 10 }, (_, i) => `x/${i}`);
     for (const name of names) await store.create(name, utf8(name));
@@ -58,7 +58,7 @@ describe('S3', () => {
     ['others write the same name', { status: 409, code: 'ConditionalRequestConflict' }],
     ['an answer is cut', 'cut' as const],
     ['an answer is lost', 'lost' as const],
-  ])('goes on when %s', async (_, fault) => {
+  ])('retries when %s', async (_, fault) => {
     const store = await open();
     first(2, 'PUT', fault);
     await store.create('a', utf8('some words'));
@@ -75,7 +75,7 @@ describe('S3', () => {
     expect(server.objects.size).toBe(0);
   });
 
-  test('tells whose a name is when all answers to a claim were lost', async () => {
+  test('determines the outcome of a claim whose responses were all lost', async () => {
     const store = await open();
     first(100, 'PUT', 'lost');
     expect(await store.claim('a', utf8('mine'))).toBe(true);
@@ -84,7 +84,7 @@ describe('S3', () => {
     expect((await failureOf(store.claim('b', utf8('mine')))).code).toBe('ERR_OUTCOME_UNKNOWN');
   }, 30_000);
 
-  test('tells that a claim did nothing when there was no connection', async () => {
+  test('reports that a claim had no effect if it could not connect', async () => {
     const store = await open();
     await server.close();
     const error = await failureOf(store.claim('a', utf8('mine')));
@@ -92,7 +92,7 @@ describe('S3', () => {
     expect(error.message).toContain('ECONNREFUSED');
   });
 
-  test('finds servers that do not hold claims', async () => {
+  test('detects servers without exclusive claims', async () => {
     const store = await open();
     server.ignoresConditions = true;
     expect(await holdsClaims(store)).toBe(false);
@@ -103,7 +103,7 @@ describe('S3', () => {
     expect((await failureOf(holdsClaims(store))).code).toBe('ERR_STORE_REFUSED');
   });
 
-  test('goes by the clock of the server and follows a bucket to its region', async () => {
+  test('adopts the clock of the server and the region of the bucket', async () => {
     server.aheadMs = -7_200_000;
     server.region = 'eu-west-3';
     const store = await open();
@@ -114,7 +114,7 @@ describe('S3', () => {
     expect(Math.abs((await store.nowMs()) - (Date.now() - 7_200_000))).toBeLessThan(60_000);
   });
 
-  test('takes new credentials when the old ones have ended', async () => {
+  test('reloads the credentials when the server rejects them', async () => {
     const file = join(mkdtempSync(join(tmpdir(), 'doozer-keys-')), 'credentials');
     const write = (key: string) =>
       writeFileSync(file, `[default]\naws_access_key_id=${key}\naws_secret_access_key=SK${key}`);
@@ -132,14 +132,14 @@ describe('S3', () => {
     rmSync(dirname(file), { recursive: true });
   });
 
-  test('says that there is no safe connection', async () => {
+  test('reports a failed TLS connection', async () => {
     const store = await open({ AWS_ENDPOINT_URL: server.endpoint.replace('http', 'https') });
     const error = await failureOf(store.read('a'));
     expect(error.code).toBe('ERR_STORE_REFUSED');
     expect(error.message).toContain('NODE_EXTRA_CA_CERTS');
   });
 
-  test('ends a call that hangs', async () => {
+  test('times out a request that hangs', async () => {
     const store = await openBucket('s3://backups', s3Env(server.endpoint), 50);
     server.fault = () => 'stall';
     const error = await failureOf(store.read('a'));
@@ -169,12 +169,12 @@ describe('S3', () => {
   test.each([
     ['', /page by page/],
     ['<NextContinuationToken>again</NextContinuationToken>', /page by page/],
-  ])('does not ask for ever where a page leads to %j', async (next, words) => {
+  ])('stops listing when a truncated page ends with %j', async (next, words) => {
     server.page = `<ListBucketResult><IsTruncated>true</IsTruncated>${next}</ListBucketResult>`;
     expect((await failureOf(namesOf(await open()))).message).toMatch(words);
   });
 
-  test("passes over other people's names that are not in UTF-8", async () => {
+  test('skips unrelated keys that are not UTF-8', async () => {
     const [foreign, own] = ['some/where/caf%E9', 'some/where/a'].map(
       (key) => `<Contents><Key>${key}</Key><Size>1</Size></Contents>`,
     );
@@ -182,14 +182,14 @@ describe('S3', () => {
     expect(await namesOf(await open())).toEqual(['a']);
   });
 
-  test('is not taken in by a web server that likes everything', async () => {
+  test('rejects a web server that responds with 200 to everything', async () => {
     server.fault = () => ({ status: 200, code: '' });
     const store = await open();
     expect((await failureOf(store.create('a', utf8('x')))).message).toContain('AWS_ENDPOINT_URL');
     await failureOf(namesOf(store));
   });
 
-  test('sends what every server takes', async () => {
+  test('sends only headers that every server accepts', async () => {
     const store = await open();
     await store.create('a', utf8('x'));
     const [{ headers }] = server.asked as [Asked];
@@ -198,14 +198,14 @@ describe('S3', () => {
   });
 });
 
-describe('the name of a bucket', () => {
+describe('a bucket URL', () => {
   test.each([
     's3://',
     's3:///x',
     's3://AK:SECRET@bucket/x',
     's3://bucket/x?secret=SECRET',
     's3://bucket/a/../b',
-  ])('is not "%s"', async (url) => {
+  ])('is invalid: "%s"', async (url) => {
     const error = await failureOf(openStore(url, s3Env('http://127.0.0.1:9')));
     expect(error.code).toBe('ERR_BAD_ARGUMENT');
     expect(error.message).not.toContain('SECRET');

@@ -1,4 +1,4 @@
-// Whoever gives credentials in AWS's clouds, on loopback: STS, a container's and an instance's metadata.
+// A loopback mock of AWS's credential providers: STS, the container endpoint and instance metadata.
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
@@ -7,7 +7,7 @@ type Answer = { readonly status?: number; readonly body: string };
 export type CredentialsServer = {
   readonly endpoint: string;
   readonly asked: { method: string; path: string; headers: IncomingHttpHeaders; body: string }[];
-  /** By method and path, as `GET /x`. */
+  /** Responses by method and path, such as `GET /x`. */
   readonly answers: Map<string, Answer>;
   readonly close: () => Promise<void>;
 };

@@ -1,6 +1,6 @@
 /**
- * An environment whose S3 is at `endpoint`, on this machine. Nothing in it lets a program look for credentials
- * elsewhere: neither in this user's files nor at an instance's metadata.
+ * Returns an environment for a local S3 server at `endpoint`. It prevents any credential lookup in
+ * the user's files or at the instance metadata service.
  */
 export const s3Env = (
   endpoint: string,

@@ -12,12 +12,12 @@ export const minioKeys = { accessKeyId: 'AKTEST', secretAccessKey: 'SKTESTSKTEST
 
 export type Minio = { readonly endpoint: string; readonly stop: () => Promise<void> };
 
-/** With an empty bucket "backups". */
+/** Starts MinIO with an empty bucket named "backups". */
 export async function startMinio(): Promise<Minio> {
   const folder = mkdtempSync(join(tmpdir(), 'doozer-minio-'));
-  // Below the ports that outgoing connections take; two runs at once seldom have the same.
+  // The port is below the ephemeral range, and concurrent runs rarely choose the same one.
   const address = `127.0.0.1:${20_000 + (process.pid % 10_000)}`;
-  // Ends when this process does, however that goes: its end closes the pipe.
+  // Stops MinIO however this process exits, because exiting closes the pipe.
   const script = 'minio "$@" </dev/null & cat >/dev/null; kill $!; wait $!';
   const words = ['server', '--quiet', '--address', address, join(folder, 'data')];
   const shell = spawn('sh', ['-c', script, 'sh', ...words], {
@@ -27,7 +27,7 @@ export async function startMinio(): Promise<Minio> {
       MINIO_ROOT_USER: minioKeys.accessKeyId,
       MINIO_ROOT_PASSWORD: minioKeys.secretAccessKey,
       MINIO_BROWSER: 'off',
-      // It asks nobody for a newer version.
+      // Disables the check for updates.
       MINIO_UPDATE: 'off',
     },
     stdio: ['pipe', 'ignore', 'ignore'],

@@ -1,4 +1,5 @@
-// A small S3 server on loopback that can have bad days. It does not check signatures; MinIO does (minio.ts).
+// A small S3 server on loopback, with fault injection. It does not verify signatures; MinIO does
+// (minio.ts).
 import { createHash } from 'node:crypto';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -13,7 +14,10 @@ export type Asked = {
   readonly body: Buffer;
 };
 
-/** `cut`: half of the answer. `lost`: done, and no answer. `stall`: nothing at all. */
+/**
+ * `cut` sends half of the response, `lost` executes the request but sends no response, and `stall`
+ * does nothing.
+ */
 type Fault =
   | 'cut'
   | 'lost'
@@ -24,15 +28,15 @@ export type S3Server = {
   readonly endpoint: string;
   readonly objects: Map<string, { bytes: Buffer; storedMs: number }>;
   readonly asked: Asked[];
-  /** What goes wrong with this call; nothing, if undefined. */
+  /** Returns the fault to inject into this request, if any. */
   fault: (asked: Asked) => Fault | undefined;
-  /** What it answers to every listing; empty: what is there. */
+  /** A fixed response to every listing. If empty, the server lists its objects. */
   page: string;
-  /** As some servers do it: a claim overwrites. */
+  /** Lets a claim overwrite an existing object, as some servers do. */
   ignoresConditions: boolean;
-  /** It confirms server-side encryption; otherwise it ignores the header. */
+  /** Confirms server-side encryption. If false, the server ignores the header. */
   encrypts: boolean;
-  /** How far its clock is ahead. */
+  /** How far the server's clock is ahead. */
   aheadMs: number;
   region: string;
   accessKeys: string[];
@@ -138,7 +142,7 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
       .filter((name) => name > after);
     const page = names.slice(0, Number(query.get('max-keys')));
     const isMore = page.length < names.length;
-    // As AWS does it: a blank becomes a plus sign.
+    // AWS encodes a space as a plus sign.
     const written = (name: string) => encodeURIComponent(name).replaceAll('%20', '+');
     return `<?xml version="1.0" encoding="UTF-8"?>
 <ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Name>${bucket}</Name><Prefix/>
