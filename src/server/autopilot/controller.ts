@@ -20,23 +20,32 @@ export type ControllerParts = {
 };
 
 const lookEveryMs = 100;
-/** A leader that was handed over and came back is not sent away again at once: it may be all there is. */
+/**
+ * The backoff between leadership transfers. A node that is re-elected after a transfer may be the
+ * only possible leader.
+ */
 const handOverPauseMsMin = 5000;
 const handOverPauseMsMax = 60_000;
-/** How the membership controller's own mark begins. Clients may write the file too, and steer nothing by it. */
+/**
+ * The prefix of the controller's mark in a node's `state` file. Clients may write that file too,
+ * without affecting the membership.
+ */
 const downMark = 'down: ';
 
 /**
- * Looks every tenth of a second, on the leader only, whether the members are what the slots want
- * and all of them are there, and takes one step if not. Keeps nothing that a new leader would miss.
+ * Reconciles the membership with the slots and with the members' health. Runs every 100 ms, on the
+ * leader only, and takes one step at a time. It holds no state that a new leader would need.
  */
 export class MembershipController {
   readonly #parts: ControllerParts;
   readonly #options: ControllerOptions;
   readonly #electionTimeoutTicks: number;
-  /** Since when each learner has been keeping up. */
+  /** When each member last became caught up. */
   readonly #keepsUpSince = new Map<NodeId, number>();
-  /** Voters that are down and cannot be marked, since clients wrote something else there. */
+  /**
+   * Voters that are down but cannot be marked, because a client's file or directory blocks the
+   * path.
+   */
   readonly #unmarkable = new Set<NodeId>();
   #timer: Timer | null = null;
   #acting = false;
@@ -83,7 +92,10 @@ export class MembershipController {
     void this.#act(decision, status);
   }
 
-  /** Each time that comes soon after the last one is waited for twice as long. */
+  /**
+   * Returns true if the backoff since the last transfer has passed. A long time without transfers
+   * resets it.
+   */
   #mayHandOver(): boolean {
     const sinceMs = this.#parts.clock.now() - this.#handOverAtMs;
     if (sinceMs < this.#handOverPauseMs) return false;
@@ -91,7 +103,10 @@ export class MembershipController {
     return true;
   }
 
-  /** Also when nobody takes over: until that is known no write is taken. */
+  /**
+   * Doubles the backoff. Failed transfers count too, because the leader accepts no writes during an
+   * attempt.
+   */
   #handingOver(): void {
     this.#handOvers++;
     this.#handOverAtMs = this.#parts.clock.now();
@@ -186,7 +201,10 @@ export class MembershipController {
     }
   }
 
-  /** Each shrink is an alarm: the next death may stop the cluster (consul #5922, #8118). */
+  /**
+   * Logs an error whenever the cluster shrinks, since the next failure may cost it its quorum
+   * (consul#5922, consul#8118).
+   */
   #warnIfSmaller({ change, why }: Decision & { kind: 'change' }, { raft }: NodeStatus): void {
     const { voters } = raft.membership;
     if (change.kind !== 'remove' || !voters.includes(change.id)) return;
@@ -202,7 +220,7 @@ export class MembershipController {
     });
   }
 
-  /** Refusals that repeat are said once. */
+  /** Logs a rejected step, unless it repeats the previous rejection. */
   #refused(decision: Decision, error: unknown): void {
     if (!(error instanceof ClusterError)) throw error;
     const text = `${decision.kind} ${decision.why} ${error.message}`;
@@ -215,7 +233,10 @@ export class MembershipController {
   }
 }
 
-/** Of too many none counts: the leader looks at all of them ten times a second, and clients may make any number. */
+/**
+ * Reads the slots. Returns none if there are too many, because the leader scans them ten times a
+ * second and clients can create any number.
+ */
 function slotsOf(view: WholeView): Slot[] {
   const slots: Slot[] = [];
   if ((view.directories.get(slotsFolder) ?? 0) > limits.slotsMax) return slots;
@@ -228,8 +249,8 @@ function slotsOf(view: WholeView): Slot[] {
 }
 
 /**
- * Only what this leader's own term has made certain is acted upon, and slots are compared with the
- * membership they were settled by.
+ * Returns true if the leader has applied an entry of its own term and the latest membership, with
+ * no change pending. Only then are the slots consistent with the membership.
  */
 function isSettled({ raft, appliedIndex }: NodeStatus, view: TreeState): boolean {
   if (raft.role !== 'leader' || !raft.established || raft.changePending || raft.transferring) {

@@ -2,9 +2,9 @@ import { majority, type NodeId } from '../../base/index.ts';
 import type { ControllerOptions, Decision, MembershipView, OtherMember } from './types.ts';
 
 /**
- * What the membership should do next, if anything. Slots are what is wanted, the membership is
- * what is; one step at a time, in this order: what an operator's slots say, then empty slots,
- * then the silent. Pure: the same view gives the same decision.
+ * Returns the next step that moves the membership towards the slots, or `null` if none is needed.
+ * An operator's changes to slots come first, then empty slots, then unresponsive members. This
+ * function is pure.
  */
 export function decide(view: MembershipView, options: ControllerOptions): Decision | null {
   return (
@@ -32,26 +32,33 @@ const acknowledges = (view: MembershipView, id: NodeId): boolean =>
 const keepsUp = (view: MembershipView, id: NodeId, options: ControllerOptions): boolean =>
   acknowledges(view, id) && (view.others.get(id)?.keepsUpMs ?? 0) >= options.promoteAfterMs;
 
-/** Learners that a slot names, in the order of the slots. */
+/** Returns the learners that a slot names, in slot order. */
 const namedLearners = (view: MembershipView): NodeId[] =>
   view.slots.flatMap((s) =>
     s.holder !== null && view.learners.includes(s.holder) ? [s.holder] : [],
   );
 
-/** The spare that may take any empty slot: attached longest, not parked, not named elsewhere. */
+/**
+ * Returns the spare for an empty slot: the longest-attached learner that is caught up, not parked
+ * and not named in a slot.
+ */
 function freeSpare(view: MembershipView, options: ControllerOptions): NodeId | null {
   const named = new Set(namedLearners(view));
   const free = view.learners.filter((id) => !view.parked.includes(id) && !named.has(id));
   return free.find((id) => keepsUp(view, id, options)) ?? null;
 }
 
-/** A voter that no slot holds: an operator emptied, deleted or gave away its slot. */
+/**
+ * Demotes or replaces a voter without a slot, after an operator has emptied, deleted or reassigned
+ * its slot.
+ */
 function giveSlotAway(view: MembershipView, options: ControllerOptions): Decision | null {
   const held = holders(view);
   if (held.size === 0) return null;
   const named = namedLearners(view);
   const ready = named.find((id) => keepsUp(view, id, options)) ?? null;
-  // A successor is named, is there, and has to catch up. Without it the cluster would shrink for a while.
+  // Wait for a named successor that is reachable but still catching up, so that the cluster does
+  // not shrink temporarily.
   if (ready === null && named.some((id) => acknowledges(view, id))) return null;
   const hasEmpty = view.slots.some((slot) => slot.holder === null);
   const successor = ready ?? (hasEmpty ? freeSpare(view, options) : null);
@@ -67,7 +74,8 @@ function giveSlotAway(view: MembershipView, options: ControllerOptions): Decisio
 function takeVote(view: MembershipView, out: NodeId, successor: NodeId | null): Decision | null {
   const stay = view.voters.filter((id) => id !== out);
   const after = successor === null ? stay : [...stay, successor];
-  // The final entry needs a majority of those who are voters then, or the change stays half made.
+  // The final entry needs a majority of the new voters. Without one, the cluster would be stuck in
+  // the joint membership.
   const there = after.filter((id) => id === view.self || acknowledges(view, id));
   if (there.length < majority(after.length)) return null;
   if (successor !== null) {
@@ -79,7 +87,10 @@ function takeVote(view: MembershipView, out: NodeId, successor: NodeId | null): 
   return change({ kind: 'demote', id: out, park: true }, `${out} holds no slot any more`);
 }
 
-/** The leader itself lost its slot: the successor is admitted, then another leads and finishes. */
+/**
+ * Handles a leader without a slot: promotes its successor, then transfers leadership so that the
+ * next leader can demote it.
+ */
 function leaveOffice(view: MembershipView, successor: NodeId | null): Decision | null {
   if (successor !== null) {
     return change(
@@ -91,7 +102,7 @@ function leaveOffice(view: MembershipView, successor: NodeId | null): Decision |
   const able = view.voters.filter(
     (id) => id !== view.self && held.has(id) && acknowledges(view, id),
   );
-  // One that has no room on its disk does not take over: each time another one is asked.
+  // Rotate through the candidates, because a voter with a full disk ignores the transfer.
   const next = able[view.handOvers % able.length];
   if (next === undefined) return null;
   return { kind: 'transfer', to: next, why: 'the leader holds no slot any more' };
@@ -110,7 +121,10 @@ function fillEmptySlot(view: MembershipView, options: ControllerOptions): Decisi
   return change({ kind: 'promote', id: spare }, `slot ${empty.name} is empty`);
 }
 
-/** Silent on everything for all of the time that counts. */
+/**
+ * Returns true if the member has sent nothing for the timeout, and this node has been leader for at
+ * least that long.
+ */
 function isSilent(view: MembershipView, member: OtherMember, options: ControllerOptions): boolean {
   if (options.silenceMs === 0 || view.leadingForMs < options.silenceMs) return false;
   return member.silentMs !== null && member.silentMs >= options.silenceMs;
@@ -124,9 +138,9 @@ function silentVoters(view: MembershipView, options: ControllerOptions): OtherMe
 }
 
 /**
- * A voter silent for -timeout is replaced by a spare in one joint step, or removed, so that the
- * cluster shrinks; never below -min-voters, only if all others are there and are a majority of the old
- * membership and of the new, and one only in each -timeout.
+ * Replaces a voter that has been unresponsive for -timeout with a spare, in one joint change, or
+ * removes it if there is no spare. Never shrinks below -min-voters. Acts at most once per -timeout,
+ * and only if all other voters respond and form a majority of both the old and the new membership.
  */
 function removeSilentVoter(view: MembershipView, options: ControllerOptions): Decision | null {
   const silent = silentVoters(view, options);
@@ -150,14 +164,15 @@ function mayRemove(view: MembershipView, out: NodeId, options: ControllerOptions
   if (view.sinceChangeMs < options.silenceMs) return false;
   const stay = view.voters.filter((id) => id !== out);
   const allAcknowledge = stay.every((id) => id === view.self || acknowledges(view, id));
-  // All that stay are there, so they are a majority of the new membership; of the old one too?
+  // If all remaining voters respond, they are a majority of the new membership. They must be a
+  // majority of the old one too.
   return allAcknowledge && stay.length >= majority(view.voters.length);
 }
 
 const whySilent = ({ silentMs }: OtherMember): string =>
   `silent for ${Math.round((silentMs ?? 0) / 1000)} s`;
 
-/** Marked as down, and there again. */
+/** Clears the mark of a member that was down and responds again. */
 function unmark(view: MembershipView, options: ControllerOptions): Decision | null {
   for (const id of view.markedDown) {
     const member = view.others.get(id);
@@ -168,7 +183,10 @@ function unmark(view: MembershipView, options: ControllerOptions): Decision | nu
   return null;
 }
 
-/** Dead learners would fill the bound on members and pin the log. */
+/**
+ * Removes an unresponsive learner, which would otherwise count towards the member limit and pin the
+ * log.
+ */
 function dropSilentLearner(view: MembershipView, options: ControllerOptions): Decision | null {
   for (const id of view.learners) {
     const member = view.others.get(id);

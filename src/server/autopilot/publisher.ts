@@ -16,15 +16,19 @@ export type PublisherParts = {
 
 type NamedBody = { readonly name: string; readonly body: Uint8Array };
 
-/** How soon a new member shows itself, whatever the pulse. */
+/**
+ * The check interval while files are missing, so that a new member appears quickly whatever the
+ * pulse interval.
+ */
 const firstLookMs = 100;
-/** And how soon it notices that something of it is gone, or that it votes now. */
+/** The check interval afterwards, to notice a deleted file or a promotion. */
 const laterLookMs = 1000;
 
 /**
- * Publishes this node's own files under /ctl/node/ID: addr, hostname, version and quota once it is a
- * member, `writable` while it votes, and at each pulse `applied`, as doozerd did, if something else than such words
- * was committed since its last one: so a cluster without work stands still.
+ * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version` and `quota` once it
+ * is a member, and `writable` while it is a voter. Like the legacy doozerd, it also writes
+ * `applied` at each pulse, but only if something other than `applied` files has changed since the
+ * last one, so that an idle cluster writes nothing.
  */
 export class NodeFilePublisher {
   readonly #parts: PublisherParts;
@@ -32,11 +36,14 @@ export class NodeFilePublisher {
   #busy = false;
   #stopped = false;
   #pulseAtMs = 0;
-  /** The revision that it last said in `applied`; 0: it has to say it again. */
+  /** The revision that was last published in `applied`, or 0 if it must be published again. */
   #said = 0;
-  /** All that this node has to say is there, but for the next pulse. */
+  /** True if all files are up to date, apart from `applied`. */
   #complete = false;
-  /** What was missing at the last try. It may stay so: a client's directory may be in the way. */
+  /**
+   * The files that were missing at the last attempt. They may stay missing if a client's directory
+   * blocks the path.
+   */
   #tried = '';
 
   constructor(parts: PublisherParts) {
@@ -80,7 +87,7 @@ export class NodeFilePublisher {
     this.#propose({ kind: 'publish', node: status.id, files });
   }
 
-  /** A voter that became a spare again takes back what it said. False: there is nothing to take back. */
+  /** Deletes `writable` after a demotion. Returns false if there is nothing to delete. */
   #retract(status: NodeStatus): boolean {
     if (isVoter(status.raft.membership, status.id)) return false;
     const path = nodeFile(status.id, 'writable');
@@ -89,20 +96,23 @@ export class NodeFilePublisher {
     return true;
   }
 
-  /** The founder is announced in its own tree, where clients look for the cluster by its name. */
+  /**
+   * Updates this node's address in the cluster's own name service entry, which the bootstrapping
+   * node writes so that clients can find the cluster by name.
+   */
   #moveEntry({ id }: NodeStatus): boolean {
     const { node, address } = this.#parts;
     const view = node.view();
     const path = nameServiceFile(view.name, id);
     const file = fileAt(view, path);
     const body = utf8(address);
-    // With a lease it is somebody else's to keep.
+    // An entry with a lease is maintained by the lease's holder.
     if (file === null || file.lease !== noLease || sameBytes(file.body, body)) return false;
     this.#propose({ kind: 'set', path, body, guard: file.changed });
     return true;
   }
 
-  /** Of the files that shall be there, those that are not, or say something else. */
+  /** Returns the files that are missing or have different contents. */
   #missing(status: NodeStatus): NamedBody[] {
     const { address, hostname, version, node, memory } = this.#parts;
     const wanted: NamedBody[] = [

@@ -2,57 +2,57 @@ import type { NodeId } from '../../base/index.ts';
 import type { MembershipChange } from '../../core/raft/index.ts';
 import type { Timing } from '../node/index.ts';
 
-/** A slot as the tree has it: `/ctl/cal/<name>`, empty or the id of a member. */
+/** A slot, `/ctl/cal/<name>`, which is either empty or contains a member's id. */
 export type Slot = { readonly name: string; readonly holder: NodeId | null };
 
-/** A voter or learner other than the leader, as the leader knows it. */
+/** The leader's view of another voter or learner. */
 export type OtherMember = {
   readonly id: NodeId;
   /**
-   * Since anything was heard of it, or since it became a member if nothing ever was; own stalls
-   * subtracted. `null`: not known yet, and nobody is judged by that.
+   * The time since the member's last message, or since it became a member if it has sent none.
+   * Excludes the leader's own stalls. `null` if unknown, which never counts as unresponsive.
    */
   readonly silentMs: number | null;
-  /** It has acknowledged within an election timeout. */
+  /** True if the member has replied to the leader within an election timeout. */
   readonly acknowledges: boolean;
-  /** It has had all that was committed for this long, without a break. 0: it lags. */
+  /** How long the member has been continuously caught up, or 0 if it is lagging. */
   readonly keepsUpMs: number;
 };
 
-/** Everything a decision rests on. Taken on the leader, after it has applied its own no-op. */
+/** The input of a decision. Captured on the leader after it has applied its own no-op. */
 export type MembershipView = {
   readonly self: NodeId;
   readonly voters: readonly NodeId[];
-  /** In the order they attached. */
+  /** In the order in which they attached. */
   readonly learners: readonly NodeId[];
   readonly parked: readonly NodeId[];
   readonly others: ReadonlyMap<NodeId, OtherMember>;
   readonly slots: readonly Slot[];
   readonly leadingForMs: number;
-  /** Since the voters last changed. Learners come and go without it. */
+  /** The time since the voters last changed. Adding or removing a learner does not reset it. */
   readonly sinceChangeMs: number;
-  /** How often this node has tried to hand leadership over. */
+  /** How many leadership transfers this node has attempted. */
   readonly handOvers: number;
   /** Members that the membership controller marked as down in /ctl/node/ID/state. */
   readonly markedDown: ReadonlySet<NodeId>;
 };
 
 export type ControllerOptions = {
-  /** -timeout. 0 turns the removal of the silent off. */
+  /** The -timeout flag. 0 disables the removal of unresponsive members. */
   readonly silenceMs: number;
-  /** -min-voters: the silent are not removed below this. */
+  /** The -min-voters flag. Unresponsive voters are not removed below this count. */
   readonly minVoters: number;
-  /** How long a learner keeps up before it votes. */
+  /** How long a learner must stay caught up before it is promoted. */
   readonly promoteAfterMs: number;
-  /** How the cluster keeps time, if other than usual. */
+  /** The cluster's timing, if it differs from the default. */
   readonly timing?: Timing;
 };
 
-/** One step towards what is wanted. `why` is for the log and for people. */
+/** One step towards the desired membership. `why` is a human-readable reason for the log. */
 export type Decision =
   | { readonly kind: 'change'; readonly change: MembershipChange; readonly why: string }
-  /** Leadership goes elsewhere first; the next leader finishes. */
+  /** Transfer leadership first; the next leader completes the change. */
   | { readonly kind: 'transfer'; readonly to: NodeId | null; readonly why: string }
-  /** The silent voter cannot be removed; people shall see it. */
+  /** The unresponsive voter cannot be removed, so mark it for operators. */
   | { readonly kind: 'markDown'; readonly id: NodeId; readonly why: string }
   | { readonly kind: 'clearMark'; readonly id: NodeId; readonly why: string };

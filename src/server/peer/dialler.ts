@@ -8,18 +8,21 @@ export type DiallerParts = {
   readonly address: string;
   readonly clock: Clock;
   readonly prng: Prng;
-  /** `null`: the address makes no URL. */
+  /** Opens a link. Returns `null` if the address is not valid in a URL. */
   readonly dial: (address: string, events: LinkEvents) => Link | null;
   readonly events: LinkEvents;
   readonly unusable: (reason: string) => void;
-  /** Asked before each try: is anybody missing who may be there? */
+  /**
+   * Checked before each attempt. Returns false if the peer last seen at this address is already
+   * connected.
+   */
   readonly isWanted: () => boolean;
 };
 
-/** A link that lasted this long was a good one: the next pause begins small again. */
+/** A link that lasts this long resets the backoff. */
 const goodLinkMs = 1000;
 
-/** Keeps a link to one address open: dials, and dials again with a pause that grows and jitters. */
+/** Keeps a link to one address open, and reconnects with exponential backoff and jitter. */
 export class Dialler {
   readonly address: string;
   readonly #parts: DiallerParts;
@@ -28,7 +31,10 @@ export class Dialler {
   #pauseMs: number = limits.peerRedialMsMin;
   #upAtMs: number | null = null;
   #stopped = false;
-  /** Who was there last; `null`: nobody, or the link broke since, and it may be another by now. */
+  /**
+   * The last peer at this address. Reset when the link breaks, since another node may have the
+   * address by then.
+   */
   #lastPeer: NodeId | null = null;
 
   constructor(parts: DiallerParts) {
@@ -36,7 +42,7 @@ export class Dialler {
     this.address = parts.address;
   }
 
-  /** Whom it is linked with now. */
+  /** The hello of the connected peer. */
   get peer(): PeerHello | null {
     return this.#link?.peer ?? null;
   }
@@ -69,7 +75,10 @@ export class Dialler {
     this.#link?.beat();
   }
 
-  /** Somebody is heard of who may be there: a pause can end now. */
+  /**
+   * Resets the backoff and dials immediately. Call when a peer is known to be running at this
+   * address.
+   */
   wake(): void {
     if (this.#stopped) return;
     this.#pauseMs = limits.peerRedialMsMin;
@@ -78,7 +87,7 @@ export class Dialler {
     this.start();
   }
 
-  /** No more dialling; the link closes in order, and its `down` event comes. */
+  /** Stops dialling and closes the link gracefully. Its `down` event still fires. */
   stop(code: number, reason: string): void {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -86,7 +95,7 @@ export class Dialler {
     this.#link?.close(code, reason, true);
   }
 
-  /** Closes what is still open, without a word. */
+  /** Terminates the link without a closing handshake. */
   end(): void {
     this.#link?.end('stopped');
   }
@@ -109,7 +118,7 @@ export class Dialler {
 
   #again(): void {
     const { clock, prng } = this.#parts;
-    // Half of the pause is fixed and half is chance, so that diallers do not fall into step.
+    // Randomise half of the delay, so that diallers do not synchronise.
     const half = this.#pauseMs / 2;
     const pauseMs = half + prng.below(half + 1);
     this.#pauseMs = Math.min(limits.peerRedialMsMax, this.#pauseMs * 2);

@@ -3,18 +3,18 @@ import { epochText, noBytes, sameLineage } from '../../base/index.ts';
 import type { PeerHello } from '../../protocol/index.ts';
 import { peerProtocol, peerVersionFor } from '../../protocol/index.ts';
 
-/** Whom a hello speaks for. */
+/** The node that a hello describes. */
 export type HelloOf = {
   readonly nodeId: NodeId;
   readonly boot: BootNumber;
   readonly address: string;
   readonly clusterName: string;
   readonly lineage: () => Lineage | null;
-  /** Which rules the cluster follows, as far as this node has come. */
+  /** Returns the cluster's behaviour version, as far as this node has applied the log. */
   readonly behaviourVersion: () => number;
 };
 
-/** The hello this node says now: its lineage may have become known since the last. */
+/** Creates this node's current hello. The lineage may have become known since the previous one. */
 export const helloOf = (of: HelloOf, nonce: Uint8Array): PeerHello => ({
   version: peerProtocol.newest,
   oldestVersion: peerVersionFor(of.behaviourVersion()),
@@ -28,8 +28,9 @@ export const helloOf = (of: HelloOf, nonce: Uint8Array): PeerHello => ({
 });
 
 /**
- * Why a link between these two cannot be, or `null`. Names both values, for the log of whoever has to
- * find the mistake. A joining node does not know its lineage yet; then the name must do.
+ * Returns why two nodes cannot be peers, or `null` if they can. The reason names both values, so
+ * that an operator can find the mistake. A joining node does not know its lineage yet, so only its
+ * cluster name is checked.
  */
 export function refusalOf(mine: PeerHello, theirs: PeerHello): string | null {
   if (theirs.oldestVersion > mine.version || theirs.version < mine.oldestVersion) {
@@ -60,7 +61,8 @@ function lineageRefusal(mine: PeerHello, theirs: PeerHello): string | null {
   }
   const [old, current] = other.epoch < ours.epoch ? [theirs, mine] : [mine, theirs];
   const epochs = `${old.nodeId} has ${old.lineage?.epoch}, ${current.nodeId} ${current.lineage?.epoch}`;
-  // Both ends log this, and to empty the wrong folder would lose the cluster. 123 bytes at most.
+  // Name the node explicitly: both ends log this, and emptying the wrong data directory would lose
+  // the cluster. A close reason is limited to 123 bytes.
   return `epoch: ${epochs}; start ${old.nodeId} with an empty folder`;
 }
 

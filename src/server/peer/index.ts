@@ -1,3 +1,10 @@
+// Connections between nodes, independent of the transport. `Links` dials the members, accepts their
+// connections and sends frames; `PeerLink` runs the handshake and heartbeats of one connection.
+// `websocket/` is the real transport, and the simulator provides its own.
+//
+// No frame is delivered before the handshake has checked the protocol version, the cluster, the
+// secret and the start reports. Delivery is best effort: a frame is dropped if there is no link or
+// too much is unsent (N3), and callers retransmit.
 export { helloOf } from './greeting.ts';
 export type { Link, LinkEvents } from './link.ts';
 export { closeCodes } from './link.ts';

@@ -1,16 +1,16 @@
 import type { NodeId } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 
-/** Reasons remembered; beyond, all are forgotten and may be said once more. */
+/** The maximum number of remembered reasons. Beyond it, all are cleared and may be logged again. */
 const remembered = 512;
 
 /**
- * What the log hears about links: each peer's troubles once, not with each try, until it is
- * linked again or the reason changes.
+ * Logs link state changes. A peer's failure is logged once, not on every retry, until it reconnects
+ * or the reason changes.
  */
 export class LinkNews {
   readonly #logger: Logger;
-  /** Who was said to be linked, and in which of their lives. */
+  /** The boot number of each peer that was logged as connected. */
   readonly #linked = new Map<NodeId, number>();
   readonly #said = new Map<string, string>();
 
@@ -21,13 +21,16 @@ export class LinkNews {
   up(peer: NodeId, boot: number, dialled: boolean): void {
     this.#said.delete(peer);
     const fields = { peer, boot, dialled };
-    // Two peers dial each other: the second link is no news.
+    // Peers dial each other, so log the second link only at debug level.
     if (this.#linked.get(peer) === boot) this.#logger.debug(fields, 'link up');
     else this.#logger.info(fields, 'link up');
     this.#linked.set(peer, boot);
   }
 
-  /** `peer` is `null` for a caller that did not say who it is; `from` is then all there is. */
+  /**
+   * Logs a closed link. `peer` is `null` if the other end did not identify itself, and `from` is
+   * then used as the key.
+   */
   down(peer: NodeId | null, reason: string, from: string | null, isUnreachable = false): void {
     const key = peer ?? from ?? '';
     const before = this.#said.get(key);
@@ -36,7 +39,7 @@ export class LinkNews {
     this.#said.set(key, reason);
     if (peer !== null) this.#linked.delete(peer);
     const fields = { peer, from, reason };
-    // That nobody listens where a peer has just gone needs no second line.
+    // It is expected that a peer is unreachable after its link has closed.
     if (before !== undefined && isUnreachable) {
       this.#logger.debug(fields, 'link down');
     } else {
@@ -44,7 +47,10 @@ export class LinkNews {
     }
   }
 
-  /** Why the last link with `peer` ended, or none came about; `null`: there is one, or nothing is known. */
+  /**
+   * Returns why the last link to `peer` closed or failed to open, or `null` if it is connected or
+   * nothing is known.
+   */
   troubleWith(peer: NodeId): string | null {
     return this.#said.get(peer) ?? null;
   }

@@ -1,58 +1,74 @@
 import type { Direction } from '../../base/index.ts';
 import type { PeerHello } from '../../protocol/index.ts';
 
-/** Why a link was closed on purpose, as its close code. */
+/** The close codes for deliberately closed links. */
 export const closeCodes = {
-  /** The node stops: whoever hears it knows at once that this peer is gone. */
+  /** The node is stopping, so the other end knows immediately that it is gone. */
   stopping: 1001,
-  /** What came cannot be read. */
+  /** A message could not be decoded. */
   badFrame: 1002,
-  /** Hellos do not fit together; the reason says how. */
+  /** The handshake was rejected. The close reason says why. */
   refused: 4001,
-  /** Another link takes its place, or the peer is no peer any more. No bad sign. */
+  /** Another link replaces this one, or the node is no longer a peer. Not a failure. */
   replaced: 4002,
 } as const;
 
-/** One connection to one peer, from its opening to its end, whatever carries it. */
+/** One connection to one peer, independent of the transport. */
 export type Link = {
-  /** We opened it. */
+  /** True if this node opened the link. */
   readonly dialled: boolean;
   /** The other end's hello, once the link is up. */
   readonly peer: PeerHello | null;
-  /** Frames may be sent. */
+  /** True if frames can be sent. */
   readonly isUp: boolean;
   /** The connection could not be established at all. */
   readonly isUnreachable: boolean;
   readonly unsentBytes: number;
-  /** The other end knows a secret that another has replaced, and that is all it has shown. */
+  /** True if the link was authenticated with the old secret during a rotation. */
   readonly usesOldSecret: boolean;
-  /** One frame as one message. The bytes may not change any more. */
+  /** Sends one frame as one message. The caller must not modify the bytes afterwards. */
   readonly send: (bytes: Uint8Array) => void;
-  /** Called in even steps of time: ends a link whose other end stays silent. */
+  /**
+   * Sends a heartbeat, and closes the link if the peer is unresponsive. Call at a fixed interval.
+   */
   readonly beat: () => void;
-  /** Tells the other end why, and closes; `expected` as in `LinkEvents.down`. */
+  /**
+   * Closes the link and sends the reason to the other end. See `LinkEvents.down` for `expected`.
+   */
   readonly close: (code: number, reason: string, expected: boolean) => void;
-  /** Closes at once, without a word. */
+  /** Terminates the link without a closing handshake. */
   readonly end: (reason: string) => void;
 };
 
-/** From this version of the protocol on a node says what it knows of starts. */
+/** The first version of the peer protocol with start reports. */
 export const reportsFrom = 3;
 
-/** What a link tells its owner. Each is called at most once but `frame` and `progress`. */
+/**
+ * Callbacks from a link to its owner. Each is called at most once, except for `frame` and
+ * `progress`.
+ */
 export type LinkEvents = {
-  /** What is said of starts to this peer, once both know who the other is. */
+  /** Returns the start report to send to this peer, once both ends are authenticated. */
   readonly report: (peer: PeerHello) => Uint8Array;
-  /** What it says; `null`: its version says nothing. Returns why there can be no link. */
+  /**
+   * Receives the peer's start report, or `null` if its version has none. Returns the reason to
+   * reject the link, or `null` to accept it.
+   */
   readonly reported: (peer: PeerHello, report: Uint8Array | null) => string | null;
-  /** Hellos and reports were exchanged and fit, and the secret is proven. */
+  /** The handshake succeeded: the hellos and reports are compatible, and the secret is verified. */
   readonly up: (link: Link) => void;
   readonly frame: (link: Link, bytes: Uint8Array) => void;
   readonly progress: (link: Link, direction: Direction) => void;
-  /** `expected`: nothing to be learnt from it, since one of us closed it for a harmless reason. */
+  /**
+   * `expected` is true if either end closed the link for a harmless reason, which does not indicate
+   * a failed peer.
+   */
   readonly down: (link: Link, reason: string, expected: boolean) => void;
 };
 
-/** One who looks for others meets itself: at a name of its own machine, or behind a balancer. */
+/**
+ * Returns true if this node has dialled itself, through another name of its own machine or a load
+ * balancer.
+ */
 export const isSelf = (mine: PeerHello, theirs: PeerHello): boolean =>
   theirs.nodeId === mine.nodeId && theirs.boot === mine.boot && theirs.address === mine.address;

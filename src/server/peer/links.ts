@@ -8,64 +8,77 @@ import type { Link, LinkEvents } from './link.ts';
 import { closeCodes } from './link.ts';
 import { LinkNews } from './link-news.ts';
 
-/** How long `stop` lets links close in order before it cuts them. */
+/** How long `stop` waits for links to close gracefully before it terminates them. */
 const graceMs = 250;
 
 export type LinksParts = {
   readonly nodeId: NodeId;
-  /** host:port where others dial this node. */
+  /** The host:port at which other nodes dial this node. */
   readonly address: string;
-  /** Where members may be besides the addresses of the membership: they may all have moved. */
+  /**
+   * Returns more addresses to try besides those in the membership, since all members may have
+   * moved.
+   */
   readonly elsewhere: () => readonly string[];
   readonly clock: Clock;
   /** For jitter. */
   readonly prng: Prng;
   readonly logger: Logger;
-  /** Opens a link; `expect` says why who greets there is not wanted. `null`: the address makes no URL. */
+  /**
+   * Opens a link, or returns `null` if the address is not valid in a URL. `expect` returns the
+   * reason to reject a hello, if any.
+   */
   readonly dial: (
     address: string,
     expect: (theirs: PeerHello) => string | null,
     events: LinkEvents,
   ) => Link | null;
-  /** For tests; each `limits.<name>` unless given. */
+  /** Overrides for tests. Each defaults to `limits.<name>`. */
   readonly peerQuietMs?: number;
   readonly unsentPeerBytesMax?: number;
 };
 
-/** What the links did since the start. */
+/** Traffic counters since the node started. */
 export type PeerCounts = {
   readonly framesSent: number;
   readonly bytesSent: number;
   readonly framesReceived: number;
   readonly bytesReceived: number;
-  /** Not sent: there was no link, or too much was unsent on it. */
+  /** Frames that were not sent because there was no link or its send buffer was full. */
   readonly framesDropped: number;
 };
 
 /**
- * The links of one node. It dials addresses, and learns from the greeting who is there: members may have moved, or
- * have swapped their addresses. Each node dials each of its peers, so between two there are usually two links; a node
- * sends on the one it dialled, and on the other only while that is missing.
+ * Manages the peer links of one node. It dials addresses and identifies each peer from its hello,
+ * because members may have moved or swapped addresses. Every node dials every peer, so two nodes
+ * usually share two links. A node sends on the link that it dialled, and falls back to the inbound
+ * one.
  */
 export class Links implements PeerLinks {
   readonly #parts: LinksParts;
   protected readonly news: LinkNews;
-  /** The other members, and their addresses by the membership. */
+  /** The other members and their addresses in the membership. */
   #peers: ReadonlyMap<NodeId, string> = new Map();
-  /** This node's own address by the membership. Where it was, another may be now. */
+  /**
+   * This node's own address in the membership. If this node has moved, another member may be there
+   * now.
+   */
   #formerAddress: string | null = null;
   readonly #diallers = new Map<string, Dialler>();
   /** Diallers whose link is still closing. */
   readonly #leaving = new Set<Dialler>();
-  /** Of the links that we opened the one that is up, for each peer. */
+  /** The established outbound link for each peer. */
   readonly #dialledOf = new Map<NodeId, Link>();
-  /** Links that were opened to us, with or without a hello. At most `limits.peerLinksMax`. */
+  /** All inbound links, including those still in the handshake. At most `limits.peerLinksMax`. */
   readonly #inbound = new Set<Link>();
-  /** Of these the one that is up, for each peer. */
+  /** The established inbound link for each peer. */
   readonly #inboundOf = new Map<NodeId, Link>();
-  /** Some peer had no link at the last beat. */
+  /** True if a peer had no link at the last heartbeat. */
   #wasMissing = false;
-  /** Nor at this one: it is looked for elsewhere, too. */
+  /**
+   * True if a peer was missing at two consecutive heartbeats, so that the extra addresses are
+   * dialled too.
+   */
   #isSearching = false;
   #events: PeerEvents | null = null;
   #beat: Timer | null = null;
@@ -92,7 +105,8 @@ export class Links implements PeerLinks {
       const isElsewhere = this.#isElsewhere(peer);
       const why = this.#events?.reported(peer.nodeId, peer.address, isElsewhere, report) ?? null;
       const { nodeId } = this.#parts;
-      // It has said how it is by now, so that the one that runs on a copy of the other's folder can give way.
+      // Reject a duplicate only after its report was processed, so that the node on the copied data
+      // directory can yield.
       const isCopy = peer.nodeId === nodeId;
       return why ?? (isCopy ? `node id: peer says it is ${nodeId}, as this node is` : null);
     },
@@ -150,24 +164,24 @@ export class Links implements PeerLinks {
     return this.#events !== null && this.#stopped === null;
   }
 
-  /** No more links are taken that peers open. */
+  /** True if no more inbound links can be accepted. */
   get isFull(): boolean {
     return this.#inbound.size >= limits.peerLinksMax;
   }
 
-  /** Takes a link that was opened to us, made with `inboundEvents`. */
+  /** Registers an inbound link that was created with `inboundEvents`. */
   accept(link: Link): void {
     this.#inbound.add(link);
   }
 
-  /** @param from  where it comes from, for people. */
+  /** Creates the callbacks for an inbound link. `from` is its remote address, for the log. */
   inboundEvents(from: string): LinkEvents {
     return {
       ...this.#sharedEvents,
       up: (link) => {
         const hello = link.peer;
         assert(hello !== null, 'a link that is up has heard a hello');
-        // The peer opened another: whatever became of the older one, it is done with.
+        // The peer has opened a new link, so its previous one is obsolete.
         this.#inboundOf.get(hello.nodeId)?.close(closeCodes.replaced, 'another link', true);
         this.#inboundOf.set(hello.nodeId, link);
         this.#heardOf(hello);
@@ -185,7 +199,6 @@ export class Links implements PeerLinks {
     };
   }
 
-  /** What the links did so far. */
   counts(): PeerCounts {
     return {
       framesSent: this.#framesSent,
@@ -196,7 +209,7 @@ export class Links implements PeerLinks {
     };
   }
 
-  /** Peers to which frames would be sent now. */
+  /** Returns the peers that have an established link. */
   linked(): readonly NodeId[] {
     const peers = new Set([...this.#dialledOf.keys(), ...this.#inboundOf.keys()]);
     return [...peers].filter((peer) => this.#linkTo(peer) !== null).sort();
@@ -210,7 +223,8 @@ export class Links implements PeerLinks {
     const links = [...this.#dialledOf.values(), ...this.#inboundOf.values()].flatMap((link) =>
       link.isUp && link.peer !== null ? [{ ...link.peer, isOld: link.usesOldSecret }] : [],
     );
-    // One of the two links may be old by chance: it was refused by a peer that was started again since.
+    // Count a peer only if all its links use the old secret. One link may have fallen back to it
+    // just before the peer restarted.
     const known = new Set(links.flatMap(({ nodeId, isOld }) => (isOld ? [] : [nodeId])));
     const old = links.filter(({ nodeId }) => !known.has(nodeId));
     return [...new Map(old.map(({ nodeId, address }) => [nodeId, address]))].map(
@@ -247,7 +261,10 @@ export class Links implements PeerLinks {
     return this.#inbound.size === 0 && this.#leaving.size === 0;
   }
 
-  /** A node listens at one address: two of them under one id run on copies of one data folder. */
+  /**
+   * Returns true if this id is already connected from another address. A node has only one address,
+   * so the two must run on copies of one data directory.
+   */
   #isElsewhere({ nodeId, address }: PeerHello): boolean {
     const other = this.#linkTo(nodeId)?.peer ?? null;
     return other !== null && other.address !== address;
@@ -281,9 +298,12 @@ export class Links implements PeerLinks {
     }
   }
 
-  // --- whom to dial -------------------------------------------------------------------------------
+  // --- Dialling ---
 
-  /** Dials where peers may be, and no longer where nobody is looked for. */
+  /**
+   * Dials every candidate address, and stops idle diallers for addresses that are no longer
+   * candidates.
+   */
   #look(): void {
     const places = this.#places();
     for (const dialler of this.#diallers.values()) {
@@ -349,22 +369,29 @@ export class Links implements PeerLinks {
     if (peer !== null) this.news.forget(peer.nodeId);
   }
 
-  /** Who is at `address` by the membership; after moves that may be several, and one that is missed is meant. */
+  /**
+   * Returns the member at `address` according to the membership. After moves there may be several;
+   * an unconnected one is preferred.
+   */
   #memberAt(address: string): NodeId | null {
     const ids = [...this.#peers].filter(([, at]) => at === address).map(([id]) => id);
     return ids.find((id) => this.#linkTo(id) === null) ?? ids[0] ?? null;
   }
 
   #whyNot({ nodeId }: PeerHello, address: string): string | null {
-    // One with this node's own id is heard, so that the copy of the two can give way.
+    // Accept this node's own id for now, so that the start reports can decide which duplicate
+    // yields.
     if (this.#peers.has(nodeId) || nodeId === this.#parts.nodeId) return null;
-    // All that this node knew may be gone, and those that came after them may not know where it is.
+    // All members that this node knew may be gone, and their successors may not know its address.
     if (this.#isSearching && this.#parts.elsewhere().includes(address)) return null;
     const member = this.#memberAt(address);
     return `node id: ${address} is ${nodeId}, ${member === null ? 'no member' : `not ${member}`}`;
   }
 
-  /** A peer dialled us: a link with an older life of it leads nowhere, and where it is now is known. */
+  /**
+   * Handles an inbound hello: closes any link to an earlier boot of that peer, and dials its
+   * current address immediately.
+   */
   #heardOf({ nodeId, boot, address }: PeerHello): void {
     const dialled = this.#dialledOf.get(nodeId);
     if ((dialled?.peer?.boot ?? boot) < boot) dialled?.end(`peer has restarted (boot ${boot})`);
@@ -375,7 +402,7 @@ export class Links implements PeerLinks {
     }
   }
 
-  // --- what links tell ----------------------------------------------------------------------------
+  // --- Link events ---
 
   #onUp(peer: NodeId, link: Link): void {
     this.news.up(peer, link.peer?.boot ?? 0, link.dialled);
@@ -397,18 +424,20 @@ export class Links implements PeerLinks {
     this.#events?.frame(peer, boot, frame);
   }
 
-  /** `peer` is `null` when a link ended before its hello, and nobody is known to be there. */
+  /**
+   * `peer` is `null` if the link closed before its hello and no member is known at that address.
+   */
   #onDown(peer: NodeId | null, link: Link, reason: string, expected: boolean, from: string): void {
     if (this.#stopped !== null) {
       if (this.#isIdle()) this.#idle?.();
       return;
     }
-    // That a peer is no longer where it was is no news while it is linked where it is.
+    // Do not log failures at a peer's old address while it is connected at its new one.
     const isElsewhere = link.peer === null && peer !== null && this.#dialledOf.has(peer);
     if (!expected && !isElsewhere) this.news.down(peer, reason, from, link.isUnreachable);
     if (peer === null || expected) return;
-    // A link that was up is a sign in any case: of a killed peer both close, and the first counts.
-    // One that could not be opened is a sign only when there is no other.
+    // Always report the loss of an established link: when a peer is killed both links close, and
+    // the first is the earliest signal. Report a failed dial only if there is no other link.
     if (link.peer !== null || this.#linkTo(peer) === null) this.#events?.closed(peer);
   }
 
@@ -417,7 +446,8 @@ export class Links implements PeerLinks {
     this.#beat = this.#parts.clock.after(everyMs, () => {
       for (const dialler of this.#diallers.values()) dialler.beat();
       for (const link of this.#inbound) link.beat();
-      // A member that knows of no other may have been put back on a data folder from before the others came.
+      // A member that knows no others may have been restored from a data directory that predates
+      // them.
       const isMissing =
         (this.#peers.size === 0 && this.#formerAddress !== null) ||
         [...this.#peers.keys()].some((peer) => this.#linkTo(peer) === null);

@@ -10,24 +10,24 @@ import {
 import { refusalOf } from './greeting.ts';
 import { closeCodes, isSelf, type Link, type LinkEvents, reportsFrom } from './link.ts';
 
-/** What carries a link: a WebSocket, or what the simulator makes up. */
+/** The transport under a link: a WebSocket or a simulated connection. */
 export type LinkWire = {
   readonly isOpen: boolean;
   readonly unsentBytes: number;
   readonly send: (bytes: Uint8Array) => void;
-  /** Asks the other end for a sign of life. */
+  /** Sends a ping, which the other end answers with a pong. */
   readonly ping: () => void;
   readonly close: (code: number, reason: string) => void;
-  /** Ends at once, without a word. */
+  /** Terminates the connection without a closing handshake. */
   readonly cut: (reason: string) => void;
 };
 
-/** Both hellos of a link, as they were on the wire. */
+/** Both hellos of a link, exactly as they were sent. */
 export type Hellos = { readonly dialler: Uint8Array; readonly listener: Uint8Array };
 
-/** How ends show each other that they know the secret. */
+/** Creates and compares proofs that an end knows a secret. */
 export type Proofs = {
-  /** Of a secret that another has replaced, and that is still accepted. */
+  /** True for the old secret, which is still accepted during a rotation. */
   readonly isOld: boolean;
   readonly make: (by: keyof Hellos, hellos: Hellos) => Uint8Array;
   readonly isSame: (a: Uint8Array, b: Uint8Array) => boolean;
@@ -37,36 +37,42 @@ export type PeerLinkParts = {
   readonly wire: LinkWire;
   readonly clock: Clock;
   readonly hello: () => PeerHello;
-  /** Who dials shows the first, and who is dialled takes any of them. Empty: there is no secret, and hellos are all. */
+  /**
+   * The dialler uses the first, and the listener accepts any. If empty, there is no secret and no
+   * proofs are exchanged.
+   */
   readonly proofs: readonly Proofs[];
-  /** Who dialled has no proof; answers after how many ms that is said. */
+  /**
+   * Called when the dialler's proof is wrong. Returns the delay in ms before the rejection is sent.
+   */
   readonly wrongProof: () => number;
-  /** We dialled: we say our hello first. */
+  /** True if this node dialled, and therefore sends its hello first. */
   readonly dialled: boolean;
-  /** Why this hello is not the one expected, beyond what always holds; `null` when it is. */
+  /** An extra check of the peer's hello. Returns the reason to reject it, or `null`. */
   readonly expect: (theirs: PeerHello) => string | null;
-  /** For tests; `limits.peerHelloTimeoutMs` unless given. */
+  /** An override for tests. Default: `limits.peerHelloTimeoutMs`. */
   readonly helloTimeoutMs?: number | undefined;
   readonly events: LinkEvents;
 };
 
 /**
- * One connection to one peer, from its opening to its end. First a hello each way; with a secret a proof each way,
- * the dialler's first, so that who does not know the secret hears nothing to guess it from; then frames. Whatever
- * goes wrong ends it; its owner opens another. Whoever owns the wire tells it what happens there.
+ * One connection to one peer. The ends exchange hellos, then proofs if there is a secret, then
+ * start reports, and then frames. The dialler sends its proof first, so that a caller without the
+ * secret receives nothing to guess it from. Any error closes the link, and its owner opens a new
+ * one. The transport reports its events through the methods below.
  */
 export class PeerLink implements Link {
   readonly dialled: boolean;
   readonly #parts: PeerLinkParts;
-  /** The hellos, as sent and heard. */
+  /** The encoded hellos, as sent and received. */
   #mine: Uint8Array | null = null;
   #theirs: Uint8Array | null = null;
-  /** Heard and fit, and still to be proven. */
+  /** The peer's hello, while its proof is pending. */
   #unproven: PeerHello | null = null;
-  /** Proven, and still to say what it knows of starts. */
+  /** The peer's hello, while its start report is pending. */
   #unreported: PeerHello | null = null;
   #peer: PeerHello | null = null;
-  /** What the other end knows, once that is shown. */
+  /** The secret that the peer has proved it knows. */
   #fitting: Proofs | null = null;
   #isProofRefused = false;
   #reason: string | null = null;
@@ -99,7 +105,7 @@ export class PeerLink implements Link {
     return this.#fitting?.isOld === true;
   }
 
-  /** We dialled, and the other end does not know the secret that we showed. */
+  /** True if this node dialled and the other end rejected its proof. */
   get isProofRefused(): boolean {
     return this.#isProofRefused;
   }
@@ -114,13 +120,13 @@ export class PeerLink implements Link {
   }
 
   /**
-   * Called in even steps of time. A peer that stays silent through several of them although it was
-   * asked for a sign of life is taken for gone. Steps are counted, not milliseconds: a process
-   * that was stopped for an hour and goes on has missed one step, not all its peers.
+   * Pings the peer, and closes the link after several intervals without any message. Call at a
+   * fixed interval. Counting intervals instead of milliseconds means that a process resumed after
+   * an hour has missed one heartbeat, and does not drop all its peers.
    */
   beat(): void {
     if (this.#peer === null) return;
-    // The cluster may follow rules by now that the peer does not know.
+    // The cluster may have moved to a behaviour version that the peer does not support.
     const refusal = refusalOf(this.#parts.hello(), this.#peer);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
     this.#quietTimes = this.#heard ? 0 : this.#quietTimes + 1;
@@ -128,7 +134,8 @@ export class PeerLink implements Link {
     if (this.#quietTimes >= limits.peerQuietTimesMax) {
       this.end(`silent through ${this.#quietTimes} signs of life asked for`);
     } else {
-      // Also while it is heard: where it sends us much, a ping of ours is all that comes its way soon.
+      // Ping even while messages arrive: a peer that is sending a lot may receive nothing else from
+      // this node for a while.
       this.#parts.wire.ping();
     }
   }
@@ -146,14 +153,14 @@ export class PeerLink implements Link {
     this.#parts.wire.cut(reason);
   }
 
-  // --- what the wire tells ------------------------------------------------------------------------
+  // --- Transport events ---
 
-  /** To be called at the end that dialled. */
+  /** Starts the handshake. Call only on the dialling end. */
   opened(): void {
     this.#sayHello();
   }
 
-  /** Why it is about to close, if nothing else was the reason. */
+  /** Records why the link is about to close, unless a reason is already set. */
   failed(reason: string, isUnreachable = false): void {
     this.#isUnreachable ||= isUnreachable;
     this.#reason ??= reason;
@@ -163,7 +170,7 @@ export class PeerLink implements Link {
     return this.#isUnreachable;
   }
 
-  /** A sign of life. */
+  /** Records a ping or a pong. */
   sign(): void {
     this.#heard = true;
   }
@@ -174,10 +181,10 @@ export class PeerLink implements Link {
     if (this.isUp) this.#parts.events.progress(this, direction);
   }
 
-  /** @param bytes  a whole message; `null`: it was text. */
+  /** Handles a complete message. `bytes` is `null` for a text message. */
   received(bytes: Uint8Array | null): void {
     this.#heard = true;
-    // What comes after we closed is not heard any more.
+    // Ignore messages that arrive after this end has closed.
     if (!this.#parts.wire.isOpen) return;
     if (bytes === null) this.close(closeCodes.badFrame, 'a text message', false);
     else if (this.#peer !== null) this.#parts.events.frame(this, bytes);
@@ -197,14 +204,14 @@ export class PeerLink implements Link {
     this.#parts.events.down(this, this.#reason ?? said, expected);
   }
 
-  // --- hellos, proofs, reports --------------------------------------------------------------------
+  // --- Handshake ---
 
   #sayHello(): void {
     this.#mine = encodePeerHello(this.#parts.hello());
     this.#parts.wire.send(this.#mine);
   }
 
-  /** `null`, and the link closed, when `decode` cannot read `bytes`. */
+  /** Decodes `bytes`. On failure, closes the link and returns `null`. */
   #decoded<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T | null {
     try {
       return decode(bytes);
@@ -240,7 +247,7 @@ export class PeerLink implements Link {
   }
 
   #onProof(bytes: Uint8Array, theirs: PeerHello): void {
-    // Its one try was wrong, and what it says until it is told so is not heard.
+    // Only one attempt is allowed. Ignore further messages until the delayed rejection is sent.
     if (this.#refused) return;
     const proof = this.#decoded(decodePeerProof, bytes);
     const { clock, proofs, wire, wrongProof } = this.#parts;

@@ -3,20 +3,26 @@ import { noBytes } from '../../../base/index.ts';
 import { proofBytes } from '../../../protocol/index.ts';
 import type { Hellos, Proofs } from '../index.ts';
 
-/** Work that scrypt does for each guess of who recorded a proof; some 50 ms, once a life of a node. */
+/**
+ * The scrypt cost of each guess for an attacker who recorded a proof. It takes about 50 ms, once
+ * per node instance.
+ */
 const scryptCost = 2 ** 14;
 
-/** What proofs are made with; `null` without a secret. One secret makes another key in another cluster. */
+/**
+ * Derives the key for proofs, or returns `null` without a secret. The same secret gives a different
+ * key in each cluster.
+ */
 function proofKeyOf(secret: string, clusterName: string): Uint8Array | null {
   if (secret === '') return null;
   return scryptSync(secret, `doozer peer\n${clusterName}`, proofBytes, { N: scryptCost });
 }
 
-/** Fresh for each link; empty without a secret. */
+/** Creates a nonce for one link. It is empty if there is no secret. */
 export const nonceFor = (proofs: readonly Proofs[]): Uint8Array =>
   proofs.length === 0 ? noBytes : new Uint8Array(randomBytes(proofBytes));
 
-/** Of the secret in use, and of the one that it replaces. An empty one is not set. */
+/** Creates the provers for the current and the old secret, skipping an empty one. */
 export function proofsOf(
   secret: string,
   oldSecret: string,
@@ -36,8 +42,9 @@ const proofsWith = (key: Uint8Array, isOld: boolean): Proofs => ({
 });
 
 /**
- * What one end says to show that it knows the secret. It covers all that both said, nonces and versions too, and
- * which end says it: nothing can be changed on the way, shown again on another link, or sent back.
+ * Computes one end's proof that it knows the secret. The HMAC covers both hellos, including nonces
+ * and versions, and the sender's role. So a hello cannot be modified in transit, and a proof cannot
+ * be replayed on another link or reflected.
  */
 function proofOf(key: Uint8Array, by: keyof Hellos, hellos: Hellos): Uint8Array {
   const lengths = `${by} ${hellos.dialler.length} ${hellos.listener.length}\n`;

@@ -5,9 +5,10 @@ import { handshakeReason, systemReason } from '../../../io/tls/index.ts';
 import { PeerLink, type PeerLinkParts } from '../index.ts';
 
 /**
- * A link over a WebSocket, whose events it takes over.
+ * Creates a link over a WebSocket and subscribes to the socket's events.
  *
- * @param accepted  the connection under a WebSocket that the peer opened; `null` if this node dials.
+ * @param accepted the underlying connection if the peer opened the WebSocket; `null` if this node
+ * dials.
  */
 export function linkOver(
   socket: WebSocket,
@@ -23,7 +24,7 @@ export function linkOver(
       get unsentBytes() {
         return socket.bufferedAmount;
       },
-      // In one write.
+      // Send each frame as one unfragmented write.
       send: (bytes) => socket.send(bytes, { binary: true, compress: false, fin: true }),
       ping: () => socket.ping(),
       close: (code, reason) => socket.close(code, cut(reason)),
@@ -33,13 +34,13 @@ export function linkOver(
   socket.binaryType = 'nodebuffer';
   socket.on('message', (data, isBinary) => {
     const isBytes = isBinary && Buffer.isBuffer(data);
-    // A plain view: no Buffer, whose slices share what they should not, enters the modules below.
+    // Pass a plain Uint8Array, because `Buffer.slice` shares memory where callers expect a copy.
     link.received(isBytes ? new Uint8Array(data.buffer, data.byteOffset, data.length) : null);
   });
   socket.on('ping', () => link.sign());
   socket.on('pong', () => link.sign());
   socket.on('error', (error: NodeJS.ErrnoException) => {
-    // A host with several addresses fails with one error for each.
+    // A host with several addresses fails with an AggregateError that has one error per address.
     const isUnreachable = error.syscall === 'connect' || error instanceof AggregateError;
     link.failed(handshakeReason(error) ?? systemReason(error), isUnreachable);
   });
@@ -62,7 +63,7 @@ export function linkOver(
   return link;
 }
 
-/** At most 123 bytes of text: what a close frame holds. */
+/** Truncates the reason to 123 bytes, the limit of a close frame. */
 function cut(reason: string): string {
   let text = reason;
   while (Buffer.byteLength(text) > 123) text = text.slice(0, -1);

@@ -1,38 +1,39 @@
 import type { BootNumber, Lineage, NodeId, Prng } from '../../../base/index.ts';
 import type { Clock, Logger, TlsTexts } from '../../../io/interfaces/index.ts';
 
-/** How links are encrypted. */
+/** The TLS settings for peer links. */
 export type PeerTls = {
-  /** For each connection anew: certificates are replaced while the node runs. */
+  /** Called for each connection, because certificates can be reloaded while the node runs. */
   readonly dialTexts: () => TlsTexts;
-  /** Who opens a link here must show a certificate of a node. */
+  /** If true, an inbound link must present a node certificate. */
   readonly mutual: boolean;
 };
 
-/** What a node's links need to know and to use. */
 export type PeerTransportOptions = {
   readonly nodeId: NodeId;
   readonly boot: BootNumber;
-  /** host:port where others dial this node. */
+  /** The host:port at which other nodes dial this node. */
   readonly address: string;
-  /** Where members may be besides the addresses of the membership. */
+  /** Returns more addresses to try besides those in the membership. */
   readonly elsewhere: () => readonly string[];
   readonly clusterName: string;
-  /** The cluster this node belongs to; `null` until a joining node has heard of it. */
+  /**
+   * Returns the cluster that this node belongs to, or `null` while a joining node does not know it.
+   */
   readonly lineage: () => Lineage | null;
-  /** Which rules the cluster follows, as far as this node has come. */
+  /** Returns the cluster's behaviour version, as far as this node has applied the log. */
   readonly behaviourVersion: () => number;
-  /** What peers must know to be heard. Empty: nothing. */
+  /** The secret that peers must know. If empty, none is required. */
   readonly secret: string;
-  /** What `secret` replaces: peers may know this one instead. Absent or empty: none. */
+  /** The previous secret, which is still accepted during a rotation. Ignored if empty. */
   readonly oldSecret?: string;
-  /** Absent: plain TCP, at both ends. */
+  /** If omitted, links use plain TCP in both directions. */
   readonly tls?: PeerTls | null;
   readonly clock: Clock;
   /** For jitter. */
   readonly prng: Prng;
   readonly logger: Logger;
-  /** For tests; each `limits.<name>` unless given. */
+  /** Overrides for tests. Each defaults to `limits.<name>`. */
   readonly peerHelloTimeoutMs?: number;
   readonly peerQuietMs?: number;
   readonly unsentPeerBytesMax?: number;

@@ -8,13 +8,13 @@ import { nonceFor, proofsOf } from './greeting.ts';
 import { linkOver } from './link.ts';
 import type { PeerTls, PeerTransportOptions } from './options.ts';
 
-/** Where peers' links are asked for. */
+/** The URL path of peer links. */
 export const peerUrlPath = '/peer';
 
-/** Links over WebSocket, on the node's one listening port. */
+/** Peer links over WebSocket, on the node's single listening port. */
 export class PeerTransport extends Links {
   readonly #options: PeerTransportOptions;
-  /** What each new link begins with. */
+  /** Creates the handshake options for a new link. */
   readonly #greeting: () => ReturnType<typeof greetingOf>;
   readonly #guesses = new Guesses();
   readonly #server = new WebSocketServer({
@@ -27,7 +27,7 @@ export class PeerTransport extends Links {
   constructor(options: PeerTransportOptions) {
     const { tls = null } = options;
     const proofs = proofsOf(options.secret, options.oldSecret ?? '', options.clusterName);
-    /** Where the new secret was refused just now: the old one is shown there next. */
+    /** Addresses that just rejected the new secret. The next attempt there uses the old one. */
     const refusing = new Set<string>();
     super({
       ...options,
@@ -43,7 +43,7 @@ export class PeerTransport extends Links {
         const link: PeerLink = linkOver(socket, null, {
           ...greetingOf(options, shown),
           dialled: true,
-          // A wrong proof is told at once: who is dialled cannot guess.
+          // No delay is needed here, since a listener cannot initiate guesses.
           wrongProof: () => 0,
           expect,
           events: { ...events, down },
@@ -56,13 +56,14 @@ export class PeerTransport extends Links {
   }
 
   /**
-   * Takes over a connection whose HTTP request asks for the path `/peer`; or returns the HTTP status with
-   * which the caller has to refuse it.
+   * Takes over a connection that requests an upgrade on `/peer`. Returns `null` if it did, or the
+   * HTTP status with which the caller must reject the request.
    */
   handleUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): string | null {
     const from = request.socket.remoteAddress ?? 'somewhere';
     const events = this.inboundEvents(from);
-    // Whoever guesses here is only slowed down: a peer may share its address, and must get in.
+    // Wrong secrets are throttled, but their address is never blocked, because a real peer may
+    // share it.
     if (this.isFull) return '503 too many links to this node';
     if (!this.isRunning) {
       socket.destroy();
@@ -98,7 +99,7 @@ function greetingOf(options: PeerTransportOptions, proofs: readonly Proofs[]) {
   };
 }
 
-/** `null` when the address makes no URL. */
+/** Opens a WebSocket. Returns `null` if the address is not valid in a URL. */
 function dialSocket(address: string, tls: PeerTls | null): WebSocket | null {
   try {
     return new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${peerUrlPath}`, {
@@ -106,8 +107,8 @@ function dialSocket(address: string, tls: PeerTls | null): WebSocket | null {
       perMessageDeflate: false,
       maxPayload: limits.frameBytesMax,
       followRedirects: false,
-      // Masking keeps browsers from being used against proxies. There is neither between peers, and
-      // a mask of zeros, which costs nothing, is a mask.
+      // Masking protects proxies from browser scripts, and peer links involve neither. An all-zero
+      // mask is valid and costs nothing.
       generateMask: () => {},
     });
   } catch {
