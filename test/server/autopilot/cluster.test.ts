@@ -1,9 +1,10 @@
-// The membership controller at work in a cluster: what operators write into slots, and who is silent, moves the members.
+// Tests the membership controller in a cluster, where slots and unresponsive members drive
+// membership changes.
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { Cluster, idOf } from '../../support/cluster.ts';
 
-test('an empty slot is taken by a spare within its time of keeping up', async () => {
+test('a spare fills an empty slot once it has been caught up for long enough', async () => {
   const cluster = await Cluster.of('AB');
   await cluster.attach('C');
   await cluster.run(1000);
@@ -13,7 +14,7 @@ test('an empty slot is taken by a spare within its time of keeping up', async ()
   expect(cluster.slots()).toEqual({ 0: 'A', 1: 'B', 2: 'C' });
 });
 
-test('a silent voter is removed, its slot emptied, its files gone; back again, it is told', async () => {
+test('removes an unresponsive voter, empties its slot, deletes its files, and notifies it when it returns', async () => {
   const cluster = await Cluster.of('ABC');
   await cluster.write('C', '/ctl/node/CCCCCCCCCCCCCCCC/addr', 'C:8046');
   await cluster.run(3000);
@@ -33,7 +34,7 @@ test('a silent voter is removed, its slot emptied, its files gone; back again, i
   expect(cluster.voters()).toBe('AB');
 });
 
-test('two deaths one after the other are two removals, a -timeout apart, and never below the floor', async () => {
+test('removes a failed voter, but only marks the next one as down at -min-voters', async () => {
   const cluster = await Cluster.of('ABCDE', { controller: { minVoters: 4 } });
   const leader = await cluster.newLeader();
   const [one = '', two = ''] = 'ABCDE'.replace(leader, '').split('');
@@ -51,7 +52,7 @@ test('two deaths one after the other are two removals, a -timeout apart, and nev
   expect(cluster.voters()).toContain(two);
 });
 
-test('where clients left no place for the mark of a voter that is down, it is not asked for again and again', async () => {
+test('does not keep retrying the down mark if a client has blocked its path', async () => {
   const cluster = await Cluster.of('ABC', { controller: { minVoters: 3 } });
   const leader = await cluster.newLeader();
   const silent = leader === 'C' ? 'B' : 'C';
@@ -66,7 +67,7 @@ test('where clients left no place for the mark of a voter that is down, it is no
   expect(alarms.length).toBe(1);
 });
 
-test('of too many slots none counts, until there are fewer', async () => {
+test('ignores all slots while there are too many', async () => {
   const cluster = await Cluster.of('AB');
   await cluster.attach('C');
   const slots = Array.from({ length: limits.slotsMax - 1 }, (_, i) => `/ctl/cal/${i + 2}`);
@@ -78,7 +79,7 @@ test('of too many slots none counts, until there are fewer', async () => {
   await cluster.until(() => cluster.voters() === 'ABC', 'C votes', 500);
 });
 
-test('what clients write beside slots steers nothing', async () => {
+test('client writes to node files do not affect the membership', async () => {
   const cluster = await Cluster.of('AB');
   const state = `/ctl/node/${idOf('B')}/state`;
   await cluster.write('A', state, 'mine');
@@ -88,7 +89,7 @@ test('what clients write beside slots steers nothing', async () => {
   expect(cluster.voters()).toBe('AB');
 });
 
-test('an operator empties a slot: the voter becomes a spare, and comes back when a slot names it', async () => {
+test('a voter whose slot is emptied becomes a spare, and is promoted again when a slot names it', async () => {
   const cluster = await Cluster.of('ABC');
   const leader = await cluster.newLeader();
   const out = leader === 'C' ? 'B' : 'C';
@@ -102,7 +103,7 @@ test('an operator empties a slot: the voter becomes a spare, and comes back when
   await cluster.until(() => cluster.voters().length === 3, `${out} votes again`);
 });
 
-test('the slot of a sole voter is given to a spare: the cluster moves over', async () => {
+test('reassigning the slot of a sole voter moves the cluster to the spare', async () => {
   const cluster = await Cluster.of('A');
   await cluster.attach('B');
   await cluster.write('A', '/ctl/cal/0', idOf('B'));
@@ -113,10 +114,10 @@ test('the slot of a sole voter is given to a spare: the cluster moves over', asy
   expect(cluster.slots()).toEqual({ 0: 'B' });
 });
 
-test('a dead spare is dropped; one that is on its way to us has its time', async () => {
+test('removes a dead spare, but gives a new one the full timeout to connect', async () => {
   const cluster = await Cluster.of('AB');
   await cluster.run(5000);
-  // It is added long after the leader took office, and was never heard.
+  // The spare is added long after the election, and never connects.
   await cluster.change({ kind: 'add', id: idOf('X'), address: 'X:8046' });
   await cluster.run(1500);
   expect(cluster.learners()).toBe('X');

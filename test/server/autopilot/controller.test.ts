@@ -1,4 +1,4 @@
-// The membership controller over a node that says what the test wants: when it looks, and when it holds still.
+// Tests when the membership controller acts and when it waits, using a fake node.
 import { expect, test } from 'vitest';
 import {
   ClusterError,
@@ -80,7 +80,9 @@ const steady: NodeStatus = {
   digests: { diverged: null, outvoted: [], dispute: null },
 };
 
-/** What a membership controller asks for in a second, on a node in this status. */
+/**
+ * Returns the changes that the controller requests within one second on a node with this status.
+ */
 async function asked(status: NodeStatus, answer: () => Promise<void>): Promise<unknown[]> {
   const changes: unknown[] = [];
   const clock = new FakeClock();
@@ -105,11 +107,11 @@ async function asked(status: NodeStatus, answer: () => Promise<void>): Promise<u
 
 const never = () => new Promise<void>(() => {});
 
-test('one step at a time, for the membership that was looked at', async () => {
+test('requests one change at a time, conditional on the membership that it saw', async () => {
   expect(await asked(steady, never)).toEqual([[{ kind: 'promote', id: b }, at]]);
 });
 
-test('a step that is refused is tried again', async () => {
+test('retries a rejected change', async () => {
   const refuse = () => Promise.reject(new ClusterError('ERR_MEMBERSHIP_REFUSED', 'no'));
   expect((await asked(steady, refuse)).length).toBeGreaterThan(3);
 });
@@ -123,16 +125,19 @@ test.each<[string, NodeStatus]>([
   ['has not applied its own no-op', { ...steady, raft: { ...raft, term: term(4) } }],
   ['has slots older than the membership', { ...steady, appliedIndex: logIndex(8) }],
   ['goes', { ...steady, life: 'draining' }],
-])('it holds still on a node that %s', async (_what, status) => {
+])('does nothing on a node that %s', async (_what, status) => {
   expect(await asked(status, never)).toEqual([]);
 });
 
-test('a spare that lags at one look begins its time anew', async () => {
+test('does not promote a lagging spare', async () => {
   const lagging = [{ ...raft.progress[0], caughtUp: false }] as typeof raft.progress;
   expect(await asked({ ...steady, raft: { ...raft, progress: lagging } }, never)).toEqual([]);
 });
 
-/** When a leader without a slot asks whom to take over, in 200 s, while B and C have slots and it goes on leading. */
+/**
+ * Returns the transfer targets and delays over 200 s for a leader without a slot that stays leader.
+ * B and C have slots.
+ */
 async function handOvers(answer: () => Promise<void>) {
   const c = idOf('C');
   const all = { ...membership, voters: [a, b, c], learners: [] };
@@ -168,7 +173,7 @@ async function handOvers(answer: () => Promise<void>) {
 test.each([
   ['was handed over and came back', () => Promise.resolve()],
   ['nobody took over', () => Promise.reject(new ClusterError('ERR_TIMEOUT', 'No voter did'))],
-])('leadership that %s is offered ever later, to another one each time', async (_what, answer) => {
+])('backs off and alternates targets when %s', async (_what, answer) => {
   const { to, pauses } = await handOvers(answer);
   expect(pauses).toEqual([5, 10, 20, 40, 60, 60]);
   expect(to.slice(0, 4)).toEqual([b, idOf('C'), b, idOf('C')]);

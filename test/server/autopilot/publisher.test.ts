@@ -12,7 +12,7 @@ function pulse(cluster: Cluster, letter: string, pulseMs = 1000): NodeFilePublis
   return it;
 }
 
-test('a node shows itself once it is a member, and that it is writable once it votes', async () => {
+test('a node publishes its files once it is a member, and `writable` once it is a voter', async () => {
   const cluster = await Cluster.of('AB');
   await cluster.attach('C');
   pulse(cluster, 'C');
@@ -30,7 +30,7 @@ test('a node shows itself once it is a member, and that it is writable once it v
   expect(cluster.body('A', file('C', 'applied'))).not.toBe(null);
 });
 
-test('a voter writes its revision at each pulse while others write, one revision each', async () => {
+test('a voter publishes its revision at each pulse while clients write, using one revision per pulse', async () => {
   const cluster = await Cluster.of('A');
   pulse(cluster, 'A');
   await cluster.run(3000);
@@ -40,13 +40,13 @@ test('a voter writes its revision at each pulse while others write, one revision
     await cluster.run(1000);
   }
   expect(cluster.status('A').revision).toBe(before + 10);
-  // As doozerd's, it says what was there when it was begun to be written.
+  // As in the legacy doozerd, the file contains the revision at the time it was proposed.
   expect(cluster.body('A', file('A', 'applied'))).toBe(`${before + 9}`);
 });
 
-test('three voters without work stand still, at one revision and one log index', async () => {
+test('three idle voters stay at the same revision and log index', async () => {
   const cluster = await Cluster.of('ABC');
-  // With all that runs on its own in a node, and pulses that meet.
+  // Run all background work of the nodes, with pulses that sometimes coincide.
   for (const letter of 'ABC') pulse(cluster, letter, letter === 'C' ? 70 : 50);
   const still = async () => {
     await cluster.run(2000);
@@ -55,7 +55,7 @@ test('three voters without work stand still, at one revision and one log index',
     for (const letter of 'ABC') {
       const now = cluster.status(letter);
       expect([now.revision, now.raft.last.index]).toEqual([revision, raft.last.index]);
-      // Whoever waits until all nodes have come to the last write sees it.
+      // A client that waits for all nodes to reach the last write can see that they have.
       const said = Number(cluster.body('A', file(letter, 'applied')));
       expect(said).toBeGreaterThanOrEqual(now.workRevision);
     }
@@ -72,7 +72,7 @@ test('three voters without work stand still, at one revision and one log index',
   await still();
 });
 
-test('a voter that becomes a spare is not writable any more', async () => {
+test('a demoted voter deletes its `writable` file', async () => {
   const cluster = await Cluster.of('ABC');
   const leader = await cluster.newLeader();
   const out = leader === 'C' ? 'B' : 'C';
@@ -86,7 +86,7 @@ test('a voter that becomes a spare is not writable any more', async () => {
   expect(cluster.body('A', file(out, 'addr'))).toBe(`${out}:8046`);
 });
 
-test('what a client overwrote is written again; what a client made impossible is not tried all the time', async () => {
+test('restores a file that a client overwrote, and does not keep retrying a blocked path', async () => {
   const cluster = await Cluster.of('A');
   pulse(cluster, 'A');
   await cluster.run(300);

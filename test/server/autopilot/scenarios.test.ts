@@ -10,7 +10,10 @@ import { describeScenarios } from '../../support/datadriven.ts';
 
 const ids = (letters: string): NodeId[] => letters.split('').map(idOf);
 
-/** What one story has said so far. Members acknowledge, are heard and keep up unless it says otherwise. */
+/**
+ * The cluster state that a scenario has described so far. By default, members respond and are
+ * caught up.
+ */
 class Story {
   leader = idOf('A');
   voters: NodeId[] = [];
@@ -76,7 +79,7 @@ function tell(decision: Decision | null): string {
   }
 }
 
-/** A line before a decision: `silent B seconds=6`. */
+/** One input line of a decision, such as `silent B seconds=6`. */
 type Fact = { readonly words: readonly string[]; readonly args: ReadonlyMap<string, string> };
 
 function factOf(line: string): Fact {
@@ -94,7 +97,10 @@ const secondsOf = ({ args }: Fact): number => {
   return seconds * 1000;
 };
 
-/** What may be said of a cluster, one a line. It holds until something else is said. */
+/**
+ * The directives that describe the cluster, one per line. Each stays in effect until it is
+ * overridden.
+ */
 const facts: Record<string, (story: Story, what: string, fact: Fact) => void> = {
   // leader A
   leader: (story, what) => {
@@ -104,30 +110,30 @@ const facts: Record<string, (story: Story, what: string, fact: Fact) => void> = 
   voters: (story, what) => {
     story.voters = ids(what);
   },
-  // learners DE parked=D     (in the order they attached; `-` for none)
+  // `learners DE parked=D`, in the order in which they attached; `-` for none
   learners: (story, what, { args }) => {
     story.learners = what === '-' ? [] : ids(what);
     story.parked = ids(args.get('parked') ?? '');
   },
-  // slots 0=A 1=B 2=         (an empty one wants a voter)
+  // `slots 0=A 1=B 2=`, where an empty slot requests a voter
   slots: (story, _what, { args }) => {
     story.slots = [...args].map(([name, letter]) => ({
       name,
       holder: letter === '' ? null : idOf(letter),
     }));
   },
-  // silent B seconds=6       (or seconds=unknown)
+  // `silent B seconds=6`, or `seconds=unknown`
   silent: (story, what, fact) => {
     const isKnown = fact.args.get('seconds') !== 'unknown';
     story.silentMs.set(idOf(what), isKnown ? secondsOf(fact) : null);
   },
-  // heard B                  (it answers, and keeps up)
+  // `heard B`: B responds and is caught up
   heard: (story, what) => {
     story.silentMs.delete(idOf(what));
     story.quiet.delete(idOf(what));
     story.lagging.delete(idOf(what));
   },
-  // quiet B                  (heard, but it acknowledged nothing within an election timeout)
+  // `quiet B`: B sends messages, but has acknowledged nothing within an election timeout
   quiet: (story, what) => {
     story.quiet.add(idOf(what));
   },
@@ -135,7 +141,7 @@ const facts: Record<string, (story: Story, what: string, fact: Fact) => void> = 
   lags: (story, what) => {
     story.lagging.add(idOf(what));
   },
-  // marked-down B            (or `-` for nobody)
+  // `marked-down B`, or `-` for none
   'marked-down': (story, what) => {
     story.markedDown = new Set(what === '-' ? [] : ids(what));
   },
@@ -167,8 +173,7 @@ function note(story: Story, line: string): void {
 describeScenarios(new URL('../../scenarios/members/', import.meta.url), () => {
   const story = new Story();
   return {
-    // decide
-    // one fact a line
+    // `decide`, followed by one directive per line
     decide: ({ input }) => {
       for (const line of input.split('\n')) if (line !== '') note(story, line);
       return tell(story.decide());

@@ -49,11 +49,11 @@ function applierThat(commitIndex: LogIndex): Applier {
   return new Applier(parts, { ...emptyTree(), limits: usualLimits }, meta);
 }
 
-test('a backlog longer than the history leaves none of it behind, and then the history it should', () => {
+test('evicts history while applying a backlog longer than the history, then retains the configured amount', () => {
   const applier = applierThat(logIndex(3000));
   applier.push(entries(1, 2000));
   applier.run(() => false);
-  // The rest is committed, and no more than the last group that was applied at once is remembered.
+  // More entries are committed, so only the last group of applied entries is retained.
   expect(applier.state.revision).toBe(2000);
   expect(applier.oldest).toBeGreaterThan(2000 - 64);
   applier.push(entries(2001, 3000));
@@ -63,7 +63,7 @@ test('a backlog longer than the history leaves none of it behind, and then the h
   expect(applier.viewAt(applier.oldest)).toMatchObject({ revision: applier.oldest });
 });
 
-test('a backlog shorter than the history forgets nothing before it is time', () => {
+test('evicts nothing early for a backlog shorter than the history', () => {
   const applier = applierThat(logIndex(2000 + kept));
   applier.push(entries(1, 2000 + kept));
   let slices = 0;
@@ -75,7 +75,7 @@ test('a backlog shorter than the history forgets nothing before it is time', () 
   expect(applier.viewAt(revision(from + kept))).toMatchObject({ revision: from + kept });
 });
 
-test('who waits for what a backlog holds hears of it, though it is not kept', () => {
+test('delivers the events of a backlog to a watch even though they are not retained', () => {
   const applier = applierThat(logIndex(3000));
   const heard: number[] = [];
   applier.hub.watch(must(compileGlob('/**'), 'a glob'), revision(500), {

@@ -5,7 +5,7 @@ import { Cluster, idOf } from '../../support/cluster.ts';
 
 const byHand = { controller: null } as const;
 
-test('a read without a quorum fails in the end, with no effect', async () => {
+test('a read without a quorum eventually fails with no effect', async () => {
   const cluster = await Cluster.of('AB', byHand);
   cluster.board.cut(idOf('A'), idOf('B'));
   const read = cluster.read('A');
@@ -13,7 +13,7 @@ test('a read without a quorum fails in the end, with no effect', async () => {
   expect(read).toMatchObject({ calls: 1, error: { code: 'ERR_NO_LEADER' } });
 });
 
-test('a forward that is lost with its link is sent again, and takes effect once', async () => {
+test('a lost forward is resent and applied once', async () => {
   const cluster = await Cluster.of('ABC', byHand);
   const leader = await cluster.newLeader();
   const follower = leader === 'C' ? 'B' : 'C';
@@ -26,7 +26,7 @@ test('a forward that is lost with its link is sent again, and takes effect once'
   });
   const first = cluster.set(follower, '/first', '1', 0);
   await cluster.run(10);
-  // What comes after it arrives before it.
+  // A later write overtakes the lost one.
   expect((await cluster.write(follower, '/second', '2', 0)).value?.kind).toBe('applied');
   expect(first.calls).toBe(0);
   await cluster.run(600);
@@ -36,7 +36,7 @@ test('a forward that is lost with its link is sent again, and takes effect once'
   expect(cluster.body(leader, '/ctl/err')).toBe(null);
 });
 
-test('one turn sends one forward, whatever waits', async () => {
+test('all writes of one loop iteration are forwarded in one message', async () => {
   const cluster = await Cluster.of('ABC', byHand);
   cluster.board.recording = true;
   const outcomes = Array.from({ length: 100 }, (_, i) => cluster.set('B', `/n/${i}`, 'x'));
@@ -47,7 +47,7 @@ test('one turn sends one forward, whatever waits', async () => {
   expect(forwards.length).toBe(1);
 });
 
-test('a write that found no leader certainly did nothing; one that was handed on may have', async () => {
+test('a write fails with no effect if there is no leader, and with an unknown outcome if it was forwarded', async () => {
   const cluster = await Cluster.of('AB', byHand);
   const [follower, leader] = cluster.leader() === 'A' ? ['B', 'A'] : ['A', 'B'];
   cluster.board.cut(idOf('A'), idOf('B'));
@@ -59,7 +59,7 @@ test('a write that found no leader certainly did nothing; one that was handed on
   expect(waiting).toMatchObject({ calls: 1, error: { code: 'ERR_NO_LEADER' } });
 });
 
-test('stop ends every wait, each once', async () => {
+test('stop fails every pending request exactly once', async () => {
   const cluster = await Cluster.of('AB', byHand);
   cluster.board.cut(idOf('A'), idOf('B'));
   const [a] = [cluster.node('A')];
@@ -81,7 +81,7 @@ test('stop ends every wait, each once', async () => {
   expect(read).toMatchObject({ calls: 1, error: { code: 'ERR_STOPPED' } });
   expect(future).toEqual(['ERR_STOPPED']);
   expect(await changed).toBe('ERR_OUTCOME_UNKNOWN');
-  // Afterwards nothing waits any more.
+  // Later requests fail immediately.
   let late = '';
   a.propose({ kind: 'nop' }, { applied: () => {}, failed: ({ code }) => (late = code) });
   expect(late).toBe('ERR_STOPPED');
@@ -89,7 +89,7 @@ test('stop ends every wait, each once', async () => {
   await a.stop();
 });
 
-test('a change of members that was not begun in time, since the disk stood still, is never begun', async () => {
+test('a membership change that times out during a disk stall is never started', async () => {
   const cluster = await Cluster.found(byHand);
   cluster.store('A').isStuck = true;
   const write = cluster.set('A', '/x', '1');
@@ -111,7 +111,7 @@ test('a change of members that was not begun in time, since the disk stood still
   expect(cluster.body('A', '/x')).toBe('1');
 });
 
-test('a change of members is refused by a follower, with the address of the leader', async () => {
+test('a follower rejects a membership change with the address of the leader', async () => {
   const cluster = await Cluster.of('AB', byHand);
   const follower = cluster.leader() === 'A' ? 'B' : 'A';
   const asked = cluster.node(follower).changeMembership({ kind: 'promote', id: idOf('A') }, null);
@@ -123,7 +123,7 @@ test('a change of members is refused by a follower, with the address of the lead
   });
 });
 
-test('a hand-over resolves once another leads, and fails when nobody takes it', async () => {
+test('a leadership transfer resolves when another node leads, and times out if none takes over', async () => {
   const cluster = await Cluster.of('ABC', byHand);
   const leader = await cluster.newLeader();
   const handed = cluster.node(leader).transferLeadership(null);

@@ -1,4 +1,4 @@
-// C1: who has diverged.
+// Tests invariant C1: which nodes count as diverged.
 import { expect, test } from 'vitest';
 import {
   bootNumber,
@@ -30,7 +30,10 @@ const membershipOf = (
   addresses: new Map(),
 });
 
-/** `A 64:x 128:y` says that A held x at 64 and y at 128; `64/2:x` under behaviour version 2. */
+/**
+ * Parses a claim. `A 64:x 128:y` means that A had digest x at index 64 and y at 128; `64/2:x` means
+ * behaviour version 2.
+ */
 const claimOf = (text: string) => {
   const [letter = '', ...points] = text.split(' ');
   return {
@@ -48,7 +51,7 @@ const judged = (self: string, membership: Membership, ...claims: string[]): Judg
 
 const abc = membershipOf('ABC');
 
-test('two of three that agree show that the third diverged, whichever it is', () => {
+test('a node has diverged if the other two of three voters agree on another digest', () => {
   const claims = ['A 64:x', 'B 64:y', 'C 64:x'];
   expect(judged('B', abc, ...claims).diverged).toEqual({
     index: 64,
@@ -63,13 +66,13 @@ test('two of three that agree show that the third diverged, whichever it is', ()
   });
 });
 
-test('what was not heard counts against nobody', () => {
+test('missing claims do not count towards a majority', () => {
   expect(judged('B', abc, 'A 64:x', 'B 64:y').diverged).toBeNull();
   expect(judged('B', membershipOf('ABCDE'), 'A 64:x', 'B 64:y', 'C 64:x').diverged).toBeNull();
   expect(judged('B', membershipOf('AB'), 'A 64:x', 'B 64:y').diverged).toBeNull();
 });
 
-test('half of the voters is no majority', () => {
+test('half of the voters is not a majority', () => {
   const four = membershipOf('ABCD');
   const { diverged, dispute } = judged('B', four, 'A 1:x', 'B 1:y', 'C 1:x', 'D 1:y');
   expect(diverged).toBeNull();
@@ -84,7 +87,7 @@ test('points of different indexes or behaviour versions are not compared', () =>
   expect(judged('B', abc, 'A 64/2:x', 'B 64/1:y', 'C 64/2:x')).toEqual(judged('B', abc));
 });
 
-test('while the membership is joint both majorities must agree', () => {
+test('a joint membership needs both majorities to agree', () => {
   const joint = membershipOf('ADE', 'ABC');
   const onlyNew = ['A 64:x', 'B 64:y', 'C 64:z', 'D 64:x', 'E 64:x'];
   expect(judged('B', joint, ...onlyNew).diverged).toBeNull();
@@ -96,7 +99,7 @@ test('while the membership is joint both majorities must agree', () => {
   expect(judged('E', joint, ...both).diverged?.majority).toBe('x');
 });
 
-test('learners are judged and do not judge', () => {
+test('learners can be found diverged, but do not count towards a majority', () => {
   const withLearners = membershipOf('AB', null, 'CD');
   expect(judged('C', withLearners, 'A 64:x', 'B 64:x', 'C 64:y').diverged).not.toBeNull();
   const split = judged('B', withLearners, 'A 64:x', 'B 64:y', 'C 64:x', 'D 64:x');
@@ -105,18 +108,21 @@ test('learners are judged and do not judge', () => {
   expect(judged('A', withLearners, 'A 64:x', 'C 64:y').dispute).toBeNull();
 });
 
-test('one point at which a majority agrees ends a dispute about another', () => {
+test('a majority at one index resolves a dispute at another', () => {
   const { diverged, dispute } = judged('B', abc, 'A 70:u 64:x', 'B 70:v 64:y', 'C 64:x');
   expect(diverged?.index).toBe(64);
   expect(dispute).toBeNull();
 });
 
-test('the newest point that shows it is the one that is told', () => {
+test('reports the latest index that shows the divergence', () => {
   const claims = ['A 64:x 128:u', 'B 64:y 128:v', 'C 64:x 128:u'];
   expect(judged('B', abc, ...claims).diverged?.index).toBe(128);
 });
 
-/** A node whose tree came by everything through `index`; only what it could keep is made up. */
+/**
+ * Returns the points of a node that has applied everything through `index`. Only the points that it
+ * could retain are created.
+ */
 function pointsThrough(index: number): DigestPoints {
   const points = new DigestPoints();
   const passed = new Set<number>();
@@ -131,7 +137,7 @@ function pointsThrough(index: number): DigestPoints {
   return points;
 }
 
-test('a node that lags shares an index with the others, however fast they are', () => {
+test('a lagging node shares a digest point with nodes that are far ahead', () => {
   const chance = prng(5);
   for (let round = 0; round < 12; round++) {
     const ahead = 3_000_000 + chance.below(1_000_000);
@@ -149,14 +155,14 @@ test('a node that lags shares an index with the others, however fast they are', 
   }
 });
 
-test('a tree that is replaced forgets what the old one held', () => {
+test('clear discards the digests of a replaced tree', () => {
   const points = pointsThrough(1000);
   expect(points.all().length).toBeGreaterThan(2);
   points.clear();
   expect(points.all()).toEqual([]);
 });
 
-/** B, a follower of A and C with an empty tree at 64, as it judges what it is sent. */
+/** Creates the digest exchange of B, a follower of A and C with an empty tree at index 64. */
 function digestsOfB() {
   const view = { role: 'follower' as const, term: term(1), membership: membershipOf('ABC') };
   const addresses = new Map(ids('ABC').map((id) => [id, 'x:1']));
@@ -174,7 +180,7 @@ const sent = (boot: number, n: number, ...claims: string[]) => ({
   claims: claims.map((text) => ({ ...claimOf(text), boot: bootNumber(boot), n })),
 });
 
-test('of two claims of a node the later one counts, in whichever order they come', () => {
+test('the later of two claims from a node counts, whatever their arrival order', () => {
   const { digests, beat } = digestsOfB();
   digests.arrived(sent(1, 7, 'A 64/0:wrong', 'C 64/0:wrong'));
   beat(2000);
@@ -189,14 +195,14 @@ test('of two claims of a node the later one counts, in whichever order they come
   expect(digests.judgement.diverged?.majority).toBe('wrong');
 });
 
-test('what strangers claim, and what others say that this node claims, is not heard', () => {
+test('ignores claims of non-members, and relayed claims about this node', () => {
   const { digests, beat } = digestsOfB();
   digests.arrived(sent(1, 7, 'D 64/0:wrong', 'E 64/0:wrong', 'B 64/0:wrong'));
   beat(2000);
   expect(digests.judgement).toEqual({ diverged: null, outvoted: [], dispute: null });
 });
 
-test('each peer is told once a beat, and by one that follows only what it holds itself', () => {
+test('a follower sends only its own claim, once per round to each peer', () => {
   const { digests, beat } = digestsOfB();
   digests.arrived(sent(1, 7, 'A 64/0:x', 'C 64/0:x'));
   const told = digests.messageFor(idOf('A'));

@@ -1,4 +1,4 @@
-// Whole clusters in which the tree of some nodes is wrong (C1, C2).
+// Tests clusters in which some nodes have a corrupt tree (C1, C2).
 import { afterEach, expect, test } from 'vitest';
 import { nextIndex, utf8 } from '../../../src/base/index.ts';
 import {
@@ -31,7 +31,7 @@ afterEach(async () => {
   for (const letter of cluster.running()) await cluster.kill(letter);
 });
 
-/** A tree that holds one file that no command ever wrote. */
+/** Adds a file to the tree that no command wrote. */
 const rotten =
   (body: string) =>
   (state: TreeState): TreeState => {
@@ -46,7 +46,7 @@ const rotten =
     return { ...state, files, directories, filesDigest };
   };
 
-/** The node ends, and what it finds at its start is wrong. */
+/** Restarts the node with a corrupt state. */
 async function rot(letter: string, body = 'rot'): Promise<void> {
   await cluster.kill(letter);
   cluster.wrong.add(letter);
@@ -84,7 +84,7 @@ async function recovered(letter: string): Promise<void> {
   expect(cluster.body(letter, '/rot')).toBeNull();
 }
 
-/** No state reaches this node, until the rules are taken away. */
+/** Drops all snapshot chunks for this node until the rules are cleared. */
 function withholdStates(from: string): void {
   cluster.board.rules.push((_, to, frame) => {
     const isPiece = frame.nodeMessages.some(({ kind }) => kind === 'snapshotPiece');
@@ -92,7 +92,7 @@ function withholdStates(from: string): void {
   });
 }
 
-/** Runs on and asserts all the time that only these are ever diverged. */
+/** Runs the cluster and continuously asserts that no other nodes are diverged. */
 async function onlyDiverged(letters: string, ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 50) {
     await cluster.run(50);
@@ -102,7 +102,7 @@ async function onlyDiverged(letters: string, ms: number): Promise<void> {
   }
 }
 
-test('a follower whose tree is wrong is diverged in a quiet cluster, and takes a right one', async () => {
+test('a follower with a corrupt tree is detected in an idle cluster and recovers', async () => {
   await make('ABC');
   await rot('B');
   await diverged('B');
@@ -121,7 +121,7 @@ test('a follower whose tree is wrong is diverged in a quiet cluster, and takes a
   await onlyDiverged('', 5000);
 });
 
-test('the wrong state is kept for people, as it was', async () => {
+test('the corrupt state is saved unchanged for inspection', async () => {
   await make('ABC');
   await rot('B', 'what rotted');
   await recoveredAfterDiverging('B');
@@ -162,7 +162,7 @@ test('a diverged node acknowledges and votes, never campaigns, and does not serv
   expect(cluster.body('B', '/x')).toBe('y');
 });
 
-test('a leader whose tree is wrong hands over, and accuses nobody', async () => {
+test('a leader with a corrupt tree transfers leadership, and no other node is marked as diverged', async () => {
   await make('ABC');
   await rot('A');
   await leadsA();
@@ -176,7 +176,7 @@ test('a leader whose tree is wrong hands over, and accuses nobody', async () => 
   expect(write.value?.kind).toBe('applied');
 });
 
-test('a diverged leader that can hand over to nobody leads on, and serves nobody', async () => {
+test('a diverged leader that cannot transfer leadership stays leader but does not serve', async () => {
   await make('ABC');
   await rot('A');
   await leadsA();
@@ -194,7 +194,7 @@ test('a diverged leader that can hand over to nobody leads on, and serves nobody
   await recovered('A');
 });
 
-test('three voters that all differ are an alarm on each, once, and nothing is copied', async () => {
+test('three voters that all differ each log one error and copy no state', async () => {
   await make('ABC');
   await rot('B', 'one');
   await rot('C', 'two');
@@ -213,7 +213,7 @@ test('three voters that all differ are an alarm on each, once, and nothing is co
   expect(copied.some(({ kind }) => kind === 'snapshotPiece')).toBe(false);
 });
 
-test('two of five that agree decide nothing while the other two are silent', async () => {
+test('two agreeing voters out of five decide nothing while two others are down', async () => {
   await make('ABCDE');
   await cluster.kill('D');
   await cluster.kill('E');
@@ -223,14 +223,14 @@ test('two of five that agree decide nothing while the other two are silent', asy
   await cluster.write('A', '/later', 'y');
   await onlyDiverged('', 6000);
   expect(digestsOf('A').dispute).not.toBeNull();
-  // A third voice decides.
+  // A third agreeing voter makes a majority.
   cluster.start('D');
   await diverged('C');
   await recovered('C');
   expect(digestsOf('A').dispute).toBeNull();
 });
 
-test('a learner that lags is not diverged, and one that is wrong is', async () => {
+test('a lagging learner is not marked as diverged, but a corrupt one is', async () => {
   await make('ABC');
   await cluster.attach('D');
   cluster.isolate('D');
@@ -244,7 +244,7 @@ test('a learner that lags is not diverged, and one that is wrong is', async () =
   expect(cluster.learners()).toBe('D');
 });
 
-test('a node is diverged under load as well, and misses none of what was written meanwhile', async () => {
+test('divergence is detected under load, and the node misses no concurrent writes', async () => {
   await make('ABC', { node: { snapshotEveryBytes: 6000, logKeptBytes: 500 } });
   await rot('B');
   for (let round = 0; round < 60; round++) {
@@ -255,7 +255,7 @@ test('a node is diverged under load as well, and misses none of what was written
   await recovered('B');
 });
 
-test('a diverged node writes no snapshot and sends none; after a restart it is right', async () => {
+test('a diverged node neither writes nor sends snapshots, and stays correct after a restart', async () => {
   await make('ABC', { node: { snapshotEveryBytes: 3000, logKeptBytes: 500 } });
   withholdStates('B');
   await rot('B');
@@ -274,7 +274,7 @@ test('a diverged node writes no snapshot and sends none; after a restart it is r
   await onlyDiverged('', 3000);
 });
 
-test('a state that is ahead of the log waits until the log reaches there', async () => {
+test('a replacement state that is ahead of the log waits for the log to catch up', async () => {
   await make('ABC');
   let asks = false;
   cluster.board.rules.push((_, __, frame) => {
@@ -289,7 +289,7 @@ test('a state that is ahead of the log waits until the log reaches there', async
   });
   const leader = cluster.leader() ?? '';
   await cluster.write(leader, '/ahead', 'x');
-  // The first state that is new enough is written now, and is too new.
+  // The first snapshot that is recent enough is written now, and is ahead of the log of B.
   asks = true;
   await onlyDiverged('B', 5000);
   expect(serves('B')).toBe(false);
@@ -298,12 +298,13 @@ test('a state that is ahead of the log waits until the log reaches there', async
   expect(cluster.body('B', '/ahead')).toBe('x');
 });
 
-test('a diverged node that alone could be elected is, in the end, and hands over', async () => {
+test('a diverged node that is the only electable one is eventually elected and transfers leadership', async () => {
   await make('ABC');
   withholdStates('B');
   await rot('B');
   await diverged('B');
-  // What the leader appends reaches B alone, and then it dies: C can not win the vote of B.
+  // The leader's entry reaches only B before the leader dies, so B will not vote for the other
+  // node.
   const leader = cluster.leader() ?? '';
   const other = leader === 'A' ? 'C' : 'A';
   cluster.board.cut(idOf(leader), idOf(other));
@@ -318,7 +319,7 @@ test('a diverged node that alone could be elected is, in the end, and hands over
   await recovered('B');
 });
 
-test('who waits at a node that is diverged is told, and nobody hears anything of the wrong tree', async () => {
+test('divergence fails pending waits, and no watch receives events from the corrupt tree', async () => {
   await make('ABC');
   await rot('B');
   await cluster.until(() => cluster.status('B').life === 'ready', 'B is there');

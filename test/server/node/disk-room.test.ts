@@ -1,4 +1,4 @@
-// Nodes whose disks are full: who leads, what is taken, what is refused.
+// Tests nodes with full disks: which node leads, and which writes are accepted.
 import { expect, test } from 'vitest';
 import { type LogIndex, limits, logIndex } from '../../../src/base/index.ts';
 import type { Room, Upkeep } from '../../../src/io/interfaces/index.ts';
@@ -6,7 +6,7 @@ import { Cluster, pathOf } from '../../support/cluster.ts';
 
 const byHand = { controller: null } as const;
 
-/** What a node is told of its disk. */
+/** A fake source of disk status. */
 class Gauge implements Upkeep {
   room: Room = { isFull: false, freeBytes: 1e9 };
   failure: Error | null = null;
@@ -40,7 +40,7 @@ async function gauged(letters: string): Promise<{ cluster: Cluster; gauges: Map<
   return { cluster, gauges };
 }
 
-test('a full leader hands over to the voter that has room, and sets go on', async () => {
+test('a leader with a full disk transfers leadership to a voter with space, and writes continue', async () => {
   const { cluster, gauges } = await gauged('ABC');
   expect(cluster.leader()).toBe('A');
   gauges.get('A')?.fill();
@@ -49,12 +49,12 @@ test('a full leader hands over to the voter that has room, and sets go on', asyn
   for (const letter of 'ABC') {
     expect((await cluster.write(letter, `/${letter}`, 'x')).value?.kind).toBe('applied');
   }
-  // It stays there: nobody full takes over, and C has no reason to hand over.
+  // C stays leader, since the other disks are full and it has no reason to transfer.
   await cluster.run(2 * limits.diskTransferMs);
   expect(cluster.leader()).toBe('C');
 });
 
-test('a set that meets a leader whose disk is full waits for the one that takes over', async () => {
+test('a write that reaches a leader with a full disk waits for the new leader', async () => {
   const { cluster, gauges } = await gauged('ABC');
   gauges.get('A')?.fill();
   const sets = [...'ABC'].map((letter) => cluster.set(letter, `/${letter}`, 'x'));
@@ -63,7 +63,7 @@ test('a set that meets a leader whose disk is full waits for the one that takes 
   expect(cluster.leader()).not.toBe('A');
 });
 
-test('with no room anywhere sets are refused through every node, deletes and slots are taken, until there is room', async () => {
+test('when all disks are full, every node rejects sets but accepts deletes and slot changes until space is freed', async () => {
   const { cluster, gauges } = await gauged('ABC');
   await cluster.write('A', '/old', 'x');
   await cluster.write('A', '/older', 'x');
@@ -85,7 +85,7 @@ test('with no room anywhere sets are refused through every node, deletes and slo
     });
     expect(cluster.body(leader, `/${letter}`)).toBeNull();
   }
-  // Together in one batch: what grows is refused, the rest is taken.
+  // Within one batch, writes that add data are rejected and the others are accepted.
   await cluster.run(2 * limits.diskLookMs);
   const [one, two] = [...'ABC'].filter((letter) => letter !== leader);
   for (const [letter, path] of [
@@ -110,7 +110,7 @@ test('with no room anywhere sets are refused through every node, deletes and slo
   }
 });
 
-test('a follower with a full disk takes nothing from the cluster', async () => {
+test('a follower with a full disk does not block writes', async () => {
   const { cluster, gauges } = await gauged('ABC');
   gauges.get('B')?.fill();
   await cluster.run(2 * limits.diskLookMs);
@@ -120,7 +120,7 @@ test('a follower with a full disk takes nothing from the cluster', async () => {
   expect(cluster.leader()).toBe('A');
 });
 
-test('the alarm says what is the matter and what to do, once, and when it is over', async () => {
+test('logs once when the disk fills up and once when space is freed', async () => {
   const { cluster, gauges } = await gauged('AB');
   gauges.get('B')?.fill();
   await cluster.run(5 * limits.diskLookMs);
@@ -132,7 +132,7 @@ test('the alarm says what is the matter and what to do, once, and when it is ove
   expect(said[1]).toContain('disk has room again');
 });
 
-test('a disk that refuses to be looked at ends the node', async () => {
+test('a failing disk space check is fatal', async () => {
   const { cluster, gauges } = await gauged('AB');
   const gauge = gauges.get('B');
   if (gauge !== undefined) gauge.failure = new Error('the disk is gone');
@@ -140,7 +140,7 @@ test('a disk that refuses to be looked at ends the node', async () => {
   expect(cluster.life('B').fatal).toBe(gauge?.failure);
 });
 
-test('rot in something old is made good for by a snapshot at once, also of the same index, and a compaction', async () => {
+test('corruption in old data triggers an immediate snapshot, even at the same index, and a compaction', async () => {
   const { cluster, gauges } = await gauged('A');
   const store = cluster.store('A');
   const compacted: number[] = [];
@@ -162,7 +162,7 @@ test('rot in something old is made good for by a snapshot at once, also of the s
   await cluster.until(() => compacted.includes(through), 'the log is dropped');
   gauges.get('A')?.rotten(through);
   await cluster.until(() => store.snapshotsWritten === before + 2, 'the snapshot is written again');
-  // What is not applied yet is waited for.
+  // The snapshot waits until the index is applied.
   gauges.get('A')?.rotten(logIndex(through + 1));
   await cluster.run(3 * limits.diskLookMs);
   expect(store.snapshotsWritten).toBe(before + 2);

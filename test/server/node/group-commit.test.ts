@@ -10,7 +10,7 @@ function begun() {
   return { groupCommit, wakes };
 }
 
-test('who comes alone goes at once, and a second does not wait for the first', () => {
+test('flushes a lone command immediately, even if another is in flight', () => {
   const { groupCommit, wakes } = begun();
   for (let ms = 0; ms < 100; ms++) {
     expect(groupCommit.goes(1, few, 0, ms)).toBe(true);
@@ -19,7 +19,7 @@ test('who comes alone goes at once, and a second does not wait for the first', (
   expect(wakes).toEqual([]);
 });
 
-test('while more is under way than waits its commit is waited for, and not for long', () => {
+test('waits up to a tick for the commit while more commands are in flight than queued', () => {
   const { groupCommit, wakes } = begun();
   expect(groupCommit.goes(4, few, 0, 0)).toBe(true);
   expect(groupCommit.goes(3, few, 4, 1)).toBe(false);
@@ -29,17 +29,17 @@ test('while more is under way than waits its commit is waited for, and not for l
   expect(wakes).toEqual([]);
 });
 
-test('a crowd that comes back in parts goes as one', () => {
+test('merges concurrent clients that return in parts into one batch', () => {
   const { groupCommit, wakes } = begun();
   expect(groupCommit.goes(20, few, 0, 0)).toBe(true);
-  // Halves would wait for each other from here on.
+  // Flushing here would split the clients into two groups that wait for each other.
   expect(groupCommit.goes(40, few, 20, 1)).toBe(false);
   expect(groupCommit.goes(40, few, 0, 2)).toBe(false);
   expect(wakes).toEqual([2]);
   expect(groupCommit.goes(55, few, 0, 3)).toBe(true);
 });
 
-test('who of a crowd does not come back is waited for once, and a moment', () => {
+test('waits only once, and briefly, for clients that do not return', () => {
   const { groupCommit, wakes } = begun();
   expect(groupCommit.goes(60, few, 0, 0)).toBe(true);
   expect(groupCommit.goes(1, few, 0, 10)).toBe(false);
@@ -49,7 +49,7 @@ test('who of a crowd does not come back is waited for once, and a moment', () =>
   expect(wakes).toEqual([2]);
 });
 
-test('many bytes are worth a turn of their own', () => {
+test('flushes a batch with many bytes without waiting for more clients', () => {
   const { groupCommit } = begun();
   expect(groupCommit.goes(60, few, 0, 0)).toBe(true);
   expect(groupCommit.goes(2, 150_000, 0, 1)).toBe(true);
@@ -57,7 +57,7 @@ test('many bytes are worth a turn of their own', () => {
   expect(groupCommit.goes(1, 150_000, 2, 1)).toBe(false);
 });
 
-test('many commands are worth a turn too, whatever is under way', () => {
+test('flushes a batch with many commands regardless of what is in flight', () => {
   const { groupCommit, wakes } = begun();
   expect(groupCommit.goes(500, few, 0, 0)).toBe(true);
   expect(groupCommit.goes(199, few, 301, 1)).toBe(false);

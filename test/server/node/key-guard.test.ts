@@ -3,7 +3,10 @@ import { limits } from '../../../src/base/index.ts';
 import { newestVersion } from '../../../src/core/tree/index.ts';
 import { Cluster } from '../../support/cluster.ts';
 
-/** A leads and copies, B has a copier that stands by, and C was started without a backup. */
+/**
+ * A is the leader and runs the active copier, B has a standby copier, and C was started without a
+ * backup.
+ */
 async function guardedCluster() {
   const expedited = [];
   const copierOf = (letter) => ({ peerReported: () => {}, expedite: () => expedited.push(letter) });

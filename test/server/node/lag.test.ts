@@ -8,9 +8,10 @@ const view = (commitIndex, last, matched, role = 'leader') => ({
   progress: matched.map((index, i) => ({ id: `N${i}`, matched: index })),
 });
 
-test('who takes every entry a little late is not behind; who has stopped is, from then on', () => {
+test('a member with a small constant delay has little lag, while a stopped member accumulates lag', () => {
   const lag = new Lag();
-  // Ten entries each 50 ms: one member has them a moment later, the other none after 500 ms.
+  // Ten entries every 50 ms. One member receives them slightly later, and the other stops after 500
+  // ms.
   for (let ms = 0; ms <= 5000; ms += 50) {
     lag.look(view(ms / 5, ms / 5 + 10, [ms / 5 - 10, Math.min(ms, 500) / 5]), ms);
   }
@@ -20,7 +21,7 @@ test('who takes every entry a little late is not behind; who has stopped is, fro
   expect(lag.commits(5000).sinceMs).toBe(0);
 });
 
-test('nothing is committed any more, and then this node leads no more', () => {
+test('reports stalled commits, and resets when the node is no longer leader', () => {
   const lag = new Lag();
   lag.look(view(10, 10, [10]), 0);
   lag.look(view(10, 11, [10]), 1000);

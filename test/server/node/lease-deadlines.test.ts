@@ -1,4 +1,5 @@
-// Long leases keep their remaining time when the leader changes, and never end before what a client was told.
+// Long leases keep their remaining time when the leader changes, and never expire earlier than was
+// reported to a client.
 import { describe, expect, test } from 'vitest';
 import { leaseId } from '../../../src/base/index.ts';
 import { leaseKey, newestVersion } from '../../../src/core/tree/index.ts';

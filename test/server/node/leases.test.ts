@@ -1,4 +1,4 @@
-// How long leases last: by whoever leads, through elections, standstills and splits.
+// Tests lease expiry across elections, stalls and partitions.
 import { describe, expect, test } from 'vitest';
 import { fileLeaseWindow, leaseId, term, utf8 } from '../../../src/base/index.ts';
 import { fileAt } from '../../../src/core/tree/index.ts';
@@ -9,7 +9,7 @@ import { componentsWith } from './support.ts';
 
 const lengthMs = 3000;
 
-/** A lease with one file, /mine, granted through the node. */
+/** Grants a lease through the given node and attaches one file to it. */
 async function grant(cluster: Cluster, letter: string, at = '/mine'): Promise<number> {
   const granted = cluster.propose(letter, { kind: 'grant', lengthMs, window: 0 });
   await cluster.until(() => granted.calls > 0, 'a lease is granted');
@@ -36,7 +36,7 @@ async function keep(cluster: Cluster, letter: string, lease: number): Promise<nu
 }
 
 describe('a lease', () => {
-  test('ends its length after it was granted, on every node, and not before', async () => {
+  test('expires on every node after its length, and not before', async () => {
     const cluster = await Cluster.of('ABC');
     await grant(cluster, 'B');
     await cluster.run(lengthMs - 200);
@@ -46,7 +46,7 @@ describe('a lease', () => {
     expect(cluster.node('B').view().leases.size).toBe(0);
   });
 
-  test('goes on as long as signs of life come, through any node', async () => {
+  test('stays alive while keep-alives arrive through any node', async () => {
     const cluster = await Cluster.of('ABC');
     const lease = await grant(cluster, 'A');
     for (const letter of ['A', 'B', 'C', 'B']) {
@@ -57,7 +57,7 @@ describe('a lease', () => {
     expect(await keep(cluster, 'B', lease)).toBe(0);
   });
 
-  test('is not renewed by a question', async () => {
+  test('is not renewed by a query', async () => {
     const cluster = await Cluster.of('ABC');
     const lease = await grant(cluster, 'A');
     await cluster.run(lengthMs / 2);
@@ -68,7 +68,7 @@ describe('a lease', () => {
     await cluster.until(() => !isThere(cluster, 'A'), 'it ends all the same', lengthMs / 2 + 500);
   });
 
-  test('lasts its whole length again under another leader', async () => {
+  test('gets its full length again under a new leader', async () => {
     const cluster = await Cluster.of('ABC');
     const lease = await grant(cluster, 'B');
     await cluster.run(lengthMs - 300);
@@ -81,7 +81,7 @@ describe('a lease', () => {
     await cluster.until(() => !isThere(cluster, next), 'it ends', lengthMs + 500);
   });
 
-  test('for one file does not last long without that', async () => {
+  test('for a single file expires early if the file is never written', async () => {
     const cluster = await Cluster.found();
     const day = { kind: 'grant', lengthMs: 86_400_000 } as const;
     const granted = cluster.propose('A', { ...day, window: fileLeaseWindow });
@@ -96,7 +96,7 @@ describe('a lease', () => {
     await cluster.until(isOver, 'one is ended', 60_000);
   });
 
-  test('is answered for by nobody who may be deposed', async () => {
+  test('cannot be renewed by a leader that may be deposed', async () => {
     const cluster = await Cluster.of('ABC');
     const lease = await grant(cluster, 'B');
     cluster.isolate('A');
@@ -107,17 +107,17 @@ describe('a lease', () => {
     await cluster.until(() => !isThere(cluster, next), 'it ends where the majority is', 9000);
   });
 
-  test('outlives a standstill of its leader by as much', async () => {
+  test('is extended by the time its leader stalls', async () => {
     const cluster = await Cluster.found();
     await grant(cluster, 'A');
     await cluster.run(1000);
-    // Its ticker is late by far more than the lease was long.
+    // The leader's ticker is late by far more than the lease's length.
     await cluster.clock.stall(3 * lengthMs);
     expect(isThere(cluster, 'A')).toBe(true);
     await cluster.until(() => !isThere(cluster, 'A'), 'it ends in time', lengthMs);
   });
 
-  test('ends with a thousand others, some in each entry, and whoever writes comes in between', async () => {
+  test('expires together with a thousand others, in several batched entries', async () => {
     const cluster = await Cluster.of('ABC');
     const granted = Array.from({ length: 1000 }, () =>
       cluster.propose('A', { kind: 'grant', lengthMs, window: 0 }),
@@ -142,18 +142,18 @@ describe('a lease', () => {
   });
 });
 
-test('a sign of life waits for its leader, and gives up in time', async () => {
+test('a keep-alive fails early if there is no leader', async () => {
   const cluster = await Cluster.of('ABC');
   const lease = await grant(cluster, 'B');
   await cluster.kill('A');
   await cluster.kill('C');
   const asked = cluster.keepAlive('B', [lease]);
-  // Without a leader it fails early, so that the client can try another node.
+  // Failing early lets the client try another node.
   await cluster.until(() => asked.calls > 0, 'it gives up', 2000);
   expect(asked.error?.code).toBe('ERR_NO_LEADER');
 });
 
-describe('behind a leader whose barrier is slow', () => {
+describe('with a slow read barrier on the leader', () => {
   /** Delays each read barrier of the node by `ms`, as a slow disk does. */
   function slowDown(cluster: Cluster, letter: string, ms: number): void {
     const node = cluster.node(letter);
@@ -177,7 +177,7 @@ describe('behind a leader whose barrier is slow', () => {
   });
 });
 
-test('thousands of leases that end together are not all looked at again and again', () => {
+test('thousands of leases that expire together are not checked repeatedly', () => {
   const all = Array.from({ length: 5000 }, (_, i) => ({
     id: leaseId(i + 1),
     lengthMs: 1000,
@@ -199,12 +199,12 @@ test('thousands of leases that end together are not all looked at again and agai
     awakeMs: () => nowMs,
     clusterTime: () => nowMs,
     timing: {},
-    // The log stands still: nobody is answered.
+    // The log is stalled, so no proposal completes.
     owner: { propose: ({ leases }) => (ended += leases.length) },
   };
   const leases = new Leases(componentsWith(parts as never));
   leases.established(term(2));
-  // A new leader does not stand still for all of them.
+  // A new leader yields instead of queueing all leases at once.
   expect(later).toHaveLength(1);
   for (const then of later) then();
   for (nowMs = 2000; nowMs < 4000; nowMs += 50) leases.expire();
@@ -212,8 +212,8 @@ test('thousands of leases that end together are not all looked at again and agai
   expect(looks).toBeLessThan(all.length);
 });
 
-describe('the queue of leases', () => {
-  test('gives each out once, after its end and soon', () => {
+describe('LeaseQueue', () => {
+  test('returns each lease once, soon after it expires', () => {
     const queue = new LeaseQueue(1000);
     queue.add(leaseId(1), 1500);
     queue.add(leaseId(2), 900);
@@ -221,13 +221,13 @@ describe('the queue of leases', () => {
     expect(queue.due(1049)).toEqual([2]);
     expect(queue.due(1499)).toEqual([]);
     expect(queue.due(1560)).toEqual([1]);
-    // Far ahead at once.
+    // A large clock jump.
     expect(queue.due(10_000_000)).toEqual([3]);
     queue.add(leaseId(4), 5);
     expect(queue.due(10_000_100)).toEqual([4]);
   });
 
-  test('does not remember for a day what may have been given back since', () => {
+  test('returns a day-long lease after a minute, since it may have been revoked', () => {
     const queue = new LeaseQueue(0);
     queue.add(leaseId(1), 86_400_000);
     expect(queue.due(59_000)).toEqual([]);

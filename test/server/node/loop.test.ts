@@ -21,17 +21,17 @@ const persist = (index: number, asked: Partial<Persist> = {}): Persist => ({
   ...asked,
 });
 
-/** What the core asks for, with a request and a promise to another node. */
+/** Creates a core output with one message to send immediately and one to send after the save. */
 const asking = (asked: Partial<Output>): Output => {
   const to = (kind: string) => [{ to: idOf('B'), message: { kind } as never }];
   return outputOf({ sendNow: to('send'), sendAfterPersist: to('promise'), ...asked });
 };
 
-/** A loop over a core, a tree and a disk that do what the test says, and a journal of all that happened. */
+/** A loop with a scripted core, tree and disk, and a journal of all calls. */
 class Stage {
   readonly clock = new FakeClock();
   readonly journal: string[] = [];
-  /** What the next calls of `take` answer. */
+  /** The outputs that the next calls of `take` return. */
   readonly wishes: Output[] = [];
   readonly failures: unknown[] = [];
   readonly saves: { resolve: () => void; reject: (error: Error) => void }[] = [];
@@ -104,7 +104,7 @@ class Stage {
     this.loop.offer({ kind: 'read', ref: n });
   }
 
-  /** What happened since the last look. */
+  /** Returns the journal entries since the previous call. */
   async seen(): Promise<string[]> {
     await this.clock.quiet();
     return this.journal.splice(0);
@@ -116,7 +116,7 @@ const nameOf = (input: Input): string => {
   return input.kind === 'persisted' ? `persisted ${input.through.index}` : input.kind;
 };
 
-test('a turn steps what waits, submits writes, ticks, sends, saves, applies, reports, promises', async () => {
+test('an iteration steps inputs, submits writes, ticks, sends, saves, applies, reports the save and acknowledges, in that order', async () => {
   const stage = new Stage();
   stage.wishes.push(asking({ persist: persist(5) }));
   stage.loop.tick();
@@ -128,7 +128,7 @@ test('a turn steps what waits, submits writes, ticks, sends, saves, applies, rep
   expect(await stage.seen()).toEqual(['step persisted 5', 'promise', 'apply']);
 });
 
-test('N1: nothing is stepped between a save and its persisted, whatever arrives meanwhile', async () => {
+test('N1: no input is stepped between a save and its persisted report', async () => {
   const stage = new Stage();
   stage.wishes.push(asking({ persist: persist(5) }));
   stage.read(1);
@@ -150,7 +150,7 @@ test('N1: nothing is stepped between a save and its persisted, whatever arrives 
   ]);
 });
 
-test('what a persisted report leads to is taken in the same turn', async () => {
+test('output that follows a persisted report is handled in the same iteration', async () => {
   const stage = new Stage();
   stage.wishes.push(asking({ persist: persist(5) }), asking({ persist: persist(6) }));
   stage.read(1);
@@ -162,7 +162,7 @@ test('what a persisted report leads to is taken in the same turn', async () => {
   expect(await stage.seen()).toEqual(['step persisted 6', 'promise', 'apply']);
 });
 
-test('nothing to save: promises leave at once', async () => {
+test('sends acknowledgements immediately if there is nothing to save', async () => {
   const stage = new Stage();
   stage.wishes.push(asking({}));
   stage.read(1);
@@ -177,7 +177,7 @@ test('nothing to save: promises leave at once', async () => {
   ]);
 });
 
-test('after a stall many ticks are one, behind the messages that waited', async () => {
+test('after a stall, many ticks collapse into one that follows the queued messages', async () => {
   const stage = new Stage();
   for (let i = 0; i < 50; i++) stage.loop.tick();
   stage.read(1);
@@ -186,7 +186,7 @@ test('after a stall many ticks are one, behind the messages that waited', async 
   expect(seen.indexOf('step tick')).toBeGreaterThan(seen.indexOf('step read 1'));
 });
 
-test('what waits outside the inbox while the disk works gets a turn without a tick', async () => {
+test('a wake-up during a save causes another iteration without a tick', async () => {
   const stage = new Stage();
   stage.wishes.push(asking({ persist: persist(5) }));
   stage.read(1);
@@ -196,7 +196,7 @@ test('what waits outside the inbox while the disk works gets a turn without a ti
   expect(await stage.seen()).toContain('submit');
 });
 
-test('a backlog is applied over several turns, with the event loop in between', async () => {
+test('applies a backlog over several iterations, yielding in between', async () => {
   const stage = new Stage();
   stage.slices = 4;
   stage.read(1);
@@ -208,7 +208,7 @@ test('a backlog is applied over several turns, with the event loop in between', 
   expect((await stage.seen()).filter((what) => what === 'apply').length).toBe(2);
 });
 
-test('a failed save is fatal: nothing is reported or promised, and there are no more turns', async () => {
+test('a failed save is fatal: nothing is reported or acknowledged, and the loop stops', async () => {
   const stage = new Stage();
   stage.wishes.push(asking({ persist: persist(5) }));
   stage.read(1);
@@ -222,7 +222,7 @@ test('a failed save is fatal: nothing is reported or promised, and there are no 
   expect(await stage.seen()).toEqual([]);
 });
 
-test('a broken invariant is told once, also when the save under way fails after it', async () => {
+test('reports a violated invariant once, even if the running save then fails', async () => {
   const stage = new Stage();
   stage.wishes.push(asking({ persist: persist(5) }));
   const broken = new Error('an invariant is broken');
@@ -231,13 +231,13 @@ test('a broken invariant is told once, also when the save under way fails after 
   };
   stage.read(1);
   expect(await stage.seen()).toEqual(['begin', 'step read 1', 'submit', 'send', 'save 5', 'apply']);
-  // Were nobody to wait for it, the process would end by it.
+  // An unhandled rejection here would terminate the process.
   stage.saves[0]?.reject(new Error('later'));
   await settled();
   expect(stage.failures).toEqual([broken]);
 });
 
-test('stop waits for the turn under way, and no other begins', async () => {
+test('stop waits for the running iteration and starts no other', async () => {
   const stage = new Stage();
   stage.wishes.push(asking({ persist: persist(5) }), asking({}));
   stage.read(1);
@@ -257,7 +257,7 @@ test('stop waits for the turn under way, and no other begins', async () => {
   await stage.loop.stop();
 });
 
-test('what is committed behind a snapshot is applied once that is installed, and not before', async () => {
+test('applies entries that follow a snapshot only after the snapshot is installed', async () => {
   const stage = new Stage();
   stage.reads.add({ ready: () => stage.journal.push('read'), failed: () => {} }, 1000);
   const reads = [{ ref: stage.reads.ask(), index: logIndex(10) }];
@@ -270,7 +270,7 @@ test('what is committed behind a snapshot is applied once that is installed, and
   expect(await stage.seen()).toEqual(['step persisted 11', ...after]);
 });
 
-test('followers hear of a few entries once these are written and before they are durable, of many at once', async () => {
+test('sends a small batch after writing it but before the sync, and a large batch first', async () => {
   const appending = async (count: number): Promise<string[]> => {
     const stage = new Stage();
     stage.wishes.push(asking({ persist: persist(count, { entries: entriesOf(count) }) }));
@@ -281,7 +281,7 @@ test('followers hear of a few entries once these are written and before they are
   expect(await appending(200)).toEqual(['send', 'save 200', 'apply']);
 });
 
-test('who waits alone is answered before the other nodes hear of the commit; many wait on all nodes', async () => {
+test('applies a small commit before sending the commit index, and a large one afterwards', async () => {
   const committing = async (count: number): Promise<string[]> => {
     const stage = new Stage();
     stage.wishes.push(asking({ committed: entriesOf(count) }));

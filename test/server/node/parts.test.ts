@@ -1,4 +1,4 @@
-// The small parts of a node that keep count of something.
+// Tests the node's small bookkeeping components.
 import { expect, test } from 'vitest';
 import {
   bootNumber,
@@ -26,7 +26,7 @@ import { idOf } from '../../support/cluster.ts';
 const a = idOf('A');
 const b = idOf('B');
 
-test('a stall of our own is taken off every silence it lies in, and off nothing else', () => {
+test('a local stall is subtracted only from the intervals that contain it', () => {
   const liveness = new Liveness(0, 10);
   liveness.know([a, b], 0);
   liveness.leading(true, 0);
@@ -34,7 +34,7 @@ test('a stall of our own is taken off every silence it lies in, and off nothing 
   liveness.heard(a, 900);
   expect(liveness.silentMs(a, 1000)).toBe(100);
   expect(liveness.silentMs(b, 1000)).toBe(1000);
-  // The process stands still for five seconds. It counts at once, also before the ticker fires.
+  // The process stalls for five seconds. The stall counts immediately, before the ticker fires.
   expect(liveness.silentMs(b, 6010)).toBe(1010);
   liveness.heard(a, 6010);
   liveness.ticked(6010);
@@ -47,7 +47,7 @@ test('a stall of our own is taken off every silence it lies in, and off nothing 
   expect(liveness.silentMs(b, 6510)).toBe(1510);
 });
 
-test('a state grows old while its node stands still, and what waited meanwhile does not make it new', () => {
+test('a state ages during a stall, and messages queued meanwhile do not refresh it', () => {
   const age = new StateAge();
   const applied = { index: logIndex(5), term: term(2) };
   const message = { kind: 'appendRequest', term: term(2), commit: applied.index } as never;
@@ -59,7 +59,7 @@ test('a state grows old while its node stands still, and what waited meanwhile d
   expect(age.ofFollower(applied.term, applied, 6110)).toBe(5110);
 });
 
-test('a heartbeat of the next leader makes no state fresh until the node has caught up with that leader', () => {
+test('a heartbeat from a new leader does not refresh the state until the node has caught up with that leader', () => {
   const age = new StateAge();
   const at = (index: number, of: number) => ({ index: logIndex(index), term: term(of) });
   const append = (of: number, commit: number) =>
@@ -74,7 +74,7 @@ test('a heartbeat of the next leader makes no state fresh until the node has cau
   expect(age.ofFollower(term(3), at(7, 3), 410)).toBe(10);
 });
 
-test('a leader’s state is as old as its last word from a majority, of both sets of voters while there are two', () => {
+test('the age of a leader’s state is the time since its last majority contact, in both voter sets if joint', () => {
   const [c, d, e] = ['C', 'D', 'E'].map(idOf) as [typeof a, typeof a, typeof a];
   const unheardOf = new Map([
     [b, 100],
@@ -89,12 +89,12 @@ test('a leader’s state is as old as its last word from a majority, of both set
   expect(age([c, a, b])).toBe(100);
   expect(age([a, b, c, d])).toBe(300);
   expect(age([a, b, c], [a, c])).toBe(4000);
-  // It leads and does not vote: removed, and the others have not all heard of it.
+  // The leader is not a voter: it was removed, but not all other nodes know that yet.
   expect(age([b, c, d])).toBe(300);
   expect(age([a, e])).toBe(null);
 });
 
-test('a state is as old as the last word that there is no more than it', () => {
+test('a state is fresh as of the last report that nothing newer was committed', () => {
   const caughtUp = new CaughtUp();
   const applied = (index: number) => ({ index: logIndex(index), term: term(1) });
   const told = (newest: number, nowMs: number, of = 1) =>
@@ -112,33 +112,33 @@ test('a state is as old as the last word that there is no more than it', () => {
   for (let n = 1; n <= 10; n++) told(n, n * 100);
   expect(caughtUp.freshAtMs(applied(0))).toBe(null);
   expect(caughtUp.freshAtMs(applied(3))).toBe(300);
-  // Ten seconds of silence, then there is more: the state is that much older.
+  // Ten seconds without reports, then new commits: the state is that much older.
   told(10, 1100);
   expect(caughtUp.freshAtMs(applied(10))).toBe(1100);
   told(12, 11_000);
   told(12, 11_100);
   expect(caughtUp.freshAtMs(applied(11))).toBe(1100);
   expect(caughtUp.freshAtMs(applied(12))).toBe(11_100);
-  // Told one after the other without a pause: something is always applied in time.
+  // With continuous reports, some recent report is always applied.
   for (let n = 0; n < 5000; n++) {
     told(100 + n, 12_000 + n);
     if (n > 100) expect(caughtUp.freshAtMs(applied(n))).toBeGreaterThanOrEqual(11_850 + n - 100);
   }
-  // Far behind, moments are fewer, and none is told too late.
+  // Far behind, reports are thinned out, but the state never looks fresher than it is.
   for (let n = 0; n < 5000; n++) told(10_000 + n, 20_000 + n * 100);
   for (const n of [0, 1, 2500, 4998]) {
     expect(caughtUp.freshAtMs(applied(10_000 + n)) ?? 0).toBeLessThanOrEqual(20_000 + n * 100);
   }
 });
 
-test('the noise of the event loop is no stall', () => {
+test('event loop jitter does not count as a stall', () => {
   const liveness = new Liveness(0, 10);
   liveness.know([a], 0);
   for (let ms = 90; ms <= 900; ms += 90) liveness.ticked(ms);
   expect(liveness.silentMs(a, 900)).toBe(900);
 });
 
-test('silence of a peer that was never heard counts from when it became one', () => {
+test('the silence of a peer that never sent a message counts from when it was added', () => {
   const liveness = new Liveness(0, 10);
   expect(liveness.silentMs(a, 0)).toBe(null);
   liveness.know([a], 0);
@@ -151,7 +151,7 @@ test('silence of a peer that was never heard counts from when it became one', ()
   expect(liveness.silentMs(a, 1000)).toBe(null);
 });
 
-test('leading counts from the office now held', () => {
+test('time as leader counts from the start of the current leadership', () => {
   const liveness = new Liveness(0, 10);
   expect(liveness.leadingForMs(100)).toBe(null);
   const at = (ms: number) => {
@@ -166,16 +166,16 @@ test('leading counts from the office now held', () => {
   expect(liveness.leadingForMs(at(350))).toBe(50);
 });
 
-test('cluster time goes on from the last stamp, in office only, and never falls', () => {
+test('cluster time continues from the last stamp, advances only on the leader, and never decreases', () => {
   const clock = new LeaderClock();
   expect(clock.now(5000)).toBe(0);
   clock.lead(clusterTime(70), 5000);
   expect(clock.now(5000)).toBe(70);
   expect(clock.now(5100.7)).toBe(170);
-  // A stall that is found out takes back time that was stamped already.
+  // A stall that is detected late moves `awakeMs` back behind stamps that were already issued.
   expect(clock.now(5050)).toBe(170);
   expect(clock.now(5200)).toBe(270);
-  // The own no-op is applied: what the log held is known now.
+  // The leader has applied its no-op, so it now knows the last stamp in the log.
   clock.lead(clusterTime(100), 5200);
   expect(clock.now(5200)).toBe(270);
   clock.lead(clusterTime(1000), 5200);
@@ -186,7 +186,7 @@ test('cluster time goes on from the last stamp, in office only, and never falls'
   expect(clock.now(20_010)).toBe(1510);
 });
 
-test('a forward is taken once, in whatever order, by sender, boot, term and batch', () => {
+test('accepts a forward once per sender, boot, term and batch, in any order', () => {
   const forwards = new Forwards();
   const look = (from: NodeId, boot: number, batch: number, inTerm = 3) =>
     forwards.look(from, bootNumber(boot), {
@@ -197,7 +197,7 @@ test('a forward is taken once, in whatever order, by sender, boot, term and batc
     });
   expect(look(a, 1, 1)).toBe('new');
   expect(look(a, 1, 1)).toBe('repeat');
-  // The second was lost with its link, and comes after the third.
+  // The second batch was lost with its link, and arrives after the third.
   expect(look(a, 1, 3)).toBe('new');
   expect(look(a, 1, 2)).toBe('new');
   expect(look(a, 1, 2)).toBe('repeat');
@@ -206,13 +206,13 @@ test('a forward is taken once, in whatever order, by sender, boot, term and batc
   expect(look(a, 1, 4, 3)).toBe('repeat');
   expect(look(a, 2, 1, 4)).toBe('new');
   expect(look(a, 1, 10, 4)).toBe('repeat');
-  // What is too old to be remembered is taken for a repeat.
+  // A batch that is too old to be tracked counts as a duplicate.
   expect(look(a, 2, 20_000, 4)).toBe('new');
   expect(look(a, 2, 11_000, 4)).toBe('repeat');
   expect(look(a, 2, 19_000, 4)).toBe('new');
 });
 
-test('of many forwards the last are remembered, with their refusals, and no old one is taken again', () => {
+test('remembers recent forwards with their rejections, and never accepts an old one again', () => {
   const forwards = new Forwards();
   const look = (batch: number) =>
     forwards.look(a, bootNumber(1), { kind: 'forward', term: term(3), batch, commands: [] });
@@ -245,7 +245,7 @@ const asked = (ref: number) => ({ kind: 'transfer', ref, to: null }) as const;
 const appended = (ref: number) =>
   ({ ref, kind: 'appended', first: logIndex(5), count: 1, term: term(2) }) as const;
 
-test('a change is made when the final membership is applied, of the term that began it', async () => {
+test('a change succeeds when the final membership is applied in the term that started it', async () => {
   const changes = new MembershipChanges(8);
   const first = changes.open('change', 1000, asked);
   changes.take();
@@ -263,7 +263,7 @@ test('a change is made when the final membership is applied, of the term that be
   expect(await outcome(second.done)).toBe('ERR_OUTCOME_UNKNOWN');
 });
 
-test('a change is refused, done already, or ended by time', async () => {
+test('a change can be rejected, be complete already, or time out', async () => {
   const changes = new MembershipChanges(8);
   const refused = changes.open('change', 1000, asked);
   const done = changes.open('change', 1000, asked);
@@ -281,7 +281,7 @@ test('a change is refused, done already, or ended by time', async () => {
   expect(changes.take()).toEqual([]);
 });
 
-test('what the core was asked and did not answer in time may yet be done', async () => {
+test('a change that times out after reaching the core has an unknown outcome', async () => {
   const changes = new MembershipChanges(8);
   const one = changes.open('change', 1000, asked);
   expect(changes.take()).toEqual([asked(one.ref)]);
@@ -289,7 +289,7 @@ test('what the core was asked and did not answer in time may yet be done', async
   expect(await outcome(one.done)).toBe('ERR_OUTCOME_UNKNOWN');
 });
 
-test('N3: so many changes wait at once', () => {
+test('N3: the number of pending changes is bounded', () => {
   const changes = new MembershipChanges(1);
   expect(changes.full).toBe(false);
   changes.open('change', 1000, asked).done.catch(() => {});
@@ -298,7 +298,7 @@ test('N3: so many changes wait at once', () => {
   expect(changes.full).toBe(false);
 });
 
-test('who waits for a revision is told when it is there, or when it was jumped over', () => {
+test('notifies a revision waiter when the revision is reached or skipped', () => {
   let now = 5;
   let oldest = 1;
   const view = emptyTree();
@@ -331,11 +331,11 @@ test('who waits for a revision is told when it is there, or when it was jumped o
   expect(told).toEqual(['20 ERR_STOPPED']);
 });
 
-test('a member that left is dialled a little longer, so that it hears of it', () => {
+test('keeps dialling a removed member briefly, so that it learns of its removal', () => {
   let dialled: string[] = [];
   const links = {
     setPeers: (peers: ReadonlyMap<string, string>) => {
-      // They are told of this node's own address, too, and never dial it.
+      // The links also receive this node's own address, but never dial it.
       dialled = [...peers.values()].filter((address) => address !== 'a:1');
     },
   } as unknown as PeerLinks;

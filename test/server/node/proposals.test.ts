@@ -9,7 +9,7 @@ const applied = { kind: 'applied', revision: revision(1) } as const;
 
 class Desk {
   readonly proposals: Proposals;
-  /** What each waiter was told, by number. */
+  /** The outcomes that each waiter received, by sequence number. */
   readonly told = new Map<number, string[]>();
 
   constructor(countMax = 100, bytesMax = 1_000_000) {
@@ -28,7 +28,7 @@ class Desk {
     return n;
   }
 
-  /** Numbers of the commands that are taken. */
+  /** Takes a batch and returns the sequence numbers of its commands. */
   take(inTerm: number, bytesMax = 1_000_000): { batch: number; numbers: number[] } {
     const { batch, commands } = this.proposals.take(term(inTerm), bytesMax);
     return { batch, numbers: commands.map((bytes) => Number(new TextDecoder().decode(bytes))) };
@@ -39,7 +39,7 @@ class Desk {
   }
 }
 
-test('all that waits is taken as one batch, in order, and handed on once', () => {
+test('takes all unsent commands as one batch, in order and only once', () => {
   const desk = new Desk();
   for (let i = 0; i < 3; i++) desk.add();
   expect(desk.take(1).numbers).toEqual([1, 2, 3]);
@@ -48,7 +48,7 @@ test('all that waits is taken as one batch, in order, and handed on once', () =>
   expect(desk.take(1).numbers).toEqual([4]);
 });
 
-test('a batch keeps its bound, and one command always goes', () => {
+test('a batch respects the size limit but always has at least one command', () => {
   const desk = new Desk();
   for (const bytes of [500, 30, 30, 30]) desk.add(5000, bytes);
   expect(desk.take(1, 70).numbers).toEqual([1]);
@@ -56,7 +56,7 @@ test('a batch keeps its bound, and one command always goes', () => {
   expect(desk.take(1, 70).numbers).toEqual([4]);
 });
 
-test('N2: whoever was answered is answered no more', () => {
+test('N2: a completed waiter is never called again', () => {
   const desk = new Desk();
   desk.add();
   const { batch } = desk.take(1);
@@ -72,7 +72,7 @@ test('N2: whoever was answered is answered no more', () => {
   expect(desk.proposals.size).toBe(0);
 });
 
-test('an entry of a later term shows that what an earlier leader got did nothing: again, same number', () => {
+test('an entry of a later term requeues commands of earlier terms under the same numbers', () => {
   const desk = new Desk();
   desk.add();
   desk.add();
@@ -88,14 +88,14 @@ test('an entry of a later term shows that what an earlier leader got did nothing
   expect(desk.all()).toBe('1: 2:applied 3:');
 });
 
-test('a refused batch waits again, in front of what came later; a refusal that comes twice does nothing', () => {
+test('requeues a rejected batch ahead of later commands, and ignores a duplicate rejection', () => {
   const desk = new Desk();
   desk.add();
   const { batch } = desk.take(1);
   desk.add();
   desk.proposals.refused(batch);
   desk.proposals.refused(batch);
-  // Nobody counts batches from 0: what waits here is in none.
+  // No batch has the number 0, which marks unsent commands.
   desk.proposals.refused(0);
   desk.proposals.failBatch(0, none);
   expect(desk.take(1).numbers).toEqual([1, 2]);
@@ -103,7 +103,7 @@ test('a refused batch waits again, in front of what came later; a refusal that c
   expect(desk.proposals.hasUnsent).toBe(false);
 });
 
-test('a batch that is refused for good is told to its own waiters only', () => {
+test('failing a batch notifies only its own waiters', () => {
   const desk = new Desk();
   desk.add();
   const { batch } = desk.take(1);
@@ -113,7 +113,7 @@ test('a batch that is refused for good is told to its own waiters only', () => {
   expect(desk.all()).toBe('1:ERR_NO_LEADER 2:');
 });
 
-test('time ends what waits: unknown if it was handed on, none if it never was or came back', () => {
+test('a timeout has an unknown outcome for a sent command, and no effect for an unsent or requeued one', () => {
   const desk = new Desk();
   desk.add(100);
   desk.add(100);
@@ -127,7 +127,7 @@ test('time ends what waits: unknown if it was handed on, none if it never was or
   expect(desk.take(2).numbers).toEqual([3]);
 });
 
-test('without a leader what has expired is not kept', () => {
+test('does not retain expired commands while there is no leader', () => {
   const desk = new Desk(10);
   for (let round = 0; round < 100; round++) {
     for (let i = 0; i < 5; i++) desk.add(round + 1);
@@ -137,7 +137,7 @@ test('without a leader what has expired is not kept', () => {
   expect(desk.take(1).numbers.length).toBe(5);
 });
 
-test('a snapshot leaves unknown what was handed on, and lets the rest wait', () => {
+test('a snapshot fails sent commands with an unknown outcome and keeps unsent ones', () => {
   const desk = new Desk();
   desk.add();
   desk.take(1);
@@ -147,7 +147,7 @@ test('a snapshot leaves unknown what was handed on, and lets the rest wait', () 
   expect(desk.take(1).numbers).toEqual([2]);
 });
 
-test('a refusal concerns its own batch, however many others wait for an answer', () => {
+test('rejecting a batch does not scan other pending batches', () => {
   const desk = new Desk(1000);
   const batches = Array.from({ length: 1000 }, () => {
     desk.add();
@@ -161,7 +161,7 @@ test('a refusal concerns its own batch, however many others wait for an answer',
   expect(desk.take(1).numbers.length).toBe(1000);
 });
 
-test('N3: it is full by count and by bytes, and free again when somebody was answered', () => {
+test('N3: is full by count or by bytes until a command completes', () => {
   const byCount = new Desk(2);
   byCount.add();
   expect(byCount.proposals.full).toBe(false);
@@ -179,7 +179,7 @@ test('N3: it is full by count and by bytes, and free again when somebody was ans
   expect(byBytes.proposals.full).toBe(false);
 });
 
-test('a waiter that asks again while it is told waits as a new one', () => {
+test('a command that is added from a failure callback stays pending', () => {
   const proposals = new Proposals({ countMax: 10, bytesMax: 1000 }, bootNumber(1));
   let calls = 0;
   const waiter = {

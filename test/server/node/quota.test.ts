@@ -96,7 +96,7 @@ test('the smallest published quota applies, also while that member is down', asy
   expect(await outcomeOf(cluster, 'B', set('/new', 1))).toBe('applied');
 });
 
-test('the leader rejects growth that a follower let through, and takes the delete in the same batch', async () => {
+test('the leader rejects growth that a follower let through, and accepts the delete in the same batch', async () => {
   const options = withQuota(100 * kib);
   const cluster = await Cluster.found(options);
   options.node.memory = unlimitedBudget;
@@ -157,7 +157,7 @@ test('sessions cannot grow without bound at the quota', () => {
   expect(quota.admit(remove, { session, seq: 100, ackedBelow: 1 }, 0).code).toBe('ERR_OVERLOADED');
 });
 
-test('a cluster that is full of leases still opens a session and takes a large delete in it', () => {
+test('a cluster that is full of leases still opens a session and accepts a large delete in it', () => {
   const driver = new Driver(undefined, false);
   driver.members({ voters: 'A' });
   driver.found({}, usualLimits, 3);

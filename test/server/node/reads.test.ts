@@ -25,7 +25,7 @@ class Desk {
   }
 }
 
-test('all that wait ask as one; who comes later never joins a round that was asked before', () => {
+test('queued reads share one barrier, and a later read never joins an earlier barrier', () => {
   const desk = new Desk();
   desk.add('a');
   desk.add('b');
@@ -42,7 +42,7 @@ test('all that wait ask as one; who comes later never joins a round that was ask
   expect(desk.applied(9)).toEqual(['c']);
 });
 
-test('a read is answered once the tree holds what its barrier said, and not before', () => {
+test('a read completes once the index of its barrier is applied, and not before', () => {
   const desk = new Desk();
   desk.add('a');
   desk.reads.result(desk.reads.ask(), logIndex(5));
@@ -51,7 +51,7 @@ test('a read is answered once the tree holds what its barrier said, and not befo
   expect(desk.applied(6)).toEqual([]);
 });
 
-test('rounds may be granted out of order; the tree answers in the order of indexes', () => {
+test('barriers that are confirmed out of order complete in index order', () => {
   const desk = new Desk();
   const rounds = ['a', 'b', 'c'].map((name) => {
     desk.add(name);
@@ -65,7 +65,7 @@ test('rounds may be granted out of order; the tree answers in the order of index
   expect(desk.applied(7)).toEqual(['b', 'c']);
 });
 
-test('a round nobody could answer asks again, under another reference', () => {
+test('a failed barrier is retried under a new reference', () => {
   const desk = new Desk();
   desk.add('a');
   const first = desk.reads.ask();
@@ -78,7 +78,7 @@ test('a round nobody could answer asks again, under another reference', () => {
   expect(desk.applied(9)).toEqual(['a']);
 });
 
-test('time ends reads in every stage, each once, and frees their places', () => {
+test('reads time out once in every stage and free their capacity', () => {
   const desk = new Desk(4);
   desk.add('granted', 100);
   desk.reads.result(desk.reads.ask(), logIndex(50));
@@ -100,20 +100,20 @@ test('time ends reads in every stage, each once, and frees their places', () => 
   expect(() => desk.add('one too many')).toThrow('N3');
 });
 
-test('rounds given up one after the other still end in time', () => {
+test('requeued reads time out even if their deadlines are out of order', () => {
   const desk = new Desk();
   desk.add('first', 100);
   const first = desk.reads.ask();
   desk.add('second', 200);
   const second = desk.reads.ask();
   desk.reads.result(first, null);
-  // The later deadline now stands in front of the earlier one.
+  // The later deadline is now ahead of the earlier one in the queue.
   desk.reads.result(second, null);
   desk.reads.expire(100, () => late);
   expect(desk.told).toEqual(['first ERR_NO_LEADER']);
 });
 
-test('a reader that reads again while it is answered waits for a round of its own', () => {
+test('a read that is added from a callback waits for a new barrier', () => {
   const reads = new Reads(10);
   let answers = 0;
   const waiter = {

@@ -3,7 +3,7 @@ import { limits } from '../../../src/base/index.ts';
 import type { Clock } from '../../../src/io/interfaces/index.ts';
 import { SlicePause } from '../../../src/server/node/slice-pause.ts';
 
-/** A clock whose rounds of the event loop take as long as the test says. */
+/** Creates a pause with a fake clock whose event loop iterations take a configurable time. */
 function loop() {
   const at = { ms: 0, roundMs: 0, waits: [] as number[] };
   const clock: Clock = {
@@ -24,13 +24,13 @@ function loop() {
 
 const others = 15 * limits.snapshotSliceMs;
 
-test('where nobody wants anything the next slice waits for nothing', async () => {
+test('does not pause on an idle node', async () => {
   const { at, pause } = loop();
   for (let i = 0; i < 10; i++) await pause.run(false);
   expect(at).toMatchObject({ ms: 0, waits: [] });
 });
 
-test('on a busy node others get fifteen times as long as a slice takes, however short their rounds are', async () => {
+test('pauses for fifteen slice lengths on a busy node, however short its iterations are', async () => {
   const { at, pause } = loop();
   at.roundMs = 0.5;
   await pause.run(false);
@@ -43,7 +43,7 @@ test('on a busy node others get fifteen times as long as a slice takes, however 
   expect(at.ms, 'and three times while somebody waits for it').toBe(others + 36 + 6);
 });
 
-test('a moment in which a busy node waits for others is no quiet time, and quiet time is noticed', async () => {
+test('a brief lull on a busy node does not count as idle, but a longer one does', async () => {
   const { at, pause } = loop();
   at.roundMs = 0.5;
   await pause.run(false);

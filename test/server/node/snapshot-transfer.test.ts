@@ -1,4 +1,4 @@
-// A sender and receivers of snapshots against each other, over links that lose and repeat.
+// Tests a snapshot sender and its receivers over links that lose and duplicate messages.
 import { expect, test } from 'vitest';
 import { bootNumber, limits, logIndex, term } from '../../../src/base/index.ts';
 import { encodeSnapshot, type TreeState } from '../../../src/core/tree/index.ts';
@@ -23,13 +23,13 @@ class Stage {
   readonly stores = new Map<string, KeptStore>();
   readonly pieces: Piece[] = [];
   readonly ended: string[] = [];
-  /** Receivers that may install a snapshot in their next turn. */
+  /** Receivers that may install a snapshot in their next loop iteration. */
   readonly arrived: string[] = [];
   commitIndex = 0;
   isWriting = false;
-  /** How often a piece, or an acknowledgement, arrives. */
+  /** How many copies of a chunk or an acknowledgement are delivered. */
   copies: (message: Piece | Ack) => number = () => 1;
-  /** What the links carry, one frame after the other. */
+  /** The bandwidth of the links, which carry one frame at a time. */
   bytesPerMs = Number.POSITIVE_INFINITY;
   #freeAtMs = 0;
 
@@ -49,7 +49,7 @@ class Stage {
     }),
   );
 
-  /** Of a source that holds `state`. */
+  /** Creates a harness whose source has a snapshot of `state`. */
   static async of(state: TreeState, spoil = false): Promise<Stage> {
     const stage = new Stage();
     const sink = await stage.source.snapshots.begin(metaOf(state));
@@ -120,7 +120,9 @@ class Stage {
   }
 }
 
-/** The turn in which the core installs what waits; `null`: nothing does. */
+/**
+ * Simulates the loop iteration that installs the pending snapshot. Returns `null` if there is none.
+ */
 function installed(receiver: SnapshotReceiver): TreeState | null {
   const input = receiver.take();
   const { state } =
@@ -131,7 +133,7 @@ function installed(receiver: SnapshotReceiver): TreeState | null {
   return state;
 }
 
-/** All of a snapshot in one piece. */
+/** Returns a whole snapshot as one chunk. */
 function whole(state: TreeState): Piece {
   const bytes = joined([...encodeSnapshot(state)]);
   const meta = metaOf(state);
@@ -140,7 +142,7 @@ function whole(state: TreeState): Piece {
   return { kind: 'snapshotPiece', ...place, meta, bytes };
 }
 
-test('lost and repeated pieces and acknowledgements delay a snapshot, which arrives whole and durable', async () => {
+test('a snapshot arrives complete and durable despite lost and duplicated chunks and acknowledgements', async () => {
   const state = big(60);
   const stage = await Stage.of(state);
   const receiver = stage.join('B');
@@ -151,13 +153,13 @@ test('lost and repeated pieces and acknowledgements delay a snapshot, which arri
   expect(stage.ended).toEqual(['B delivered']);
   expect(stage.arrived).toEqual(['B']);
   expect(stage.stores.get('B')?.snapshotsWritten).toBe(1);
-  // Until the core took it or did not want it, no other may take its place.
+  // No other snapshot may replace it until the core has installed or declined it.
   expect(receiver.active).toBe(true);
   expect(installed(receiver)?.filesDigest).toEqual(state.filesDigest);
   expect(receiver.active).toBe(false);
 });
 
-test('no more than a window is on its way unacknowledged', async () => {
+test('sends at most one window of unacknowledged bytes', async () => {
   const state = big(60);
   const stage = await Stage.of(state);
   stage.join('B');
@@ -169,7 +171,7 @@ test('no more than a window is on its way unacknowledged', async () => {
   expect(sent).toBeLessThanOrEqual(8 * limits.snapshotPieceBytesMax);
 });
 
-test('over a slow link each piece is sent once', async () => {
+test('sends each chunk only once over a slow link', async () => {
   const state = big(60);
   const stage = await Stage.of(state);
   stage.join('B');
@@ -181,7 +183,7 @@ test('over a slow link each piece is sent once', async () => {
   expect(places).toEqual([...new Set(places)]);
 });
 
-test('a leader that lost its office and has it again goes on with what it was sending', async () => {
+test('a re-elected leader continues its running stream', async () => {
   const state = big(60);
   const stage = await Stage.of(state);
   const receiver = stage.join('B');
@@ -193,11 +195,11 @@ test('a leader that lost its office and has it again goes on with what it was se
   await stage.clock.advance(10_000);
   expect(stage.ended).toEqual(['B delivered']);
   expect(stage.pieces.filter(({ position }) => position === 0).length).toBe(1);
-  // B takes nothing of an earlier term.
+  // The message must carry the new term, or B would reject it.
   expect(receiver.take()).toMatchObject({ message: { kind: 'snapshot', term: inTerm } });
 });
 
-test('a receiver that never answers has its stream ended, and may be sent to again', async () => {
+test('aborts the stream to an unresponsive receiver, and can start a new one', async () => {
   const state = big(3);
   const stage = await Stage.of(state);
   stage.send('B', state);
@@ -211,7 +213,7 @@ test('a receiver that never answers has its stream ended, and may be sent to aga
   expect(stage.ended[1]).toBe('B delivered');
 });
 
-test('bytes that are no snapshot, or one of another place, are not acknowledged', async () => {
+test('does not acknowledge a corrupt snapshot or one with the wrong index', async () => {
   const state = big(3);
   const stage = await Stage.of(state, true);
   const receiver = stage.join('B');
@@ -226,7 +228,7 @@ test('bytes that are no snapshot, or one of another place, are not acknowledged'
   expect(stage.stores.get('B')?.snapshotsWritten).toBe(0);
 });
 
-test('what this node has already is acknowledged whole at once, and nothing is written', async () => {
+test('acknowledges a snapshot that it does not need immediately, without writing it', async () => {
   const state = big(30);
   const stage = await Stage.of(state);
   stage.join('B');
@@ -237,7 +239,7 @@ test('what this node has already is acknowledged whole at once, and nothing is w
   expect(stage.stores.get('B')?.snapshotsWritten).toBe(0);
 });
 
-test('while a snapshot of its own is being written none is begun; the sender tries again', async () => {
+test('starts no transfer while the receiver writes its own snapshot, and the sender retries', async () => {
   const state = big(3);
   const stage = await Stage.of(state);
   stage.join('B');
@@ -250,7 +252,7 @@ test('while a snapshot of its own is being written none is begun; the sender tri
   expect(stage.arrived).toEqual(['B']);
 });
 
-/** A stage on which B was sent a part of a snapshot, and its acknowledgements are lost. */
+/** Starts a transfer to B that stalls because its acknowledgements are lost. */
 async function underWay(state: TreeState) {
   const stage = await Stage.of(state);
   const receiver = stage.join('B');
@@ -261,7 +263,7 @@ async function underWay(state: TreeState) {
   return { stage, receiver };
 }
 
-test('a transfer whose sender is gone ends, and its place is free', async () => {
+test('aborts a transfer whose sender is gone', async () => {
   const { stage, receiver } = await underWay(big(60));
   void stage.sender.stop();
   await stage.clock.advance(9000);
@@ -273,7 +275,7 @@ test('a transfer whose sender is gone ends, and its place is free', async () => 
   expect(receiver.active).toBe(false);
 });
 
-test('another snapshot takes the place of one that is under way, and none of one that waits for its turn', async () => {
+test('a new snapshot replaces a partial one, but not one that is waiting to be installed', async () => {
   const { stage, receiver } = await underWay(big(60));
   const feed = async (state: TreeState): Promise<void> => {
     receiver.piece(idOf('C'), whole(state));
@@ -284,7 +286,7 @@ test('another snapshot takes the place of one that is under way, and none of one
   await feed(treeOf(3));
   await feed(treeOf(5));
   expect(installed(receiver)?.appliedIndex).toBe(3);
-  // It is not lost: its sender sends it again.
+  // The sender retries, so the snapshot is not lost.
   await feed(treeOf(5));
   expect(installed(receiver)?.appliedIndex).toBe(5);
 });
@@ -300,7 +302,7 @@ test('stop ends transfers on both sides', async () => {
   expect(stage.pieces.length).toBe(sent);
 });
 
-test('a first piece that comes again late does not begin it anew', async () => {
+test('a late duplicate of the first chunk does not restart the transfer', async () => {
   const state = big(60);
   const stage = await Stage.of(state);
   const receiver = stage.join('B');
@@ -315,6 +317,6 @@ test('a first piece that comes again late does not begin it anew', async () => {
   stage.copies = () => 1;
   await stage.clock.advance(3000);
   expect(stage.ended).toEqual(['B delivered']);
-  // What was acknowledged before is not sent again.
+  // Acknowledged chunks are not resent.
   expect(stage.pieces.slice(sent).every(({ position }) => position > 0)).toBe(true);
 });

@@ -1,4 +1,4 @@
-// When a node writes a snapshot, how far it lets go of the log behind it, and what it does on a full disk.
+// Tests when a node writes a snapshot, how far it compacts the log, and how it handles a full disk.
 import { expect, test } from 'vitest';
 import { ClusterError, limits } from '../../../src/base/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
@@ -12,7 +12,10 @@ import { componentsWith } from './support.ts';
 
 const bytesEach = encodedEntryLength(entry(100, 1));
 
-/** A node that has applied 100 of 200 committed entries; its disk has no room for the first `failures` drafts. */
+/**
+ * Creates the writer of a node that has applied 100 of 200 committed entries. The first `failures`
+ * attempts hit a full disk.
+ */
 function writerOf({
   pin = null as number | null,
   fedEntries = 0,
@@ -64,44 +67,44 @@ function writerOf({
   return { clock, writer, written, lines, snapshotReceiver };
 }
 
-test('what was committed after a snapshot counts for the next one', async () => {
+test('entries committed after a snapshot count towards the next one', async () => {
   const { writer, written } = writerOf();
   expect(writer.due).toBe(true);
   await written();
   expect(Math.round(writer.tailBytes / bytesEach)).toBe(100);
 });
 
-test('none is due for entries that are committed and not applied', async () => {
+test('unapplied entries do not make a snapshot due', async () => {
   const { writer, written } = writerOf();
   await written();
   expect(writer.due).toBe(false);
 });
 
-test('none is due while one of the leader is on its way, or waits to be installed', () => {
+test('no snapshot is due while one from the leader is arriving or waiting to be installed', () => {
   const { writer, snapshotReceiver } = writerOf();
   snapshotReceiver.active = true;
   expect(writer.due).toBe(false);
 });
 
-test('a snapshot lets go of the log that it covers, but for what lagging followers may need', async () => {
+test('compacts the log that a snapshot covers, except for the part retained for lagging followers', async () => {
   expect(await writerOf().written()).toBe(100);
   expect(await writerOf({ entriesKept: 150 }).written()).toBe(50);
 });
 
-test('a follower that is being fed pins the log, within four snapshots of it and what it is fed', async () => {
+test('a follower that is receiving a snapshot pins the log, up to four snapshot intervals plus the size of its snapshot', async () => {
   expect(await writerOf({ pin: 99 }).written()).toBe(99);
-  // What is further behind than four snapshots of 26 entries goes all the same.
+  // Entries more than four intervals of 26 entries behind are compacted anyway.
   expect(await writerOf({ pin: 10 }).written()).toBe(96);
   expect(await writerOf({ pin: 10, fedEntries: 20 }).written()).toBe(76);
 });
 
-test('a snapshot without room is begun anew in the room of the reserve', async () => {
+test('retries a snapshot on a full disk after releasing the reserve', async () => {
   const { written, lines } = writerOf({ failures: 1, reserve: 1 });
   expect(await written()).toBe(100);
   expect(lines).toEqual([expect.stringContaining('snapshot written')]);
 });
 
-test('a snapshot that finds no room at all waits, and the node goes on', async () => {
+test('postpones a snapshot if the disk stays full, without stopping the node', async () => {
   const { clock, writer, written, lines } = writerOf({ failures: 2, reserve: 1 });
   expect(await written()).toBe(undefined);
   expect(lines).toEqual([expect.stringContaining('disk is full: no room for a snapshot')]);

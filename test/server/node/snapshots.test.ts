@@ -1,4 +1,4 @@
-// A follower whose place in the log is gone is fed a snapshot. Small logs make that happen soon.
+// A follower that needs compacted entries receives a snapshot. Small logs make that happen quickly.
 import { expect, test } from 'vitest';
 import { limits, type NodeId, revision } from '../../../src/base/index.ts';
 import { Cluster, globOf, idOf } from '../../support/cluster.ts';
@@ -21,7 +21,7 @@ const isPiece = (to: NodeId) => (_from: NodeId, receiver: NodeId, frame: Frame) 
   receiver === to && frame.nodeMessages.some(({ kind }) => kind === 'snapshotPiece');
 type Frame = { readonly nodeMessages: readonly { readonly kind: string }[] };
 
-test('a leader whose snapshot is gone writes another for who needs it, long before one is due', async () => {
+test('a leader whose snapshot is missing writes a new one as soon as a follower needs it', async () => {
   const cluster = await Cluster.of('A', smallLogs);
   await fill(cluster, 100);
   cluster.store('A').isSnapshotGone = true;
@@ -31,12 +31,12 @@ test('a leader whose snapshot is gone writes another for who needs it, long befo
   expect(cluster.body('C', '/k/0')).toBe(body);
 });
 
-test('the log stays for a joiner that is being fed: one snapshot is enough', async () => {
+test('the log is retained for a joining node, so one snapshot is enough', async () => {
   const cluster = await Cluster.of('AB', smallLogs);
   await fill(cluster, 100);
   const leader = await cluster.newLeader();
   const { snapshotsWritten } = cluster.store(leader);
-  // Nothing of the snapshot arrives while the leader writes the next one.
+  // Drop all chunks while the leader writes its next snapshot.
   const isHeld = isPiece(idOf('C'));
   cluster.board.rules.push((from, to, frame) =>
     isHeld(from, to, frame) ? { copies: 0, delayRounds: 0 } : null,
@@ -58,7 +58,7 @@ test('the log stays for a joiner that is being fed: one snapshot is enough', asy
   expect(cluster.body('C', '/while/24')).toBe(body);
 });
 
-/** Each snapshot for `letter` takes so long, as over a slow link. */
+/** Delays each snapshot for `letter` by `ms`, like a slow link. */
 function slowly(cluster: Cluster, letter: string, ms: number): void {
   const beganMs = new Map<number, number>();
   const { clock, board } = cluster;
@@ -71,7 +71,7 @@ function slowly(cluster: Cluster, letter: string, ms: number): void {
   });
 }
 
-test('a joiner catches up while more is written than four snapshots wait for', async () => {
+test('a joining node catches up while more than four snapshot intervals are written', async () => {
   const cluster = await Cluster.of('AB', smallLogs);
   await fill(cluster, 500);
   const leader = await cluster.newLeader();
@@ -87,7 +87,7 @@ test('a joiner catches up while more is written than four snapshots wait for', a
   expect(hasCaughtUp()).toBe(true);
 });
 
-test('a snapshot that jumps over entries tells who waited for them', async () => {
+test('a snapshot that skips entries notifies the watches and requests that waited for them', async () => {
   const longWaits = { ...smallLogs, node: { ...smallLogs.node, requestTimeoutMs: 60_000 } };
   const cluster = await Cluster.of('ABC', longWaits);
   const leader = await cluster.newLeader();
@@ -109,7 +109,7 @@ test('a snapshot that jumps over entries tells who waited for them', async () =>
     ready: () => told.push('revision ready'),
     failed: ({ code }) => told.push(`revision ${code}`),
   });
-  // Handed on, and nobody will ever say what became of it.
+  // The write is forwarded, and its outcome never arrives.
   cluster.isolate(away);
   const handedOn = cluster.set(away, '/mine', '1');
   await cluster.run(100);
@@ -126,7 +126,7 @@ test('a snapshot that jumps over entries tells who waited for them', async () =>
   expect(cluster.node(away).oldestRevision()).toBeGreaterThan(at + 50);
 });
 
-test('at most so many streams run at once; the others wait their turn', async () => {
+test('nodes beyond the limit on concurrent streams still receive their snapshots', async () => {
   const cluster = await Cluster.of('AB', smallLogs);
   await fill(cluster, 100);
   const letters = 'CDEFGH'.split('');
@@ -139,7 +139,7 @@ test('at most so many streams run at once; the others wait their turn', async ()
   for (const letter of letters) expect(cluster.body(letter, '/k/99')).toBe(body);
 });
 
-test('a disk that refuses a snapshot ends the node: it promises nothing afterwards', async () => {
+test('a failed snapshot write is fatal, and the node acknowledges nothing afterwards', async () => {
   const cluster = await Cluster.of('ABC', smallLogs);
   const leader = await cluster.newLeader();
   const victim = leader === 'C' ? 'B' : 'C';

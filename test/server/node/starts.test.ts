@@ -11,10 +11,10 @@ import { Starts } from '../../../src/server/node/starts.ts';
 import { componentsWith } from './support.ts';
 
 const peer = nodeId('B'.repeat(16));
-/** All that was to be saved is, and what follows from it has happened. */
+/** Waits for pending saves and their callbacks. */
 const saved = () => new Promise((resolve) => setImmediate(resolve));
 
-/** A node that has started, and whose disk may be full. */
+/** Creates the detector of a started node, with a disk that can be made full. */
 function started(
   olderCopy = () => expect.unreachable(),
   membership = emptyMembership,
@@ -41,14 +41,14 @@ function started(
 
 const start = (letter) => ({ boot: bootNumber(1), nonce: letter.repeat(16), beats: 0 });
 
-/** Its folder knows of this one start. */
+/** Delivers a report from a peer whose data directory records only one start. */
 function greet(starts, from, letter, more = {}) {
   const own = [start(letter)];
   const report = { ...decodeStartsReport(starts.report(peer, false)), own, yours: null, ...more };
   return starts.heard(from, 'a:1', false, encodeStartsReport(report));
 }
 
-test('tells an older copy whether the node that it was made of still runs, at the same address too', () => {
+test('tells an older copy whether the original node is still running, even at the same address', () => {
   const { starts } = started();
   const isElsewhere = () => decodeStartsReport(starts.report(peer, false)).isElsewhere;
   expect(greet(starts, peer, 'M')).toBe(null);
@@ -59,7 +59,7 @@ test('tells an older copy whether the node that it was made of still runs, at th
   expect(isElsewhere()).toBe(true);
 });
 
-test('an older copy knows at once that the node that it was made of runs', () => {
+test('an older copy suspects a running original as soon as it is detected', () => {
   const plans = [];
   const { starts } = started(() => plans.push(starts.plan()));
   const yours = { boot: bootNumber(1), nonce: 'L'.repeat(16), beats: 0 };
@@ -67,7 +67,7 @@ test('an older copy knows at once that the node that it was made of runs', () =>
   expect(plans).toEqual([{ kind: 'wait', for: [] }]);
 });
 
-test('the only voter takes no part while a spare is linked with its id elsewhere', () => {
+test('a sole voter stays inactive while a spare is connected to a duplicate of it', () => {
   const sole = soleMembership(nodeId('A'.repeat(16)), 'a:1');
   const addresses = new Map([...sole.addresses, [peer, 'b:1']]);
   const membership = { ...sole, learners: [peer], addresses };
@@ -81,7 +81,7 @@ test('the only voter takes no part while a spare is linked with its id elsewhere
   expect(starts.takesPart).toBe(true);
 });
 
-test('what a peer confirmed counts while it is linked: later it may know better', () => {
+test('a confirmation counts only while the peer stays connected', () => {
   const self = nodeId('A'.repeat(16));
   const voters = [self, peer, nodeId('C'.repeat(16))];
   const addresses = new Map(voters.map((id) => [id, `${id[0]}:1`]));
@@ -98,7 +98,7 @@ test('what a peer confirmed counts while it is linked: later it may know better'
   expect(starts.takesPart).toBe(true);
 });
 
-test('asks those that are linked again, since others may have become voters whose word is enough', () => {
+test('asks connected peers for new reports, since new voters may complete a quorum', () => {
   const ids = [...'ABCDE'].map((letter) => nodeId(letter.repeat(16)));
   const [self, , c, d, e] = ids;
   const among = (voters) => {
@@ -120,7 +120,7 @@ test('asks those that are linked again, since others may have become voters whos
   expect(starts.takesPart).toBe(true);
 });
 
-test('of two copies that wait for each other one gives way', () => {
+test('exactly one of two unconfirmed copies yields', () => {
   const yields = (other) => {
     const clock = { ms: 0 };
     let gaveWay = false;
@@ -143,7 +143,7 @@ test('of two copies that wait for each other one gives way', () => {
   expect(yields(null)).toBe(true);
 });
 
-test('a node that holds nothing gives way to the one that its folder was copied from, and one that runs on does not', () => {
+test('a new node yields to the node that it was copied from, but an established node does not', () => {
   const givesWay = (term) => {
     const clock = { ms: 0 };
     let plan = null;
@@ -161,7 +161,7 @@ test('a node that holds nothing gives way to the one that its folder was copied 
   expect(givesWay(1)).toBe(null);
 });
 
-test('tells the core of a later membership by which a peer votes that may lead', () => {
+test('reports to the core a later membership from a peer that could be leader', () => {
   const own = soleMembership(nodeId('A'.repeat(16)), 'a:1');
   const addresses = new Map([...own.addresses, [peer, 'b:1']]);
   const theirs = { ...own, voters: [...own.voters, peer], addresses };
@@ -185,7 +185,7 @@ test('tells the core of a later membership by which a peer votes that may lead',
   expect(toldOf({ isOlderCopy: true })).toEqual([{ kind: 'toldOfMembership', at: null }]);
 });
 
-test('finds its folder older when others vote who were taken in after its log ends, and it voted alone', () => {
+test('a sole voter detects an older copy if other voters were added after its log ends', () => {
   const own = soleMembership(nodeId('A'.repeat(16)), 'a:1');
   const addresses = new Map([...own.addresses, [peer, 'b:1']]);
   const two = { ...own, voters: [...own.voters, peer], addresses };
@@ -197,11 +197,11 @@ test('finds its folder older when others vote who were taken in after its log en
   expect(isOlder(two, 5)).toBe(true);
   expect(isOlder(two, 0)).toBe(false);
   expect(isOlder(own, 5)).toBe(false);
-  // It may have crashed before it saved that change.
+  // The node may have crashed before it saved that change.
   expect(isOlder({ ...two, outgoing: own.voters }, 5)).toBe(false);
 });
 
-test('passes over terms that only somebody who may have forgotten them could tell of', () => {
+test('counts a peer with a suspect log as unreliable, so that terms are skipped', () => {
   const own = soleMembership(nodeId('A'.repeat(16)), 'a:1');
   const two = {
     ...own,
@@ -217,7 +217,7 @@ test('passes over terms that only somebody who may have forgotten them could tel
   expect(unsure(true)).toBe(1);
 });
 
-test('tells only of beats that its folder holds: after the next start they would be missed', async () => {
+test('reports only durable heartbeats, since others would be missing after a restart', async () => {
   const { disk, starts } = started();
   const told = () => decodeStartsReport(starts.report(peer, false)).own.at(-1)?.beats;
   starts.tick(1);
@@ -231,7 +231,7 @@ test('tells only of beats that its folder holds: after the next start they would
   expect(told()).toBe(1);
 });
 
-test('holds nothing against a node for a copy of its folder that greeted and never took part', () => {
+test('does not record the start of a copy that connected but never participated', () => {
   const { starts } = started();
   const known = () => decodeStartsReport(starts.report(peer, false)).yours?.nonce[0];
   greet(starts, peer, 'M');
@@ -241,7 +241,7 @@ test('holds nothing against a node for a copy of its folder that greeted and nev
   expect(known()).toBe('L');
 });
 
-test('writes nothing after its stop: the folder may be another one by then', async () => {
+test('saves nothing after stop, since the data directory may have been replaced', async () => {
   const { disk, starts } = started();
   greet(starts, peer, 'M');
   const stopped = starts.stop();
@@ -251,7 +251,7 @@ test('writes nothing after its stop: the folder may be another one by then', asy
   expect(disk.saves).toBe(1);
 });
 
-test('others may be asked where they are, besides where the membership has them', () => {
+test('addresses include those from which peers have reported', () => {
   const { starts } = started();
   greet(starts, peer, 'M');
   expect(starts.addresses()).toContain('a:1');

@@ -6,7 +6,7 @@ import { idOf, pathOf } from '../../support/cluster.ts';
 import { envelopeOf } from '../../support/envelope.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 
-/** What a component of node A has at hand, with `more` of what the test is about. */
+/** Creates the dependencies of a component of node A, with the test's overrides. */
 export const componentsWith = ({ owner = {}, options = {}, ...more }: Record<string, object>) =>
   ({
     id: idOf('A'),
@@ -26,7 +26,7 @@ export const componentsWith = ({ owner = {}, options = {}, ...more }: Record<str
     ...more,
   }) as never;
 
-/** A tree that `count` writes of so many bytes made. */
+/** Creates a tree with `count` files of the given size. */
 export function treeOf(count: number, bytes = 10): TreeState {
   let state = emptyTree();
   for (let i = 1; i <= count; i++) {

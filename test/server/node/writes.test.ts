@@ -1,4 +1,4 @@
-// Forwards between one life of a node and the next, and a leader that stood still meanwhile.
+// Tests forwarded writes across a restart of the sender, and with a stalled leader.
 
 import { expect, test } from 'vitest';
 import {
@@ -58,13 +58,13 @@ class Desk {
     this.writes = new Writes(parts, term(1));
   }
 
-  /** `underWay`: entries that are appended and not committed. */
+  /** `inFlight` is the number of appended but uncommitted entries. */
   submit(role: RaftView['role'], underWay = 0, nowMs = 0): void {
     Object.assign(this.core, { role, last: { index: underWay, term: inTerm } });
     this.writes.submit(nowMs);
   }
 
-  /** Asks for a write, and hands it on. */
+  /** Proposes a write and returns the forward that was sent. */
   forward(text: string): Forward {
     this.writes.propose(
       { kind: 'set', path: pathOf('/x'), body: utf8(text), guard: -1 },
@@ -78,11 +78,12 @@ class Desk {
   }
 }
 
-test('a refusal for one life of a node is not taken for one of what its next life asked', () => {
+test('the rejection of a batch from an earlier boot does not fail a batch of the current boot', () => {
   const before = new Desk(asker, 1);
   const after = new Desk(asker, 2);
   const lead = new Desk(leader, 1);
-  // The leader stood still while its peer died and came back: both forwards wait for the same turn.
+  // The leader stalled while its peer restarted, so both forwards are handled in the same
+  // iteration.
   const lost = before.forward('too much');
   const forward = after.forward('a little');
   lead.writes.arrived(asker, before.boot, lost);
@@ -103,7 +104,7 @@ test('a refusal for one life of a node is not taken for one of what its next lif
   };
   deliver(lead.sent.splice(0));
   expect(after.told).toEqual([]);
-  // Nor when it is sent once more.
+  // Resending the batch does not fail it either.
   lead.writes.arrived(asker, after.boot, forward);
   lead.submit('leader');
   deliver(lead.sent.splice(0));
@@ -111,7 +112,7 @@ test('a refusal for one life of a node is not taken for one of what its next lif
   expect(lead.proposed.length).toBe(2);
 });
 
-test('what is handed to a leader that stands still is bounded, and not sent again and again', () => {
+test('forwards to a stalled leader are resent with backoff, and its queue is bounded', () => {
   const before = new Desk(asker, 1);
   before.forward('x'.repeat(1000));
   let nowMs = 0;
@@ -128,7 +129,7 @@ test('what is handed to a leader that stands still is bounded, and not sent agai
   for (const batch of forwards) hand(batch);
   lead.submit('leader');
   expect(lead.proposed.length).toBe(most);
-  // What was dropped was never seen: it is new when it comes again.
+  // A dropped batch was never recorded, so it counts as new when it is resent.
   for (const batch of forwards) hand(batch);
   lead.submit('leader');
   expect(lead.proposed.length).toBeLessThanOrEqual(forwards.length);
@@ -137,21 +138,21 @@ test('what is handed to a leader that stands still is bounded, and not sent agai
   expect(lead.proposed.length).toBe(most + 1);
 });
 
-test('a leader waits while more is under way than waits, and not for long', () => {
+test('a leader delays a batch for up to a tick while more commands are in flight than queued', () => {
   const asking = new Desk(asker, 1);
   const lead = new Desk(leader, 1);
   const hand = (): void => lead.writes.arrived(asker, asking.boot, asking.forward('x'));
   hand();
   lead.submit('leader', 0, 100);
   expect(lead.proposed.length).toBe(1);
-  // Two are under way and one waits; then as many wait.
+  // Two commands are in flight and one is queued; then two are queued.
   hand();
   lead.submit('leader', 2, 101);
   expect(lead.proposed.length).toBe(1);
   hand();
   lead.submit('leader', 2, 102);
   expect(lead.proposed.length).toBe(3);
-  // The commit does not come: what waits is appended all the same.
+  // The commit never comes, so the queued command is appended anyway.
   hand();
   lead.submit('leader', 4, 103);
   expect(lead.proposed.length).toBe(3);

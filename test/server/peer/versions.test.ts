@@ -11,13 +11,13 @@ const helloAt = (behaviourVersion: number): PeerHello => {
   const of = { nodeId, boot, address: 'a:1', clusterName: 'test', lineage: () => null };
   return helloOf({ ...of, behaviourVersion: () => behaviourVersion }, noBytes);
 };
-/** As nodes of f57724b say it. */
+/** The hello that nodes of release 0.1.0 send. */
 const released: PeerHello = {
   ...helloAt(2),
   ...{ nodeId: idOf('B'), address: 'b:1', version: 3, oldestVersion: 2 },
 };
 
-test('a release that does not know the rules of a cluster is no peer there, and both say so', () => {
+test('both ends reject a link if one release does not support the behaviour version of the cluster', () => {
   expect(refusalOf(helloAt(2), released)).toBeNull();
   const why = 'version: peer speaks 2 to 3, this node 4 to 5; the older one needs the release';
   expect(refusalOf(helloAt(3), released)).toContain(why);
@@ -30,7 +30,7 @@ test('a node of 0.2.0 is a peer until behaviour version 4', () => {
   expect(refusalOf(helloAt(4), previous)).toContain('peer speaks 4 to 4, this node 5 to 5');
 });
 
-test('a link with such a peer ends when the rules are raised', () => {
+test('closes an existing link to an older release when the behaviour version is raised', () => {
   const closed: string[] = [];
   let rules = 2;
   const link = new PeerLink({

@@ -1,4 +1,4 @@
-// Links to a node whose name has several addresses.
+// Tests links to a host name that resolves to several addresses.
 
 import dns from 'node:dns';
 import { once } from 'node:events';
@@ -26,7 +26,7 @@ afterAll(() => {
   syncBuiltinESMExports();
 });
 
-test('an address that takes connections and never answers is not the only one tried', async () => {
+test('tries another address if one accepts connections but never responds', async () => {
   const a = await new Station(nodeA, { peerHelloTimeoutMs: 100 }).start();
   const b = await new Station(nodeB).start();
   const silent = createServer().listen(b.port, '127.0.0.3');
@@ -36,7 +36,7 @@ test('an address that takes connections and never answers is not the only one tr
   silent.close();
 });
 
-test('the log says of every address why there is no link', async () => {
+test('logs the connection error for every address', async () => {
   const a = await new Station(nodeA).start();
   a.links.setPeers(new Map([[nodeB, 'refused:1']]));
   await until(() => a.log.length > 0);

@@ -17,22 +17,23 @@ const cases: [string, Secrets, Secrets, isOld: boolean][] = [
   ['one that knows the new one dials one that knows both', after, both, false],
 ];
 
-test.each(cases)('%s: they are linked', async (_, dialling, dialled, isOld) => {
+test.each(cases)('connects when %s', async (_, dialling, dialled, isOld) => {
   const a = await new Station(nodeA, dialling).start();
   const b = await new Station(nodeB, dialled).start();
   a.links.setPeers(peersOf(b));
   await until(() => a.links.linked().includes(nodeB) && b.links.linked().includes(nodeA));
-  // Only who knows both can tell, and tells it of the other.
+  // Only a node with both secrets can detect that its peer uses the old one.
   const told = [a, b].flatMap(({ links }) => links.oldSecretPeers().map(({ id }) => id));
   expect(told).toEqual(isOld ? [dialling === both ? nodeB : nodeA] : []);
   expect(a.log.filter((line) => line.includes('link down'))).toEqual([]);
 });
 
-test('a peer that was started again with the new secret is not counted any more', async () => {
+test('stops reporting a peer that restarts with the new secret', async () => {
   const a = await new Station(nodeA, both).start();
   const b = await new Station(nodeB, before).start();
   a.links.setPeers(peersOf(b));
-  // It has refused the new one: at its next try `a` shows the old one, whoever is there by then.
+  // `b` has rejected the new secret, so `a` uses the old one on its next attempt, even if `b` has
+  // restarted by then.
   await until(() => b.log.some((line) => line.includes('secret: peer has another')));
   await b.stop();
   const again = await new Station(nodeB, both).start(b.port);
@@ -41,7 +42,7 @@ test('a peer that was started again with the new secret is not counted any more'
   await until(() => [a, again].every(({ links }) => links.oldSecretPeers().length === 0));
 });
 
-test('one that knows neither is refused, and hears why', async () => {
+test('rejects a node with neither secret, and sends it the reason', async () => {
   const a = await new Station(nodeA, { secret: 'other', oldSecret: 'another' }).start();
   const b = await new Station(nodeB, both).start();
   a.links.setPeers(peersOf(b));

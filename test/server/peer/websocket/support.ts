@@ -25,7 +25,7 @@ export const realClock: Clock = {
   },
 };
 
-/** Lines as `message key=value`, for tests to look into. */
+/** Creates a logger that appends each message and its JSON fields to `lines`. */
 export function listLogger(lines: string[]): Logger {
   const line = (fields: LogFields, message: string) => {
     lines.push(`${message} ${JSON.stringify(fields)}`);
@@ -34,7 +34,7 @@ export function listLogger(lines: string[]): Logger {
   return logger;
 }
 
-/** A frame that tells itself from others by `n`. */
+/** Creates a frame that is identified by `n`. */
 export const frameOf = (n: number): PeerFrame => ({
   messages: [{ kind: 'readRequest', term: term(1), n }],
   nodeMessages: [],
@@ -58,13 +58,13 @@ export const largeFrame = (size: number): PeerFrame => ({
 
 export type Heard = { readonly from: NodeId; readonly boot: BootNumber; readonly frame: PeerFrame };
 
-/** One node's links with an HTTP server of their own, as the daemon will wire them. */
+/** One node's links with their own HTTP server, wired as in the daemon. */
 export class Station {
   readonly id: NodeId;
   readonly links: PeerTransport;
   readonly heard: Heard[] = [];
   readonly closed: NodeId[] = [];
-  /** What it says on new links, and what it answers to what it hears there. */
+  /** The start report to send on new links, and the handler for the peer's report. */
   report: Uint8Array = noBytes;
   reported: (peer: NodeId, report: Uint8Array | null) => string | null = () => null;
   readonly log: string[] = [];
@@ -111,14 +111,14 @@ export class Station {
     return `127.0.0.1:${this.port}`;
   }
 
-  /** The numbers of the frames that `frameOf` made, in the order they came. */
+  /** The numbers of the received test frames, in arrival order. */
   get numbers(): number[] {
     return this.heard.flatMap(({ frame }) =>
       frame.messages.map((message) => (message.kind === 'readRequest' ? message.n : -1)),
     );
   }
 
-  /** Until the test ends. */
+  /** Starts the node, and stops it when the test finishes. */
   async start(port = 0): Promise<this> {
     onTestFinished(() => this.stop());
     this.links.start({
@@ -140,13 +140,13 @@ export class Station {
     this.port = (this.#server.address() as AddressInfo).port;
   }
 
-  /** Cuts every connection to this station and listens no more, as a killed process would. */
+  /** Resets every connection and stops listening, like a killed process. */
   async die(): Promise<void> {
     for (const socket of this.#sockets) socket.resetAndDestroy();
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  /** Cuts the connections that were opened to this station; it goes on listening. */
+  /** Resets the inbound connections but keeps listening. */
   cutInbound(): void {
     for (const socket of this.#sockets) socket.resetAndDestroy();
   }

@@ -1,4 +1,4 @@
-// Links between nodes over TLS: who is taken for a peer, and what is told of who is not.
+// Tests peer links over TLS: which nodes are accepted, and what is logged for the others.
 
 import { createServer as createTlsServer } from 'node:https';
 import { expect, test } from 'vitest';
@@ -9,7 +9,7 @@ import { pemFiles } from '../../../support/certificates.ts';
 import { until } from '../../../support/until.ts';
 import { frameOf, listLogger, nodeA, nodeB, peersOf, realClock, Station } from './support.ts';
 
-/** A node with this certificate and CA; `null`: plain TCP. Its address in hellos is where it listens. */
+/** Starts a node with this certificate and CA, or with plain TCP if `name` is `null`. */
 async function station(
   id: Station['id'],
   name: string | null,
@@ -40,7 +40,7 @@ function secured(
   );
 }
 
-test('nodes with certificates of one CA are linked both ways, and frames pass', async () => {
+test('nodes with certificates from the same CA connect in both directions and exchange frames', async () => {
   const a = await station(nodeA, 'node', 'ca', { secret: 's' });
   const b = await station(nodeB, 'node-b', 'ca', { secret: 's' });
   for (const each of [a, b]) each.links.setPeers(peersOf(a, b));
@@ -49,7 +49,7 @@ test('nodes with certificates of one CA are linked both ways, and frames pass', 
   await until(() => b.numbers.includes(7));
 });
 
-test('without a CA nodes that share one certificate trust it, and nobody with another', async () => {
+test('without a CA, nodes trust only the certificate that they share', async () => {
   const a = await station(nodeA, 'alone', undefined);
   const b = await station(nodeB, 'alone', undefined);
   a.links.setPeers(peersOf(b));
@@ -60,7 +60,8 @@ test('without a CA nodes that share one certificate trust it, and nobody with an
   expect(other.log[0]).toContain('its certificate is not signed by a trusted CA');
 });
 
-// The one that dials, its certificate and CA; the one that listens; what each says.
+// Columns: label, the dialler's certificate and CA, the listener's certificate and CA, and the log
+// line of each.
 test.each<[string, string | null, string, string, string, RegExp, RegExp | null]>([
   [
     'of another CA',
@@ -90,20 +91,17 @@ test.each<[string, string | null, string, string, string, RegExp, RegExp | null]
     /certificate: peer claims the address 127\.0\.0\.1:1, but its certificate is for IP Address:192\.0\.2\.1/,
     /peer claims the address/,
   ],
-])(
-  'a node %s is not linked, and why is told',
-  async (_, mine, myCa, theirs, theirCa, heard, said) => {
-    const a = await station(nodeA, mine, myCa);
-    const b = await station(nodeB, theirs, theirCa);
-    a.links.setPeers(peersOf(b));
-    await until(() => a.closed.length > 0 && (said === null || b.log.length > 0));
-    expect(a.log[0]).toMatch(heard);
-    if (said !== null) expect(b.log[0]).toMatch(said);
-    expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
-  },
-);
+])('rejects a node %s and logs the reason', async (_, mine, myCa, theirs, theirCa, heard, said) => {
+  const a = await station(nodeA, mine, myCa);
+  const b = await station(nodeB, theirs, theirCa);
+  a.links.setPeers(peersOf(b));
+  await until(() => a.closed.length > 0 && (said === null || b.log.length > 0));
+  expect(a.log[0]).toMatch(heard);
+  if (said !== null) expect(b.log[0]).toMatch(said);
+  expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
+});
 
-test("a client's certificate, though of the right CA, makes no node", async () => {
+test('rejects a client certificate on a peer link, even from the right CA', async () => {
   const b = await station(nodeB, 'node', 'ca');
   const client = await station(nodeA, null, undefined, {
     tls: { dialTexts: clientTls(pemFiles('client', 'ca')), mutual: false },
@@ -114,7 +112,7 @@ test("a client's certificate, though of the right CA, makes no node", async () =
   expect(client.log[0]).toContain('403 certificate: peer certificate is for clients only');
 });
 
-test('a node that listens somewhere its certificate is not for is not dialled', async () => {
+test('rejects a listener whose certificate is for another address', async () => {
   const a = await station(nodeA, 'node', 'ca');
   const b = await station(nodeB, 'elsewhere', 'ca');
   a.links.setPeers(peersOf(b));

@@ -25,7 +25,7 @@ const station = (id: Station['id'], options: Partial<PeerTransportOptions> = {},
 
 const linked = (from: Station, to: Station) => from.links.linked().includes(to.id);
 
-/** Two nodes, each having dialled the other. */
+/** Starts two nodes that have dialled each other. */
 async function pair(
   optionsA: Partial<PeerTransportOptions> = {},
   optionsB: Partial<PeerTransportOptions> = {},
@@ -33,7 +33,7 @@ async function pair(
   const [a, b] = [await station(nodeA, optionsA), await station(nodeB, optionsB)];
   a.links.setPeers(peersOf(a, b));
   b.links.setPeers(peersOf(a, b));
-  // Two links are up, each at both ends, when each has said so twice.
+  // Both links are up at both ends once each node has logged it twice.
   const ups = (s: Station) => s.log.filter((line) => line.startsWith('link up')).length;
   await until(() => ups(a) === 2 && ups(b) === 2);
   return { a, b };
@@ -55,7 +55,7 @@ describe('frames', () => {
     });
   });
 
-  test('as large as a message may be go through, and hold no Buffer', async () => {
+  test('arrive at the maximum chunk size, as plain Uint8Arrays', async () => {
     const { a, b } = await pair();
     a.links.send(nodeB, largeFrame(limits.snapshotPieceBytesMax));
     await until(() => b.heard.length === 1);
@@ -65,7 +65,7 @@ describe('frames', () => {
     expect(message.bytes.constructor).toBe(Uint8Array);
   });
 
-  test('beyond one frame are cut between messages and still arrive', async () => {
+  test('are split between messages if they exceed the size limit', async () => {
     const { a, b } = await pair();
     const nodeMessages = Array.from(
       { length: 40 },
@@ -77,17 +77,18 @@ describe('frames', () => {
     expect(a.links.counts().framesDropped).toBe(0);
   });
 
-  test('to a peer that nobody is linked with are dropped and counted', async () => {
+  test('to an unconnected peer are dropped and counted', async () => {
     const a = await station(nodeA);
     a.links.send(nodeC, frameOf(1));
     expect(a.links.counts().framesDropped).toBe(1);
     expect(a.links.unsentBytes(nodeC)).toBe(0);
   });
 
-  test('beyond the unsent bytes allowed are dropped, and flow again once those have left', async () => {
+  test('are dropped while the send buffer is full, and flow again once it drains', async () => {
     const { a, b } = await pair({ unsentPeerBytesMax: 1024 * 1024 });
     const size = limits.snapshotPieceBytesMax;
-    // All in one turn of the event loop: the kernel takes some, the rest is unsent.
+    // Send everything in one event loop iteration, so that the kernel takes some and the rest stays
+    // buffered.
     for (let n = 0; n < 200; n++) a.links.send(nodeB, largeFrame(size));
     const { framesDropped, framesSent } = a.links.counts();
     expect(framesDropped).toBeGreaterThan(0);
@@ -102,7 +103,7 @@ describe('frames', () => {
 });
 
 describe('links', () => {
-  test('a stranger is answered on the link it opened', async () => {
+  test('replies to a non-member on the link that it opened', async () => {
     const [a, b] = [await station(nodeA), await station(nodeB)];
     a.links.setPeers(peersOf(b));
     await until(() => linked(a, b) && linked(b, a));
@@ -113,7 +114,7 @@ describe('links', () => {
     expect(a.numbers).toEqual([2]);
   });
 
-  test('a peer that comes later is linked as soon as it dials, or is there to be dialled', async () => {
+  test('connects to a peer that starts later', async () => {
     const b = await station(nodeB);
     await b.stop();
     const a = await station(nodeA);
@@ -125,7 +126,7 @@ describe('links', () => {
     await until(() => again.numbers.includes(3));
   });
 
-  test('a killed peer is noticed at once, and linked again when it is back', async () => {
+  test('detects a killed peer immediately, and reconnects when it restarts', async () => {
     const { a, b } = await pair();
     await b.die();
     await until(() => a.closed.length > 0);
@@ -140,7 +141,7 @@ describe('links', () => {
     expect(a.heard[0]?.boot).toBe(2);
   });
 
-  test('one that breaks is dialled again, and the end of it is reported', async () => {
+  test('reports a broken link and redials', async () => {
     const { a, b } = await pair();
     b.cutInbound();
     await until(() => a.closed.includes(nodeB) && b.closed.includes(nodeA));
@@ -149,19 +150,19 @@ describe('links', () => {
     await until(() => b.numbers.includes(9));
   });
 
-  test('a peer that stops in order is noticed as one that was killed', async () => {
+  test('reports a peer that stops gracefully like one that was killed', async () => {
     const { a, b } = await pair();
     await b.links.stop();
     await until(() => a.closed.includes(nodeB));
     expect(a.log.join('\n')).toContain('closed by peer: stopping');
   });
 
-  test('a peer is followed to another address, and its old link is no bad sign', async () => {
+  test('follows a peer to a new address without reporting the old link as failed', async () => {
     const { a, b } = await pair();
     const moved = await station(nodeB, { boot: bootNumber(2) });
     a.links.setPeers(peersOf(a, moved));
     await until(() => moved.connections === 1 && linked(moved, a));
-    // Our own end may be up a moment later than theirs; what is sent before may be lost.
+    // This end may be up slightly later than the other, and frames sent before then may be lost.
     await until(() => {
       a.links.send(nodeB, frameOf(4));
       return moved.numbers.includes(4);
@@ -172,7 +173,7 @@ describe('links', () => {
     expect(b.closed).toEqual([]);
   });
 
-  test('what is no peer any more is not dialled any more, and told nothing bad', async () => {
+  test('stops dialling a removed peer, and neither end reports a failure', async () => {
     const [a, b] = [await station(nodeA), await station(nodeB)];
     a.links.setPeers(peersOf(b));
     await until(() => linked(b, a));
@@ -182,14 +183,14 @@ describe('links', () => {
     expect(linked(a, b)).toBe(false);
   });
 
-  test('a peer known by two names keeps one link while somebody else is looked for', async () => {
+  test('keeps one link to a peer with two names while searching for another peer', async () => {
     const b = await station(nodeB);
     const elsewhere = () => [`localhost:${b.port}`];
     const a = await station(nodeA, { elsewhere, peerQuietMs: 20 });
     const ups = () => b.log.filter((line) => line.startsWith('link up')).length;
     a.links.setPeers(new Map([...peersOf(b), [nodeC, '127.0.0.1:1']]));
     await until(() => ups() === 2 && linked(a, b));
-    // The one that is missing is tried again and again, and so would be the other name.
+    // The missing peer is redialled repeatedly; the second name must not be.
     const tries = () => a.closed.filter((id) => id === nodeC).length;
     await until(() => tries() > 3);
     expect([ups(), a.closed.includes(nodeB), linked(a, b)]).toEqual([2, false, true]);
@@ -202,7 +203,7 @@ describe('links', () => {
     expect(a.connections).toBe(0);
   });
 
-  test('an address that is none is said once, and replaced by a better one', async () => {
+  test('logs an invalid address once, and connects when it is corrected', async () => {
     const [a, b] = [await station(nodeA), await station(nodeB)];
     a.links.setPeers(new Map([[nodeB, 'no address']]));
     await until(() => a.log.length > 0);
@@ -211,7 +212,7 @@ describe('links', () => {
     await until(() => linked(a, b));
   });
 
-  test('a silent peer is asked for signs of life, and gives them as long as it lives', async () => {
+  test('heartbeats keep an idle link open', async () => {
     const { a, b } = await pair({ peerQuietMs: 5 }, { peerQuietMs: 5 });
     let beats = 0;
     const timer = setInterval(() => beats++, 5);
@@ -220,9 +221,9 @@ describe('links', () => {
     expect([a.closed, b.closed]).toEqual([[], []]);
   });
 
-  test('one whose other end is gone without a word ends after the last silence it is allowed', async () => {
+  test('closes a link after the maximum number of missed heartbeats', async () => {
     const a = await station(nodeA, { peerQuietMs: 5 });
-    // Says its hello, then never answers anything: not even a ping.
+    // This peer sends its hello and then never responds, not even to pings.
     const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`, { autoPong: false });
     socket.on('open', () => socket.send(encodePeerHello(helloOfC)));
     await until(() => a.closed.includes(nodeC));
@@ -230,7 +231,7 @@ describe('links', () => {
     socket.terminate();
   });
 
-  test('one with an older life of a peer ends when a newer life is heard from', async () => {
+  test('closes the link to an earlier boot of a peer when a later boot connects', async () => {
     const { a, b } = await pair();
     const newer = await station(nodeB, { boot: bootNumber(2) });
     newer.links.setPeers(peersOf(a));
@@ -238,12 +239,12 @@ describe('links', () => {
     await until(() => b.log.join().includes('link down'));
   });
 
-  test('a dead peer is dialled with pauses that double up to two seconds, half of each chance', async () => {
+  test('redials a dead peer with jittered backoff that doubles up to two seconds', async () => {
     const pauses: number[] = [];
     const clock = {
       ...realClock,
       after: (ms: number, then: () => void) => {
-        // The beat and the deadline for a hello have lengths of their own, as given below.
+        // The heartbeat and hello timers use the longer delays configured below.
         if (ms >= 5000) return realClock.after(ms, then);
         pauses.push(ms);
         return realClock.after(0, then);
@@ -260,11 +261,11 @@ describe('links', () => {
       expect(pause).toBeLessThanOrEqual(most);
     });
     expect(new Set(pauses.slice(6, 12)).size).toBeGreaterThan(1);
-    // What is the same each time is said once.
+    // A repeated failure is logged once.
     expect(a.log.length).toBe(1);
   });
 
-  test('more callers than a node has room for are refused before they say anything', async () => {
+  test('rejects connections beyond the limit before the handshake', async () => {
     const a = await station(nodeA);
     const sockets = Array.from({ length: limits.peerLinksMax }, () => {
       return new WebSocket(`ws://${a.address}${peerUrlPath}`);
@@ -280,7 +281,7 @@ describe('links', () => {
     next.terminate();
   });
 
-  test('a second link from a peer takes the place of its first', async () => {
+  test('a second link from a peer replaces its first', async () => {
     const a = await station(nodeA);
     const open = async () => {
       const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
@@ -294,7 +295,7 @@ describe('links', () => {
     const second = await open();
     const [code] = await gone;
     expect(code).toBe(4002);
-    // The end of the first must not take the second with it.
+    // Closing the first link must not close the second.
     await until(() => a.connections === 1);
     const message = once(second, 'message');
     a.links.send(nodeC, frameOf(1));
@@ -346,19 +347,22 @@ describe('hellos', () => {
     ['', 'b', 'secret: peer has none, this node has one'],
   ];
 
-  test.each(refusals)('of %s are refused, said once on both sides', async (_, forA, forB, why) => {
-    const [a, b] = [await station(nodeA, forA), await station(nodeB, forB)];
-    a.links.setPeers(peersOf(b));
-    const tries = () => a.closed.length;
-    await until(() => tries() >= 4);
-    expect(a.links.linked()).toEqual([]);
-    expect(b.links.linked()).toEqual([]);
-    expect(b.closed).toEqual([]);
-    expect(a.log).toEqual([expect.stringContaining(why)]);
-    expect(b.log).toEqual([expect.stringContaining(why)]);
-  });
+  test.each(refusals)(
+    'with %s are rejected and logged once at each end',
+    async (_, forA, forB, why) => {
+      const [a, b] = [await station(nodeA, forA), await station(nodeB, forB)];
+      a.links.setPeers(peersOf(b));
+      const tries = () => a.closed.length;
+      await until(() => tries() >= 4);
+      expect(a.links.linked()).toEqual([]);
+      expect(b.links.linked()).toEqual([]);
+      expect(b.closed).toEqual([]);
+      expect(a.log).toEqual([expect.stringContaining(why)]);
+      expect(b.log).toEqual([expect.stringContaining(why)]);
+    },
+  );
 
-  test.each(oneSided)('with the secrets "%s" and "%s" are refused', async (mine, theirs, why) => {
+  test.each(oneSided)('with the secrets "%s" and "%s" are rejected', async (mine, theirs, why) => {
     const [a, b] = [
       await station(nodeA, { secret: mine }),
       await station(nodeB, { secret: theirs }),
@@ -369,7 +373,7 @@ describe('hellos', () => {
     expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
   });
 
-  test('that were overheard prove nothing: neither a hello nor a proof works on another link', async () => {
+  test('and proofs cannot be replayed on another link', async () => {
     const { a, b } = await pair({ secret: 's' }, { secret: 's' });
     const said: Buffer[] = [];
     const tap = createTcpServer((from) => {
@@ -385,7 +389,7 @@ describe('hellos', () => {
     await until(() => c.links.linked().includes(nodeB));
     expect(Buffer.concat(said).includes(Buffer.from('dzq1'))).toBe(true);
 
-    // The same words again, to the same node: all it hears is as it was.
+    // Replay exactly the same bytes to the same node.
     const replayed = dialTcp(b.port, '127.0.0.1', () => replayed.write(Buffer.concat(said)));
     const answers: Buffer[] = [];
     replayed.on('data', (bytes) => answers.push(bytes));
@@ -397,7 +401,7 @@ describe('hellos', () => {
     tap.close();
   });
 
-  test('guesses wait for their answer, and keep nobody out who shares their address', async () => {
+  test('with wrong proofs are rejected after a delay, without blocking a peer at the same address', async () => {
     const a = await station(nodeA, { secret: 's' });
     const guess = async () => {
       const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
@@ -428,7 +432,7 @@ describe('hellos', () => {
     expect(a.links.linked()).toEqual([nodeB]);
   });
 
-  test('of equal secrets and lineages fit, and so does a lineage not known yet', async () => {
+  test('with equal secrets and lineages are accepted, as is an unknown lineage', async () => {
     let known: ReturnType<typeof lineageOf> | null = null;
     const { a, b } = await pair(
       { secret: 's', lineage: () => one },
@@ -441,7 +445,7 @@ describe('hellos', () => {
     await until(() => b.numbers.includes(1));
   });
 
-  test('of somebody else at the address are refused', async () => {
+  test('from an unexpected node at the address are rejected', async () => {
     const [a, c] = [await station(nodeA), await station(nodeC)];
     a.links.setPeers(new Map([[nodeB, c.address]]));
     await until(() => a.closed.includes(nodeB));
@@ -449,14 +453,14 @@ describe('hellos', () => {
     expect(a.links.linked()).toEqual([]);
   });
 
-  test('of this node itself, from a copied folder, are refused', async () => {
+  test('with the id of this node, from a copied data directory, are rejected', async () => {
     const [a, twin] = [await station(nodeA), await station(nodeA)];
     twin.links.setPeers(new Map([[nodeB, a.address]]));
     await until(() => a.log.length > 0);
     expect(a.log[0]).toContain('node id: peer says it is NODEAAAAAAAAAAAA, as this node is');
   });
 
-  test('that do not come end the link, at either end', async () => {
+  test('that time out close the link, at either end', async () => {
     const a = await station(nodeA, { peerHelloTimeoutMs: 20 });
     const silent = new WebSocket(`ws://${a.address}${peerUrlPath}`);
     await once(silent, 'close');
@@ -473,7 +477,7 @@ describe('hellos', () => {
     mute.close();
   });
 
-  test('that are something else, and frames that are none, end the link', async () => {
+  test('and frames that are malformed close the link', async () => {
     const a = await station(nodeA);
     for (const first of [new Uint8Array([1, 2, 3]), 'text', encodePeerHello(helloOfC)]) {
       const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
@@ -487,14 +491,14 @@ describe('hellos', () => {
       expect(code).toBe(1002);
     }
     expect(a.heard).toEqual([]);
-    // Only the one that had said who it was is a peer whose link closed.
+    // Only the connection that sent a valid hello is reported as a closed peer.
     await until(() => a.closed.length > 0);
     expect(a.closed).toEqual([nodeC]);
   });
 });
 
 describe('stop()', () => {
-  test('ends links, dialling and timers, may be called twice, and lets nothing in after', async () => {
+  test('closes links, stops dialling and timers, is idempotent, and rejects later connections', async () => {
     const { a, b } = await pair();
     a.links.send(nodeB, frameOf(1));
     await Promise.all([a.links.stop(), a.links.stop()]);
@@ -510,7 +514,7 @@ describe('stop()', () => {
     expect(a.links.counts().framesDropped).toBe(1);
   });
 
-  test('does not wait for a peer that takes nothing any more', async () => {
+  test('does not wait for a peer that has stopped reading', async () => {
     const a = await station(nodeA);
     const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
     await once(socket, 'open');
