@@ -1,4 +1,4 @@
-// A gateway beside a real node: with it, without it, and with it again.
+// A gateway with a real node: while the node runs, while it is down, and after it returns.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { request } from 'node:http';
@@ -58,12 +58,12 @@ async function get(admin: string, path: string, host = admin): Promise<string> {
   return `${response.statusCode} ${text}`;
 }
 
-test('names are answered as the cluster has them, and go on to be while it is away', async () => {
+test('resolves names from the cluster, and keeps doing so during an outage', async () => {
   const node = await town.start('0');
   const client = await town.client(node);
   const one = JSON.stringify({ address: '10.0.0.5:80', static: true });
   await client.set('/service/web/a', one, 0);
-  // A copy that somebody put aside is no route.
+  // A file in a subdirectory of /route is not a route.
   await client.set('/route/old/shop.example', '{"/":"nobody"}', 0);
   const first = await started(node.address);
   await expect.poll(() => ask(first.dns, 'web.service.doozer')).toBe('NOERROR A 10.0.0.5');
@@ -87,7 +87,7 @@ test('names are answered as the cluster has them, and go on to be while it is aw
     /^200 \{"ageMs":\d+,"cluster":\{"name":"test",.*"web":\[\{"id":"a","instance":\{"address":"10.0.0.5:80"/,
   );
   expect(await get(second.admin, '/metrics')).toContain('\ndoozer_gateway_ready 1\n');
-  // A page could call itself so, once it is loaded.
+  // A web page could send this host after DNS rebinding.
   expect(await get(second.admin, '/services', 'stranger.example')).toMatch(/^403 /);
 
   const again = await town.start('0', { listen: node.address });

@@ -23,7 +23,7 @@ const files = {
 };
 const dayMs = limits.tableTrustMs;
 
-/** A folder with the table of `given`, which was written when its gateway stopped. */
+/** Saves the table of `given` in a new directory, as a gateway does when it stops. */
 async function written(given: ReturnType<typeof tableOf> = tableOf(files)) {
   const folder = mkdtempSync(join(tmpdir(), 'doozer-table-'));
   const path = join(folder, 'state', 'table');
@@ -32,7 +32,7 @@ async function written(given: ReturnType<typeof tableOf> = tableOf(files)) {
   return { folder, path };
 }
 
-/** A gateway that begins with what stands at `path`, and hears nothing of a cluster. */
+/** Starts a gateway from the file at `path`, with no reachable cluster. */
 async function started(path: string, atMs = Date.now()) {
   const of = tableOf(null);
   const saved = await new TableFile(path, of.clock, noting(of.lines)).read();
@@ -50,7 +50,7 @@ async function started(path: string, atMs = Date.now()) {
   };
 }
 
-test('a gateway that hears nothing of a cluster takes the table of the disk, after a while', async () => {
+test('falls back to the saved table when the cluster does not respond in time', async () => {
   const { path } = await written();
   expect(statSync(path).mode & 0o777).toBe(0o600);
   const { clock, end, lines, table } = await started(path, Date.now() + 60_000);
@@ -69,7 +69,7 @@ test('a gateway that hears nothing of a cluster takes the table of the disk, aft
   await end();
 });
 
-test('an instance that has just gone answers after a restart still, as long as nobody else does', async () => {
+test('keeps a recently deleted instance across a restart, until another one registers', async () => {
   const of = tableOf(files);
   of.remove('/service/web/a');
   const { path } = await written(of);
@@ -84,13 +84,13 @@ test('an instance that has just gone answers after a restart still, as long as n
   await later.end();
 });
 
-test('addresses that nobody has confirmed for a day are used only if somebody answers there', async () => {
+test('uses addresses that are a day old only if they accept connections', async () => {
   const server = createServer((socket) => socket.destroy());
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
   const { port } = server.address() as { port: number };
   const { path } = await written(
     tableOf({
-      // What its last check said is a day old, too.
+      // The health state is a day old too.
       '/service/web/a': { address: `127.0.0.1:${port}`, state: 'failing' },
       '/service/web/b': { address: '127.0.0.1:1' },
       '/service/db/a': { address: '127.0.0.1:1' },
@@ -102,7 +102,7 @@ test('addresses that nobody has confirmed for a day are used only if somebody an
   expect(table.endpoints('web')).toMatchObject([{ id: 'a' }]);
   expect(table.address('web', 'b')).toBeNull();
   expect(table.endpoints('db')).toEqual([]);
-  // A cluster that does not know them takes them out at once.
+  // They are removed as soon as a cluster sends a table without them.
   tell();
   expect(table.endpoints('web')).toBeNull();
   server.close();
@@ -119,7 +119,7 @@ test.each([
     (text: string) => text.replace('"version":1', '"version":2'),
     'it is of version 2',
   ],
-])('a file that is %s is told, and not used', async (_what, change, why) => {
+])('logs and ignores a file that is %s', async (_what, change, why) => {
   const { path } = await written();
   writeFileSync(path, change(readFileSync(path, 'utf8')));
   const { clock, end, lines, table } = await started(path);
@@ -131,7 +131,7 @@ test.each([
   await end();
 });
 
-test('changes are written soon, not more often than once a second; leftovers go', async () => {
+test('writes changes at most once a second, and removes stale temporary files', async () => {
   const { folder, path } = await written();
   const left = `${path}.12345.new`;
   writeFileSync(left, 'half');
@@ -157,7 +157,7 @@ test('changes are written soon, not more often than once a second; leftovers go'
   expect(lines).toEqual([]);
 });
 
-test('a folder that cannot be written is told once', async () => {
+test('logs an unwritable directory only once', async () => {
   const { folder } = await written();
   const of = tableOf(files);
   writeFileSync(join(folder, 'plain'), '');

@@ -4,7 +4,7 @@ import { cluster, tableOf } from './support/tables.ts';
 
 const web = { address: '10.0.0.5:80' };
 
-test('a host leads by its own routes, else to the service it is named after, else as all others', () => {
+test("routes by the host's own routes, then by service name, then by the default routes", () => {
   const { table } = tableOf({
     '/service/web/a': web,
     '/route/shop.example': { '/': 'shop', '/api': { service: 'api', tag: 'blue' } },
@@ -20,7 +20,7 @@ test('a host leads by its own routes, else to the service it is named after, els
   });
 });
 
-test('routes that cannot be read are told, and lead nowhere', () => {
+test('logs invalid routes and does not route their host', () => {
   const { lines, table } = tableOf({
     '/route/shop.example': '{"/":7}',
     '/route/-': { '/': 'other' },
@@ -29,13 +29,13 @@ test('routes that cannot be read are told, and lead nowhere', () => {
   expect(lines).toEqual([expect.stringMatching(/^error routes are not used .*shop\.example/)]);
 });
 
-test('a host that is written in capitals leads nowhere, and is told', () => {
+test('logs and ignores routes for a host in upper case', () => {
   const { lines, table } = tableOf({ '/route/Shop.Example': { '/': 'shop' } });
   expect(table.route('shop.example', '/')).toBeNull();
   expect(lines).toEqual([expect.stringMatching(/^error routes are not used .*lower case/)]);
 });
 
-test('it is known, and confirmed, once services and routes were told; a new cluster tells anew', () => {
+test('is confirmed only after the current cluster has sent both services and routes', () => {
   const { clock, table, tell } = tableOf({ '/service/web/a': web });
   expect(table.isKnown).toBe(true);
   expect(table.ageMs).toBe(0);
@@ -47,7 +47,7 @@ test('it is known, and confirmed, once services and routes were told; a new clus
   expect(table.ageMs).toBe(-5);
 });
 
-test('changes are told at once, until nobody wants to know', () => {
+test('notifies a listener of each change until it unsubscribes', () => {
   const { remove, set, table } = tableOf({ '/service/web/a': web });
   let calls = 0;
   const end = table.onChange(() => calls++);
@@ -59,11 +59,11 @@ test('changes are told at once, until nobody wants to know', () => {
   end();
   remove('/service/web/b');
   expect(calls).toBe(2);
-  // Nobody else answers, and neither said that it goes.
+  // Both stay for their grace period, because neither was draining and no other instance exists.
   expect(table.endpoints('web')?.map(({ id }) => id)).toEqual(['a', 'b']);
 });
 
-test('an instance that went without a word is not in it for ever, also where nobody asks for the service', async () => {
+test('expires a vanished instance even if its service is never looked up', async () => {
   const { clock, remove, table } = tableOf({ '/service/web/a': web, '/service/db/a': web });
   remove('/service/web/a');
   expect(table.saved(0)?.lapsing).toHaveLength(1);

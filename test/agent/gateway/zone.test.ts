@@ -57,14 +57,14 @@ test.each([
   const answer = zoneOf().ask(name, type);
   expect([answer.rcode, told(answer)]).toEqual([code, records]);
   const isNothing = records.length === 0 && code !== 'REFUSED';
-  // What there is not may be kept for a second, too.
+  // Negative responses are also cached for one second.
   expect(
     answer.authorities.map(({ data, ttl }) => [ttl, (data as { minimum: number }).minimum]),
   ).toEqual(isNothing ? [[1, 1]] : []);
   expect(answer.flag_aa).toBe(code !== 'REFUSED');
 });
 
-test('letters stay as they were typed, and do not matter', () => {
+test('matches names case-insensitively and preserves their case', () => {
   const { ask } = zoneOf();
   const answer = ask('WeB.Service.DOOZER');
   expect(answer.questions[0]?.name).toBe('WeB.Service.DOOZER');
@@ -72,7 +72,7 @@ test('letters stay as they were typed, and do not matter', () => {
   expect(told(ask('web.service.doozer'))).toHaveLength(2);
 });
 
-test('before there is a table nothing is said not to exist', () => {
+test('responds SERVFAIL instead of NXDOMAIN until it has a table', () => {
   const { ask, table, tell } = zoneOf();
   Object.defineProperty(table, 'isKnown', { value: false, configurable: true });
   expect(ask('none.service.doozer').rcode).toBe('SERVFAIL');
@@ -82,7 +82,7 @@ test('before there is a table nothing is said not to exist', () => {
   expect(ask('none.service.doozer').rcode).toBe('NXDOMAIN');
 });
 
-test('a change is in the next answer, though answers are kept', () => {
+test('invalidates cached answers on a change', () => {
   const { ask, remove, set } = zoneOf();
   expect(told(ask('db.service.doozer'))).toEqual(['A 10.0.0.9']);
   expect(told(ask('one.db.service.doozer'))).toEqual(['A 10.0.0.9']);
@@ -94,7 +94,7 @@ test('a change is in the next answer, though answers are kept', () => {
   expect(told(ask('db.service.doozer'))).toEqual(['A 10.0.0.11']);
 });
 
-test('each address comes first as often as its weight says', () => {
+test('puts each address first in proportion to its weight', () => {
   let at = 0;
   const { ask } = zoneOf({ ...files, '/service/web/a.weight': '300' }, () => (at++ % 100) / 100);
   const firsts = Array.from({ length: 100 }, () => told(ask('web.service.doozer'))[0]);
@@ -102,7 +102,7 @@ test('each address comes first as often as its weight says', () => {
   expect(new Set(firsts).size).toBe(2);
 });
 
-test('what has no room in a datagram is told to be asked for over TCP', () => {
+test('truncates a response that does not fit a datagram, and sets TC', () => {
   const many = Object.fromEntries(
     Array.from({ length: 200 }, (_, i) => [
       `/service/web/i-${i}`,
@@ -131,7 +131,7 @@ test('what has no room in a datagram is told to be asked for over TCP', () => {
   ]);
 });
 
-test('names are written shortly: ten instances, with their addresses, have room in a datagram', () => {
+test('compresses names so that ten instances and their addresses fit a datagram', () => {
   const ten = Object.fromEntries(
     Array.from({ length: 10 }, (_, i) => [
       `/service/web/i-${i}`,
@@ -142,7 +142,7 @@ test('names are written shortly: ten instances, with their addresses, have room 
   expect(answer.additionals.filter(({ type }) => type === 'A')).toHaveLength(10);
 });
 
-test('what is broken gets a short answer or none, and never ends it', () => {
+test('handles a malformed query with a short response or none, and never throws', () => {
   const { zone } = zoneOf();
   const questions = ['web.service.doozer', 'a.web.service.doozer', 'doozer', 'x'].flatMap((name) =>
     ['A', 'SRV', 'ANY'].map((type) => question(name, type, 1232)),
@@ -173,7 +173,7 @@ test('what is broken gets a short answer or none, and never ends it', () => {
   );
 });
 
-test('an answer is never answered, whatever it holds', () => {
+test('never responds to a response', () => {
   const bytes = Uint8Array.from(question('web.service.doozer', 'A'));
   bytes[2] = 0x81;
   expect(zoneOf().zone.answer(bytes, true)).toBeNull();

@@ -7,7 +7,7 @@ import { formatHostPort, ownHosts, portOf } from '../../../src/io/system/index.t
 import { silentPort } from '../../client/fake-server.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
-describe('a check', () => {
+describe('parsing a check', () => {
   it.each([
     ['none', null],
     [' tcp ', { kind: 'tcp' }],
@@ -29,7 +29,7 @@ describe('a check', () => {
     ['https://web', 'use https:/'],
     ['http:/a b', 'a path has no blank'],
     ['http:/a#b', 'a path has no blank, no "#"'],
-  ])('%j is refused with what to write instead', (text, why) => {
+  ])('rejects %j with advice', (text, why) => {
     expect(() => parseCheck(text)).toThrow(why);
   });
 });
@@ -62,7 +62,7 @@ describe('runCheck()', () => {
     expect(asked).toEqual(['/health', 'web.example:80']);
   });
 
-  it('reads no endless answer', async () => {
+  it('stops reading an endless response', async () => {
     let isClosed = () => {};
     const closed = new Promise<void>((resolve) => {
       isClosed = resolve;
@@ -78,7 +78,7 @@ describe('runCheck()', () => {
     await closed;
   });
 
-  it('tells who refuses, and who never answers', async () => {
+  it('reports a refused connection and a timeout', async () => {
     const { address, close } = await silentPort();
     expect(await runCheck({ kind: 'tcp' }, address)).toBe(null);
     const silent = runCheck({ kind: 'http', path: '/' }, address);
@@ -92,14 +92,14 @@ describe('runCheck()', () => {
   });
 
   const [own] = ownHosts();
-  it.runIf(own)('tells who is refused because only 127.0.0.1 is listened on', async () => {
+  it.runIf(own)('adds a hint when the service listens only on 127.0.0.1', async () => {
     const port = portOf(await httpService((_, response) => response.end()));
     expect(await runCheck({ kind: 'http', path: '/' }, formatHostPort(own ?? '', port))).toBe(
       'GET /: connection refused; only 127.0.0.1 answers: let it listen on 0.0.0.0',
     );
   });
 
-  it('is told of a service that speaks something else, or hangs up', async () => {
+  it('fails for a service that speaks another protocol or closes the connection', async () => {
     const server = createTcpServer((socket) => socket.end('SSH-2.0\r\n')).listen(0, '127.0.0.1');
     await once(server, 'listening');
     onTestFinished(() => void server.close());
@@ -109,8 +109,11 @@ describe('runCheck()', () => {
   });
 });
 
-describe('keepChecking()', () => {
-  /** What is reported while checks come out like this, one letter each: `.` is well. */
+describe('monitorHealth()', () => {
+  /**
+   * Returns the reports for a sequence of check results, one character each: `.` passes, and a
+   * letter is a failure reason.
+   */
   async function reported(outcomes: string): Promise<string[]> {
     const clock = new FakeClock();
     const end = new AbortController();
@@ -131,15 +134,15 @@ describe('keepChecking()', () => {
     return told;
   }
 
-  it('takes the third failure in a row, and the first success', async () => {
+  it('reports the third consecutive failure and the first success', async () => {
     expect(await reported('..ab.cde.f.ab..')).toEqual(['1 passing', '8 failing e', '9 passing']);
   });
 
-  it('believes nothing of what never passed', async () => {
+  it('reports the first failure of a service that has never passed', async () => {
     expect(await reported('abc..')).toEqual(['1 failing a', '4 passing']);
   });
 
-  it('tells another reason when it came three times in a row', async () => {
+  it('reports a new reason after it occurs three times in a row', async () => {
     expect(await reported('abbcbbb..')).toEqual(['1 failing a', '7 failing b', '8 passing']);
   });
 });

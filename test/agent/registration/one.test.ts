@@ -8,7 +8,7 @@ import { connected, serve } from '../../client/fake-server.ts';
 
 const lock = '/run/shop/lock';
 
-/** A machine that runs the shop when its turn comes. */
+/** Creates a fake cluster, and a function that starts competing for the lock. */
 async function machine(service: OnePlan['service'] = null) {
   const cluster = new FakeCluster();
   const server = await serve(cluster);
@@ -29,7 +29,7 @@ async function machine(service: OnePlan['service'] = null) {
   return { cluster, node: server.node, address: server.address, said, start };
 }
 
-/** The machine has been up for a minute more. */
+/** Advances the machine's uptime by a minute. */
 function aMinuteLater(): void {
   const { uptime } = os;
   os.uptime = () => uptime() + 60;
@@ -40,14 +40,14 @@ function aMinuteLater(): void {
   });
 }
 
-it('is told at once that its secret is none', async () => {
+it('fails immediately with a wrong secret', async () => {
   const { cluster, start } = await machine();
   cluster.secret = 'another';
   const { signal } = new AbortController();
   await expect(start().next(signal)).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
 });
 
-it('goes on standing by when the cluster refuses it for a while', async () => {
+it('stays on standby while the cluster temporarily rejects it', async () => {
   const { address, cluster, node, said, start } = await machine();
   const held = await (await connected({ addresses: [address] })).lock(lock);
   const turn = start().next(new AbortController().signal);
@@ -58,12 +58,12 @@ it('goes on standing by when the cluster refuses it for a while', async () => {
   node.cut();
   await vi.waitUntil(() => said.some((line) => line.includes('permission denied')), 20_000);
   cluster.secret = '';
-  // All leases have ended meanwhile.
+  // All leases have expired meanwhile.
   for (const { path } of [...cluster.events]) cluster.delete(path);
   expect((await turn)?.token).toBeGreaterThan(held.token);
 });
 
-it('tells why the service is not registered, and leaves the lock to others all the same', async () => {
+it('logs why the service is not registered, and still hands the lock over', async () => {
   const service = { name: 'shop', advertised: '127.0.0.1:8080', instance: {} };
   const { address, node, said, start } = await machine(service);
   node.refuse = (request) =>

@@ -11,7 +11,7 @@ describe('the address of a service', () => {
     expect(servicePlace(typed)).toBe(place);
   });
 
-  it.each(['8080', ':8080', '0.0.0.0:8080', '[::]:8080'])('%s is this machine', (typed) => {
+  it.each(['8080', ':8080', '0.0.0.0:8080', '[::]:8080'])('%s means this machine', (typed) => {
     expect(servicePlace(typed, true)).toBe('127.0.0.1:8080');
     const all = addressesForOthers('0.0.0.0:8080');
     if (all.length === 1) expect(servicePlace(typed)).toBe(all[0]);
@@ -29,11 +29,11 @@ describe('the address of a service', () => {
     ['postgres://db:5432/shop', 'it is a URL, use db:5432'],
     ['redis://cache', 'it is a URL, use cache:PORT'],
     ['a b:80', 'use HOST:PORT, or a port alone'],
-  ])('%j is none', (typed, why) => {
+  ])('rejects %j', (typed, why) => {
     expect(() => servicePlace(typed)).toThrow(why);
   });
 
-  it('is told to others otherwise, if somebody says so', () => {
+  it('can be advertised as a different address', () => {
     expect(advertisedPlace('10.0.0.5', '127.0.0.1:8080')).toBe('10.0.0.5:8080');
     expect(advertisedPlace('10.0.0.5:80', '127.0.0.1:8080')).toBe('10.0.0.5:80');
     for (const wrong of ['0.0.0.0', '8080', 'http://web']) {

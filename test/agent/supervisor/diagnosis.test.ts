@@ -66,11 +66,11 @@ describe('the cause of a death', () => {
     ['exit 137', 'ended with status 137'],
     ['kill -9 $$', 'was killed by SIGKILL: by hand, or for lack of memory'],
     ['exit 130', 'ended with status 130, or was killed by SIGINT'],
-  ])('tells an exit status from a signal: %s', async (script, why) => {
+  ])('distinguishes an exit status from a signal: %s', async (script, why) => {
     expect((await firstDeath(['sh', '-c', script])).why).toBe(why);
   });
 
-  it('includes the line with which Node runs out of heap', async () => {
+  it("includes Node's out-of-memory message", async () => {
     const script = 'const all = []; for (;;) all.push(new Array(1e5).fill(1));';
     const node = [process.execPath, '--max-old-space-size=16', '-e', script];
     const { lines } = await firstDeath(['sh', '-c', 'ulimit -c 0; exec "$@"', 'sh', ...node]);

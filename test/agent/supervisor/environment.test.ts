@@ -12,7 +12,7 @@ const env = {
   ...(process.platform === 'linux' && { 7: 'number' }),
   IFS: ':',
   OPTIND: 'no number',
-  // The scripts around the program use these names.
+  // The supervisor's shell scripts use these names.
   status: 'mine',
   pid: 'mine',
 };

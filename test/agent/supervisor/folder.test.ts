@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { keep, RunFolder } from '../../../src/agent/supervisor/index.ts';
 import { aRun, until } from './runs.ts';
 
-it('has room for all that will be noted before anything starts', () => {
+it('preallocates all state files', () => {
   const { folder } = aRun();
   folder.make();
   const sizes = readdirSync(folder.path).map((file) => [
@@ -21,18 +21,18 @@ it('has room for all that will be noted before anything starts', () => {
   );
 });
 
-it('starts what ran before, also where there is no room for all notes', async () => {
+it('starts an existing run even if a state file cannot be preallocated', async () => {
   const run = aRun();
   run.folder.make();
   run.folder.write('keeper', '1 0 end');
-  // Nothing can be written there.
+  // Make the file unwritable.
   rmSync(join(run.folder.path, 'lock'));
   mkdirSync(join(run.folder.path, 'lock'));
   run.start(['sleep', '600']);
   await until(() => run.pid() > 0, 'the program');
 });
 
-it('ends when a signal says so, also where that cannot be noted', async () => {
+it('stops on a signal even if the order cannot be written', async () => {
   class Full extends RunFolder {
     override write(file: string, line: string): boolean {
       return file !== 'order' && super.write(file, line);

@@ -7,7 +7,7 @@ import { Pace } from '../../../src/agent/supervisor/pace.ts';
 import { silentPort } from '../../client/fake-server.ts';
 import { aRun, until } from './runs.ts';
 
-/** A web server that answers /livez until it was asked for /hang, but once at least. */
+/** A web server whose /livez fails after a request for /hang, but succeeds at least once. */
 const server = `let answered = false, hangs = false;
 require('http').createServer((request, response) => {
   const isLivez = request.url === '/livez';
@@ -18,7 +18,7 @@ require('http').createServer((request, response) => {
 }).listen(process.argv[1], 'localhost');`;
 
 describe('a program that hangs', () => {
-  it('is ended and started anew once it has answered before', async () => {
+  it('is restarted when its probe fails after having succeeded', async () => {
     const free = await silentPort();
     const port = free.address.split(':').at(-1) ?? '';
     await free.close();
@@ -32,7 +32,7 @@ describe('a program that hangs', () => {
     expect(run.now()?.record?.lastDeath?.why).toBe('hung: GET /livez: status 500');
   });
 
-  it('is told by a file that it does not touch', async () => {
+  it('is detected when it stops touching its alive file', async () => {
     const run = aRun();
     const script = 'for i in 1 2 3 4 5; do touch "$DOOZER_ALIVE"; sleep 0.1; done; exec sleep 1000';
     run.start(['sh', '-c', script], '-watchdog', '300ms', '-grace', '100ms');
@@ -43,7 +43,7 @@ describe('a program that hangs', () => {
   });
 });
 
-describe('a judge', () => {
+describe('the hang detector', () => {
   const judge = (pace: Pace, startMs = 0) => {
     const folder = mkdtempSync(join(tmpdir(), 'doozer-run-'));
     const file = join(folder, 'alive');
@@ -57,7 +57,7 @@ describe('a judge', () => {
     return { file, over, verdict: untilUntouched(file, 40, startMs, judged) };
   };
 
-  it('judges nobody while it is late itself', async () => {
+  it('reports nothing while its own process is stalled', async () => {
     const late = new Pace();
     let looks = 0;
     late.isOnTimeSince = () => {
@@ -70,7 +70,7 @@ describe('a judge', () => {
     expect(await verdict).toBeNull();
   });
 
-  it('gives the first sign of life its time, and from then on none', async () => {
+  it('applies the start timeout only until the first sign of life', async () => {
     const { file, verdict } = judge(new Pace(), 3_600_000);
     let isOver = false;
     void verdict.then(() => {

@@ -8,8 +8,8 @@ import { aRun, isThere, until } from './runs.ts';
 
 const sleeper = ['sleep', '1000'];
 
-describe('a program that is kept alive', () => {
-  it('outlives its end, and whoever watches over it', async () => {
+describe('a supervised program', () => {
+  it('is restarted when it dies, and survives the death of its supervisor or watchdog', async () => {
     const run = aRun();
     const { exit, said } = run.start(['sh', '-c', 'echo here I am; exec sleep 1000']);
     await until(() => run.pid() > 0 && run.now()?.keepers.length === 2, 'the program');
@@ -20,7 +20,7 @@ describe('a program that is kept alive', () => {
       deaths: 1,
       lastDeath: { lines: ['here I am'], why: expect.stringContaining('SIGKILL') },
     });
-    // Before its program speaks the shell around it is there alone.
+    // Until the program prints, only its wrapper shell may exist.
     await until(() => said.output.match(/here I am/g)?.length === 2, 'its first words');
     const second = run.pid();
     for (const which of [0, 1, 0]) {
@@ -45,7 +45,7 @@ describe('a program that is kept alive', () => {
     expect(said.output.match(/here I am/g)).toHaveLength(3);
   });
 
-  it('goes on when both its keepers are gone, and is taken over by the same line', async () => {
+  it('survives the loss of both supervisor and watchdog, and is adopted by the same command', async () => {
     const run = aRun();
     run.start(sleeper);
     await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
@@ -63,7 +63,7 @@ describe('a program that is kept alive', () => {
     await until(() => said.output.includes('watches over web now'), 'a word of it');
   });
 
-  it('is never there twice, though it hides and all around it were killed', async () => {
+  it('never runs twice, even with a cleared environment and all its supervisors killed', async () => {
     const run = aRun();
     const hidden = ['env', '-i', ...sleeper];
     run.start(hidden);
@@ -82,7 +82,7 @@ describe('a program that is kept alive', () => {
     expect(run.now()).toMatchObject({ program: null, record: { state: 'ended' } });
   });
 
-  it('is ended with all that it has started, also what hides and what does not listen', async () => {
+  it('is stopped with all its descendants, including detached ones that ignore SIGTERM', async () => {
     const run = aRun();
     const file = join(run.state, 'pids');
     const stubborn = `trap '' TERM; echo $$ >>${file}; while :; do sleep 0.05; done`;
@@ -98,7 +98,7 @@ describe('a program that is kept alive', () => {
     expect(all.map(isThere)).toEqual([false, false, false]);
   });
 
-  it('is started after a pause when it dies again, and given up when its configuration is wrong', async () => {
+  it('is restarted with backoff, and not at all after a configuration error', async () => {
     const run = aRun();
     const script = 'echo start >>"$0"; [ $(wc -l <"$0") = 3 ] && exit 78; exit 3';
     const { exit, said } = run.start(['sh', '-c', script, join(run.state, 'starts')]);
@@ -113,7 +113,7 @@ describe('a program that is kept alive', () => {
     ['exit 78', 'its configuration is wrong'],
     ['exit 0', 'has to stay in the foreground'],
     ['sleep 0.3; exit 4', 'it ended with status 4'],
-  ])('says at once that it dies after a restart: %s', async (end, why) => {
+  ])('fails -restart immediately if it dies again: %s', async (end, why) => {
     const run = aRun();
     const script = '[ -e "$0" ] || exec sleep 1000; eval "$1"';
     const file = join(run.state, 'new version');

@@ -1,4 +1,4 @@
-// `doozer run` with a cluster: several machines are several state folders.
+// `doozer run` with a cluster. Each state directory simulates a machine.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
@@ -15,7 +15,7 @@ beforeEach(async () => {
 
 const machine = () => aRun('shop', { DOOZER_URI: `doozer:?ca=${server.address}` });
 const program = ['sh', '-c', 'echo "token $DOOZER_LOCK_TOKEN"; exec sleep 1000'];
-/** Started as the service "shop", without being asked how it is. */
+/** Options that register the program as a service without a health check. */
 const service = ['-port', '8080', '-advertise', '127.0.0.1', '-check', 'none'];
 
 type Machine = ReturnType<typeof machine>;
@@ -24,14 +24,14 @@ const start = (of: Machine, words: readonly string[], ...options: readonly strin
 const lockOf = ({ folder }: Machine) => JSON.parse(folder.read('lock') || 'null');
 const instance = (id: string) => JSON.parse(cluster.textAt(`/service/shop/${id}`) ?? 'null');
 
-/** All at once, as if somebody pulled the plug. */
+/** Kills all processes of a machine at once, like a power failure. */
 function destroy(of: Machine): void {
   const all = [...(of.now()?.keepers ?? []), of.pid()];
   for (const pid of all) process.kill(pid, 'SIGKILL');
 }
 
 describe('a program that one of several machines runs', () => {
-  it('keeps its turn while its keepers die, and is taken over when its machine does', async () => {
+  it('keeps the lock when its supervisor dies, and fails over when its machine dies', async () => {
     const one = machine();
     const other = machine();
     start(one, program, '-one', ...service);
@@ -53,7 +53,7 @@ describe('a program that one of several machines runs', () => {
     expect(lockOf(other).token).toBeGreaterThan(token);
   });
 
-  it('did not die where it was stopped, whoever watches over the next turn', async () => {
+  it('does not count an earlier stop as a death when a standby supervisor is replaced', async () => {
     const one = machine();
     start(one, program, '-one');
     await until(() => one.pid() > 0, 'the program');
@@ -68,7 +68,7 @@ describe('a program that one of several machines runs', () => {
     expect(one.now()?.record).toMatchObject({ deaths: 0, lastDeath: null });
   });
 
-  it('does not stand by any more when its turn has come, and its data has not', async () => {
+  it('leaves standby once it has the lock, even if its data is not ready', async () => {
     const one = machine();
     const client = await connected({ addresses: [server.address] });
     const lock = await client.lock('/run/shop/lock');
@@ -81,7 +81,7 @@ describe('a program that one of several machines runs', () => {
     expect(said.output).toContain('DOES NOT RUN: it waits for its data');
   });
 
-  it('goes on under its old lock when the cluster was away for longer than that lasts', async () => {
+  it('resumes under its old lock after an outage longer than the lease', async () => {
     const one = machine();
     start(one, program, '-one', '-length', '1s');
     await until(() => one.pid() > 0, 'the program');
@@ -95,7 +95,7 @@ describe('a program that one of several machines runs', () => {
     expect(lockOf(one)).toMatchObject({ path, token });
   });
 
-  it('is killed at once when its lock is lost, and waits for another turn', async () => {
+  it('is killed immediately when its lock is lost, and acquires it again', async () => {
     const one = machine();
     const stubborn = 'trap "" TERM; echo here I am; while :; do sleep 0.1; done';
     const { said } = start(one, ['sh', '-c', stubborn], '-one', '-grace', '1m');
@@ -111,7 +111,7 @@ describe('a program that one of several machines runs', () => {
   });
 });
 
-it('registers a program also when the cluster refused it at first', async () => {
+it('registers a program even if the cluster rejects it at first', async () => {
   const one = machine();
   cluster.secret = 'another';
   const { said } = start(one, program, ...service);
@@ -120,7 +120,7 @@ it('registers a program also when the cluster refused it at first', async () => 
   await until(() => instance('127-0-0-1-8080') !== null, 'the instance');
 });
 
-it('registers a program of which each machine has its own, and takes it out before its end', async () => {
+it('registers a program that runs on every machine, and drains it before stopping', async () => {
   const one = machine();
   const broken = join(one.state, 'broken');
   const version = ['sh', '-c', '[ ! -e "$0" ] && exec sleep 1000', broken];

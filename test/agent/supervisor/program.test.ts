@@ -6,7 +6,7 @@ import { endAlone } from '../../../src/agent/supervisor/second.ts';
 import { ClusterError } from '../../../src/base/index.ts';
 import { aRun, until } from './runs.ts';
 
-it('tells why a program does not start, whether Node throws that or not', async () => {
+it('reports why a program cannot start, whether Node throws or emits the error', async () => {
   const { folder, state } = aRun();
   folder.make();
   const file = join(state, 'file');
@@ -25,12 +25,12 @@ it('tells why a program does not start, whether Node throws that or not', async 
   expect((await startProgram(plan, claim, output).ended).why).toBe('cannot start: spawn E2BIG');
 });
 
-it('ends a run for reasons that are known alone', () => {
+it('ends the run after a ClusterError instead of crashing the supervisor', () => {
   const known = new ClusterError('ERR_BAD_ARGUMENT', 'the store is another run’s');
   expect(() => endAlone(known)).toThrow(known);
 });
 
-it('has one keeper in a unit of systemd, which ends in order', async () => {
+it('runs without a watchdog under systemd, and stops gracefully', async () => {
   const run = aRun('web', { DOOZER_RUN_UNIT: 'web.service' });
   const { child, exit } = run.start(['sleep', '600']);
   await until(() => run.pid() > 0, 'the program');

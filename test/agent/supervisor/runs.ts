@@ -7,7 +7,7 @@ import { processAt } from '../../../src/agent/supervisor/processes.ts';
 import { startProgram } from '../../cli/program.ts';
 import { until as poll } from '../../support/until.ts';
 
-/** A machine's notes of its own, with one run, which is gone when the test ends. */
+/** Creates a state directory with one run, and removes both when the test ends. */
 export function aRun(name = 'web', env: Readonly<Record<string, string>> = {}) {
   const state = mkdtempSync(join(tmpdir(), 'doozer-run-'));
   const folder = new RunFolder(state, name);
@@ -21,11 +21,11 @@ export function aRun(name = 'web', env: Readonly<Record<string, string>> = {}) {
     state,
     folder,
     doozer,
-    /** `doozer run -local` with a program, and perhaps options. */
+    /** Starts `doozer run -local` with a program and options. */
     start: (program: readonly string[], ...options: readonly string[]) =>
       doozer('-local', ...options, name, '--', ...program),
     now: () => viewOf(folder),
-    /** The program's process; 0: it does not run. */
+    /** Returns the program's pid, or 0 if it is not running. */
     pid: () => viewOf(folder)?.program?.pid ?? 0,
   };
 }

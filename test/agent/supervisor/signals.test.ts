@@ -91,7 +91,8 @@ it.runIf(hasScript)('forwards neither a resize nor the hang-up of its terminal',
   process.kill(keeper, 'SIGHUP');
   await run.untilEvent('HUP');
   terminal.kill('SIGKILL');
-  // The supervisor counts a beat every 100 ms, and decides on SIGHUP within 300 ms.
+  // The heartbeat counter advances every 100 ms, and the supervisor decides on SIGHUP within 300
+  // ms.
   const beat = () => Number(run.folder.read('keeper')?.split(' ')[2]);
   const before = beat();
   await until(() => beat() > before + 20, 'the supervisor to continue');

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Keeper } from '../../../src/agent/supervisor/keeper.ts';
 import { aRun } from './runs.ts';
 
-it('writes a heartbeat in every turn of a slow event loop', async () => {
+it('writes a heartbeat in every iteration of a slow event loop', async () => {
   const { folder, state } = aRun();
   folder.make();
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });

@@ -13,7 +13,7 @@ const hide = 'mount --rbind /proc "$0" && mount -t tmpfs none /proc && exec "$@"
 
 export const canHideProc = spawnSync('unshare', [...unshare, hide, tmpdir(), 'true']).status === 0;
 
-/** The real `ps` needs /proc, so it runs in a namespace of its own where /proc is visible again. */
+/** The real `ps` needs /proc, so it runs in a separate namespace where /proc is visible again. */
 const ps = `#!/bin/sh
 for word; do
   shift

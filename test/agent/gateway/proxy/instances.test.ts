@@ -19,7 +19,7 @@ const ok = 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ngood';
 
 const good = async () => (await instance((_, response) => response.end('good'))).port;
 
-/** Answers once it has the whole request. */
+/** Starts an instance that responds after reading the whole request. */
 const reading = async () => {
   const { port } = await instance((request, response) => {
     request.resume().once('end', () => response.end('good'));
@@ -27,7 +27,9 @@ const reading = async () => {
   return port;
 };
 
-/** Calls `each` for every request that comes whole in one piece, with its number on the connection. */
+/**
+ * Calls `each` for every request, with its number on the connection. Assumes one chunk per request.
+ */
 const perRequest = (each: (socket: Socket, nth: number, text: string) => void) =>
   rawInstance((socket) => {
     let nth = 0;
@@ -43,7 +45,7 @@ type Row = readonly [
   what: string,
   instances: readonly (() => Promise<number>)[],
   asked: Asked,
-  /** What each of several requests gets: a status with a body, or how the answer breaks. */
+  /** A pattern for each response: the status and body, or `broken`. */
   expected: string,
   times?: Partial<ProxyTimes>,
 ];
@@ -171,7 +173,7 @@ it.each<Row>([
   agent.destroy();
 });
 
-it('breaks off an answer whose end nobody counted, also for HTTP/1.0', async () => {
+it('passes on the reset of a close-delimited response to an HTTP/1.0 client', async () => {
   const { directory, port } = await proxied();
   let end = (_: 'end' | 'reset') => {};
   const own = await perRequest((socket) => {
@@ -195,7 +197,7 @@ it('breaks off an answer whose end nobody counted, also for HTTP/1.0', async () 
   }
 });
 
-it('is held up by no request that an instance is slow with', async () => {
+it('does not delay other requests behind a slow one', async () => {
   const { directory, port } = await proxied();
   let nth = 0;
   let finish = () => {};
@@ -216,7 +218,7 @@ it('is held up by no request that an instance is slow with', async () => {
   expect(got.at(-1)).toBe('slow');
 });
 
-it('leaves out for a while who takes no connection, and asks it again then', async () => {
+it('ejects an instance that refuses connections, and tries it again later', async () => {
   let now = 0;
   const clock = { now: () => now, after: () => ({ cancel: () => {} }), soon: () => {} };
   let taken = 0;
@@ -237,7 +239,7 @@ it('leaves out for a while who takes no connection, and asks it again then', asy
   expect(taken).toBe(1);
 });
 
-it('asks those that fail their checks when nobody else has taken a connection for a while', async () => {
+it('falls back to failing instances when the others stay unreachable', async () => {
   const { directory, port } = await proxied({ times: { leftOutMsMin: 100 } });
   const failing = (await instance((_, response) => response.end('failing'))).port;
   const passing = await good();
@@ -249,7 +251,7 @@ it('asks those that fail their checks when nobody else has taken a connection fo
   expect((await ask(port, 'web.localhost')).body).toBe('failing');
 });
 
-it('leaves out at once who worked again and then takes no connection', async () => {
+it('immediately ejects a recovered instance that refuses a connection again', async () => {
   const clock = { now: () => 0, after: () => ({ cancel: () => {} }), soon: () => {} };
   const { directory, port, proxy } = await proxied({ clock, random: () => 0 });
   const { port: own, server } = await instance((_, response) => response.end('own'));
@@ -270,7 +272,7 @@ it('leaves out at once who worked again and then takes no connection', async () 
   expect(failures()).toBe(before + 1);
 });
 
-it('leaves out who gives several bad answers in a row', async () => {
+it('ejects an instance after several consecutive errors', async () => {
   const clock = { now: () => 0, after: () => ({ cancel: () => {} }), soon: () => {} };
   const { directory, port } = await proxied({ clock, random: () => 0 });
   const { port: bad } = await instance((_, response) => response.writeHead(502).end());
@@ -280,7 +282,7 @@ it('leaves out who gives several bad answers in a row', async () => {
   expect(statuses).toEqual([502, 502, 502, 502, 502, 200, 200, 200]);
 });
 
-it('gives requests that wait to the next instance that comes', async () => {
+it('sends waiting requests to the next instance that registers', async () => {
   const { directory, port } = await proxied();
   directory.serve('web', [await closedPort()]);
   const answers = [1, 2, 3].map(() => ask(port, 'web.localhost', { method: 'POST' }));
@@ -289,7 +291,7 @@ it('gives requests that wait to the next instance that comes', async () => {
   for (const { body } of await Promise.all(answers)) expect(body).toBe('good');
 });
 
-it('sends nothing to an address that belongs to another service by now', async () => {
+it('does not reuse a connection after its address has moved to another service', async () => {
   const { directory, port } = await proxied();
   const seen = new Map<Socket, string[]>();
   const { port: own } = await instance(({ headers: { host = '' }, socket }, response) => {
@@ -306,7 +308,7 @@ it('sends nothing to an address that belongs to another service by now', async (
   expect([...seen.values()]).toEqual([['old.localhost'], ['new.localhost']]);
 });
 
-it('knows who answers now also when a request ends that began before anybody there did', async () => {
+it('keeps tracking a new instance when a request to the previous one finishes', async () => {
   const { directory, port } = await proxied();
   let finish: (() => void) | null = null;
   const { port: old } = await instance((_, response) => {
@@ -321,7 +323,7 @@ it('knows who answers now also when a request ends that began before anybody the
     kept = socket;
     response.end('new');
   });
-  // It closes no idle connection by itself.
+  // The server never closes idle connections itself.
   server.keepAliveTimeout = 0;
   directory.serve('web', [fresh]);
   expect((await ask(port, 'web.localhost')).body).toBe('new');
@@ -331,7 +333,7 @@ it('knows who answers now also when a request ends that began before anybody the
   await until(() => expect(kept?.destroyed).toBe(true));
 });
 
-it('lets an instance that leaves finish what it has', async () => {
+it('lets a deregistered instance finish its requests', async () => {
   const { directory, port } = await proxied();
   let finish = () => {};
   const { port: leaving } = await instance((_, response) => {
@@ -348,7 +350,7 @@ it('lets an instance that leaves finish what it has', async () => {
   expect((await answer).body).toBe('one, two');
 });
 
-it('answers also when a program is killed that closes a kept connection first, and then its port', async () => {
+it('succeeds when a dying instance closes a pooled connection and then a new one', async () => {
   const { directory, port } = await proxied();
   let requests = 0;
   const own = await perRequest((socket) => {
@@ -363,10 +365,10 @@ it('answers also when a program is killed that closes a kept connection first, a
 });
 
 it.each(['has left', 'fails its checks'])(
-  'repeats what an instance has whose machine does not answer, once it %s',
+  'retries the requests of an instance whose host is dead, once it %s',
   async (how) => {
     const { directory, port } = await proxied({ times: { connectMs: 500 } });
-    // It stands still with its first request, so that nobody takes connections for it.
+    // The server freezes on its first request, so it accepts no more connections.
     const worker = new Worker(
       `const { parentPort } = require('node:worker_threads');
     const server = require('node:http').createServer(() => {
@@ -392,7 +394,7 @@ it.each(['has left', 'fails its checks'])(
   },
 );
 
-it('gives more to who has less to do, and each its weight', async () => {
+it('distributes requests by weight', async () => {
   const { directory, port } = await proxied();
   const counts = [0, 0];
   const ports = await Promise.all(
@@ -413,7 +415,7 @@ it('gives more to who has less to do, and each its weight', async () => {
   expect(counts[1]).toBeGreaterThan(4);
 });
 
-it('counts requests by service and ending, and failures by instance', async () => {
+it('counts requests by service and outcome, and failures by instance', async () => {
   const { directory, port, proxy } = await proxied({ times: { waitMs: 1 } });
   const { port: own } = await instance((_, response) => response.writeHead(404).end());
   const closed = await closedPort();

@@ -4,7 +4,7 @@ import { registryOf, rowOf } from '../../../../src/agent/gateway/metrics.ts';
 import { proxyMetrics } from '../../../../src/agent/gateway/proxy/metrics.ts';
 import { ask, instance, proxied, until } from './support/proxied.ts';
 
-it('tells what docs/operations/metrics.md lists', async () => {
+it('exports the metrics that docs/operations/metrics.md lists', async () => {
   const { directory, port, proxy } = await proxied();
   const { port: own } = await instance((_, response) => response.writeHead(503).end());
   directory.serve('web', [own]);

@@ -4,7 +4,7 @@ import { trustIn } from '../../../../src/agent/gateway/proxy/trust.ts';
 import { limits } from '../../../../src/base/index.ts';
 import { ask, instance, proxied, sendRaw, until } from './support/proxied.ts';
 
-/** A proxy before one instance that says what it got. */
+/** Starts a proxy in front of one instance that echoes each request. */
 async function withEcho() {
   const seen: string[] = [];
   const { port: own } = await instance((request, response) => {
@@ -50,7 +50,7 @@ it.each([
   ['a host that is none', 'GET / HTTP/1.1\r\nHost: a/b@c\r\n\r\n'],
   ['a fragment', 'GET /a#b HTTP/1.1\r\nHost: x\r\n\r\n'],
   ['a path that goes up', 'GET /a/%2e%2E/b HTTP/1.1\r\nHost: x\r\n\r\n'],
-])('refuses %s', async (_, text) => {
+])('rejects %s', async (_, text) => {
   const { port, seen } = await withEcho();
   expect(await sendRaw(port, text)).toMatch(/^HTTP\/1.1 400 Bad Request\r\n.*\r\n\r\n[^\r\n]+\n$/s);
   expect(seen).toEqual([]);
@@ -66,18 +66,18 @@ it.each([
   ['TRACE', 'TRACE / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n', 405],
   ['an unknown method', 'FOO / HTTP/1.1\r\nHost: x\r\n\r\n', 501],
   ['an older HTTP', 'GET /\r\n\r\n', 505],
-])('refuses %s', async (_, text, status) => {
+])('rejects %s', async (_, text, status) => {
   const { port, seen } = await withEcho();
   expect(await sendRaw(port, text)).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
   expect(seen).toEqual([]);
 });
 
-it('refuses a head that takes too long', async () => {
+it('responds 408 when the headers arrive too slowly', async () => {
   const { port } = await proxied({ times: { headMs: 50 } });
   expect(await sendRaw(port, 'GET / HTTP/1.1\r\nHost: x')).toMatch(/^HTTP\/1.1 408 /);
 });
 
-it('tells HTTP/2 in its own frames that it is not carried', async () => {
+it('rejects HTTP/2 with a GOAWAY frame', async () => {
   const { port } = await withEcho();
   const told = await sendRaw(port, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0');
   expect(told).toContain('HTTP/2 and gRPC are not carried');
@@ -105,7 +105,7 @@ it.each([
     '/x',
     'x',
   ],
-])('takes %s', async (_, head, url, host) => {
+])('accepts %s', async (_, head, url, host) => {
   const { port } = await withEcho();
   const connection = head.includes('h2c') ? 'Upgrade, HTTP2-Settings' : 'close';
   const body = head.includes('Length') ? 'body' : '';
@@ -115,14 +115,14 @@ it.each([
   expect(got).toMatchObject({ url, headers: { host }, body });
 });
 
-it('takes a head that is just not too large', async () => {
+it('accepts headers just under the size limit', async () => {
   const { port } = await withEcho();
   const long = 'x'.repeat(limits.proxyHeadBytesMax - 200);
   const { body } = await ask(port, 'x', { headers: { 'x-long': long } });
   expect(JSON.parse(body).headers['x-long']).toBe(long);
 });
 
-it('breaks no connection with a new route', async () => {
+it('keeps client connections open when a route changes', async () => {
   const { directory, port } = await proxied();
   let finish = () => {};
   const { port: old } = await instance((_, response) => {
@@ -145,13 +145,13 @@ it('breaks no connection with a new route', async () => {
   agent.destroy();
 });
 
-it('writes who asks, and believes no client', async () => {
+it('sets the forwarding headers and discards those from the client', async () => {
   const { port } = await withEcho();
   const headers = {
     'x-forwarded-for': '6.6.6.6',
     'x-forwarded-proto': 'https',
     'x-real-ip': '6.6.6.6',
-    // Many programs would read it as the one with "-".
+    // Many programs would treat this as x-forwarded-for.
     x_forwarded_for: '6.6.6.6',
     proxy: 'http://6.6.6.6',
     forwarded: 'for=6.6.6.6',
@@ -174,7 +174,7 @@ it('writes who asks, and believes no client', async () => {
   expect(JSON.parse(offered).headers).not.toHaveProperty('x-own');
 });
 
-it('believes a proxy that was named, and no other', async () => {
+it('trusts forwarding headers only from configured proxies', async () => {
   const { directory, port } = await proxied({ isTrusted: trustIn(['10.0.0.0/8', '127.0.0.1']) });
   const { port: own } = await instance(({ headers }, response) => {
     response.end([headers['x-forwarded-for'], headers['x-forwarded-proto']].join());
@@ -192,7 +192,7 @@ it('believes a proxy that was named, and no other', async () => {
   }
 });
 
-it('ends what goes in circles', async () => {
+it('detects a forwarding loop', async () => {
   const { directory, port } = await proxied();
   directory.serve('web', [port]);
   const { body, status } = await ask(port, 'web.localhost');

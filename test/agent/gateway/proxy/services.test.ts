@@ -6,7 +6,7 @@ import { systemClock } from '../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../server/api/rpc/support/silent.ts';
 import { MadeUpDirectory } from './support/directory.ts';
 
-it('repeats a fifth of the requests, and some more at once', () => {
+it('limits retries to a fifth of the requests, plus an initial burst', () => {
   const parts = { directory: new MadeUpDirectory(), clock: systemClock(), random: Math.random };
   const times = proxyTimes();
   const service = new ProxiedService(

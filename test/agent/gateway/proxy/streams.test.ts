@@ -23,7 +23,7 @@ async function before(answer: Parameters<typeof instance>[0]) {
 const headers = { host: 'web.localhost' };
 const host = '127.0.0.1';
 
-it('passes on at once what a service says bit by bit', async () => {
+it('forwards a streamed response without buffering', async () => {
   let say = (_: string) => {};
   const { port } = await before((_, response) => {
     const name = Buffer.from('日').toString('latin1');
@@ -41,7 +41,7 @@ it('passes on at once what a service says bit by bit', async () => {
   sent.destroy();
 });
 
-it('lets both sides speak at the same time', async () => {
+it('streams in both directions at once', async () => {
   const { port } = await before((asked, response) => {
     asked.on('data', (chunk) => response.write(chunk));
     asked.on('end', () => response.end('bye'));
@@ -56,7 +56,7 @@ it('lets both sides speak at the same time', async () => {
   expect(rest).toBe('twobye');
 });
 
-/** Waits until `read` stays the same while others are answered. */
+/** Waits until `read` stops changing while other requests are served. */
 async function settled(port: number, read: () => number): Promise<number> {
   const agent = new Agent({ keepAlive: true });
   let last = -1;
@@ -71,7 +71,7 @@ async function settled(port: number, read: () => number): Promise<number> {
 const chunk = Buffer.alloc(64 * 1024);
 const chunks = 1000;
 
-it('holds little for a client that does not read', async () => {
+it('applies backpressure when the client does not read', async () => {
   let sent = 0;
   const { port } = await before(async ({ url }, response) => {
     for (let i = 0; url === '/large' && i < chunks; i++) {
@@ -88,7 +88,7 @@ it('holds little for a client that does not read', async () => {
   client.destroy();
 });
 
-it('takes little of a body that the service does not read', async () => {
+it('applies backpressure when the service does not read the body', async () => {
   const { port } = await before((asked, response) => {
     if (asked.url === '/large') asked.pause();
     else response.end();
@@ -107,7 +107,7 @@ it('takes little of a body that the service does not read', async () => {
   sent.destroy();
 });
 
-it('passes the rest of a request on after its answer', async () => {
+it('forwards the rest of a request after an early response', async () => {
   const { directory, port } = await proxied();
   let taken = 0;
   let goOn = () => {};
@@ -131,7 +131,7 @@ it('passes the rest of a request on after its answer', async () => {
   agent.destroy();
 });
 
-it('takes the rest of a request for a while after its answer, and no longer', async () => {
+it('limits how long it reads a request after an early response', async () => {
   const { directory, port } = await proxied({ times: { restMs: 30 } });
   const { port: own } = await instance((_, response) => response.writeHead(413).end('no'));
   directory.serve('web', [own]);
@@ -140,7 +140,7 @@ it('takes the rest of a request for a while after its answer, and no longer', as
   expect(await sendRaw(port, head.replace('web.localhost', 'nowhere'))).toContain('404');
 });
 
-it('closes what stalls for too long, and waits for a service that does', async () => {
+it('closes stalled clients, but waits for a slow service', async () => {
   const times = { stalledMs: 40 };
   const { directory, port } = await proxied({ times });
   let finish = () => {};
@@ -152,14 +152,14 @@ it('closes what stalls for too long, and waits for a service that does', async (
   const answer = ask(port, 'web.localhost');
   await until(() => expect(finish).not.toBe(begun));
   const part = 'POST / HTTP/1.1\r\nHost: web.localhost\r\nContent-Length: 3\r\n\r\na';
-  // Both are closed after the same silence; the service had its request before.
+  // Both connections time out, although the service has had its request for longer.
   expect(await sendRaw(port, part)).toBe('');
   expect(await sendRaw(port, '')).toBe('');
   finish();
   expect((await answer).body).toBe('late');
 });
 
-it('takes what comes byte by byte', async () => {
+it('accepts a request that arrives byte by byte', async () => {
   const { port } = await before(async (asked, response) => {
     let got = '';
     for await (const part of asked) got += part;
@@ -180,7 +180,7 @@ it('takes what comes byte by byte', async () => {
   expect(told).toMatch(/^HTTP\/1.1 200 OK\r\n.*abc/s);
 });
 
-it('passes trailers on, both ways, but none that belong to the head', async () => {
+it('forwards trailers in both directions, except forbidden ones', async () => {
   const { port } = await before((asked, response) => {
     asked.resume();
     asked.on('end', () => {
@@ -205,7 +205,7 @@ it('passes trailers on, both ways, but none that belong to the head', async () =
 it.each([
   ['wants the body', 200, 'abc'],
   ['does not want it', 413, ''],
-])('asks the service whether the client shall go on, which %s', async (_, status, body) => {
+])('forwards Expect: 100-continue to a service that %s', async (_, status, body) => {
   const { port, server } = await before((asked, response) => asked.pipe(response));
   server.on('checkContinue', (asked, response) => {
     if (status === 413) return void response.writeHead(413).end();
@@ -222,7 +222,7 @@ it.each([
   sent.destroy();
 });
 
-it('keeps the connection after answers without a body', async () => {
+it('reuses the connection after responses without a body', async () => {
   const { port } = await before(({ url = '' }, response) => {
     const status = Number(url.slice(1));
     response.writeHead(status, status === 200 ? { 'content-length': 5 } : { etag: '"1"' }).end();
@@ -247,7 +247,7 @@ it('keeps the connection after answers without a body', async () => {
   agent.destroy();
 });
 
-it('answers requests that come at once in their order, one after the other', async () => {
+it('serves pipelined requests one at a time, in order', async () => {
   let open = 0;
   const { port } = await before(({ url }, response) => {
     expect(++open).toBe(1);
@@ -262,14 +262,14 @@ it('answers requests that come at once in their order, one after the other', asy
   expect(told.match(/<[^>]*>/g)).toEqual(['</1>', '</2>', '</3>']);
 });
 
-it('keeps a connection of HTTP/1.0 that asks for it, where the length is known', async () => {
+it('honours HTTP/1.0 keep-alive when the length is known', async () => {
   const { port } = await before((_, response) => response.end('known'));
   const one = (more: string) => `GET / HTTP/1.0\r\nHost: web.localhost\r\n${more}\r\n`;
   const told = await sendRaw(port, one('Connection: keep-alive\r\n') + one(''));
   expect(told.match(/known/g)).toHaveLength(2);
 });
 
-it('connects both ends of a WebSocket, over an instance that is there', async () => {
+it('proxies a WebSocket to a reachable instance', async () => {
   const { directory, port, server } = await before((_, response) => response.writeHead(404).end());
   const sockets = new WebSocketServer({ server, path: '/live' });
   sockets.on('connection', (socket, { headers: { host: asked } }) => {
@@ -302,7 +302,7 @@ it('connects both ends of a WebSocket, over an instance that is there', async ()
   sockets.close();
 });
 
-it('stops when what is under way is done, and takes nothing more', async () => {
+it('finishes open requests on stop, and refuses new ones', async () => {
   let finish = () => {};
   const { port, proxy } = await before((_, response) => {
     response.write('one, ');

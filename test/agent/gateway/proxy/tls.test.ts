@@ -16,7 +16,7 @@ const hostPort = (address: string) => {
   return { host, port: Number(port) };
 };
 
-it('speaks TLS, and shows a new certificate to new connections', async () => {
+it('serves TLS, and uses a reloaded certificate for new connections', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'doozer-gateway-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const files = { certFile: join(folder, 'cert.pem'), keyFile: join(folder, 'key.pem') };
@@ -51,7 +51,7 @@ it('speaks TLS, and shows a new certificate to new connections', async () => {
   certificates.reload();
   expect((await ask(after)).shown).not.toBe(first.shown);
   expect((await ask(before)).shown).toBe(first.shown);
-  // Who offers HTTP/2 as without TLS is answered all the same.
+  // A request that offers cleartext HTTP/2 is still served.
   const offering = connect({ ...hostPort(address), rejectUnauthorized: false });
   offering.write(
     'GET / HTTP/1.1\r\nHost: web.localhost\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n',

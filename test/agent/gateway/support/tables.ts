@@ -6,7 +6,7 @@ import { noting } from '../../../support/noting.ts';
 
 export const cluster = { name: 'local', id: 'CLUSTERAAAAAAAAA', epoch: '1' };
 
-/** A file as a walk tells it: on a lease, unless it is one of routes or weights. */
+/** Creates a file as a walk returns it. Files under /service have a lease. */
 export const fileOf = (path: string, body: unknown): WalkedFile => ({
   path,
   body: utf8(typeof body === 'string' ? body : JSON.stringify(body)),
@@ -16,7 +16,10 @@ export const fileOf = (path: string, body: unknown): WalkedFile => ({
   by: null,
 });
 
-/** A table that a cluster has told these files, by path; with its clock and its log. `null`: nobody has told it anything. */
+/**
+ * Creates a table that has received these files from a cluster, with its clock and log. With
+ * `null`, it has received nothing.
+ */
 export function tableOf(files: Readonly<Record<string, unknown>> | null) {
   const clock = new FakeClock();
   const lines: string[] = [];

@@ -1,4 +1,4 @@
-// `doozer run -save -load`: commands of the user's move the data.
+// `doozer run -save -load`: the user's commands move the data.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -9,7 +9,7 @@ import { serve } from '../../../client/fake-server.ts';
 import { aRun, until } from '../runs.ts';
 import { machines, never, sealing } from './machines.ts';
 
-/** Lines that copy `data` to and from `store`, and log it there. */
+/** Returns commands that copy `data` to and from `store`, and log each call there. */
 function commandsOf(data: string, store: string) {
   const line = (what: string, from: string, to: string) =>
     `echo ${what} >>'${store}/log' && cp '${from}' '${to}'`;
@@ -17,7 +17,7 @@ function commandsOf(data: string, store: string) {
   return { save: line('save', data, saved), load: line('load', saved, data) };
 }
 
-it('commands load what another machine has saved', async () => {
+it('loads the data that another machine saved', async () => {
   const { address } = await serve(new FakeCluster());
   const machine = () => aRun('shop', { DOOZER_URI: `doozer:?ca=${address}` });
   const [one, other] = [machine(), machine()];
@@ -40,7 +40,7 @@ it('commands load what another machine has saved', async () => {
   await until(() => text() === 'first more more ', 'its data');
 });
 
-it('load nothing where the program ran last, and say why they fail', async () => {
+it('skips -load on the machine that ran last, and reports why -save fails', async () => {
   const { folder, state } = aRun('shop');
   folder.make();
   const data = join(state, 'data');

@@ -18,7 +18,7 @@ import { removeTree } from '../../../../src/agent/supervisor/keep/own-files.ts';
 import { permissionsOf } from '../../../../src/agent/supervisor/keep/scan.ts';
 import { machines, never, sealing } from './machines.ts';
 
-it('restores the mode and owner of the folder itself', async () => {
+it('restores the mode and owner of the directory itself', async () => {
   const { folder, store } = machines();
   const [here, there, copy] = [folder('here'), folder('there'), folder('copy')];
   await here.start();
@@ -87,7 +87,7 @@ it('loads a file list above 64 MiB', async () => {
   expect(existsSync(join(there.root, 'file'))).toBe(true);
 });
 
-it('refuses a folder whose list is above the limit before it uploads anything', async () => {
+it('rejects a directory whose list exceeds the limit before uploading anything', async () => {
   const { folder, store } = machines();
   const { kept, root, start } = folder('here');
   await start();

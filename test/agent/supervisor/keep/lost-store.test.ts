@@ -139,7 +139,7 @@ it.each(['local', 'store'])(
   },
 );
 
-it('starts without asking when the folder is moved to a new store', async () => {
+it('starts without asking when the directory is moved to a new store', async () => {
   const { expectComplete, folder, remove, store } = await running();
   remove('');
   Object.assign(store, { name: 'elsewhere' });

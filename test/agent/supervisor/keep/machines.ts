@@ -17,14 +17,17 @@ export const sealing = {
   unseal: (name: string, bytes: Uint8Array) => unseal(name, bytes, key, keptObjectBytesMax),
 };
 
-/** A store, and machines with a folder each that goes round among them. */
+/** Creates a store, and simulated machines that share a kept directory through it. */
 export function machines(store = memoryStore(), options = {}) {
-  // In memory, where there is such a place: a disk that is busy takes its time to sync.
+  // Prefer an in-memory file system, because syncing a busy disk is slow.
   const top = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'doozer-keep-'));
   onTestFinished(() => rmSync(top, { recursive: true, force: true }));
   return {
     store,
-    /** The folder on a machine, as a program that has just started there sees it. `before`: in the same process. */
+    /**
+     * Returns a machine's directory as a new supervisor sees it. Pass `before` to continue in the
+     * same process.
+     */
     folder(machine: string, run = 'shop', before: KeptFolder | null = null) {
       const root = join(top, machine);
       const kept = new KeptFolder({ root, store, sealing, ...options }, run, before);
@@ -49,7 +52,7 @@ export async function questionOf(work: Promise<unknown>) {
 
 export const answer = ({ id }: { id: string }, choice: string) => ({ [id]: choice });
 
-/** All that a folder holds, as a save has to keep it. */
+/** Returns everything about a directory's contents that a save must preserve. */
 export function picture(root: string): Readonly<Record<string, string>> {
   const rows: Record<string, string> = {};
   for (const { changedMs, kind, mode, path } of filesIn(root)) {

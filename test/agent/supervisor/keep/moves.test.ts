@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { aRun, until } from '../runs.ts';
 import { machines } from './machines.ts';
 
-it('a program finds elsewhere what it wrote before it was stopped', async () => {
+it('gives a program on another machine the data written before the stop', async () => {
   const [first, second, other] = [aRun('shop'), aRun('shop'), aRun('other')];
   const store = join(first.state, 'store');
   mkdirSync(store);
@@ -25,7 +25,7 @@ it('a program finds elsewhere what it wrote before it was stopped', async () => 
   expect(copy.lines()).toContain('line\n');
 });
 
-it('a store holds the folder of one run', async () => {
+it('rejects a store that belongs to another run', async () => {
   const { folder } = machines();
   await folder('here').start();
   await expect(folder('there', 'other').start()).rejects.toThrow('holds a folder of "shop"');

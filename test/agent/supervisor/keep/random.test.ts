@@ -1,4 +1,4 @@
-// Random changes of a folder, saves, and moves to other machines, some of them with a store that fails in between.
+// Random changes, saves and moves to other machines, with store failures injected in between.
 import {
   appendFileSync,
   chmodSync,
@@ -13,7 +13,7 @@ import { at, filesIn } from '../../../../src/agent/supervisor/keep/scan.ts';
 import { type Prng, prng } from '../../../../src/base/index.ts';
 import { machines, picture } from './machines.ts';
 
-/** One small change of a folder, as a program makes them. */
+/** Makes one small random change to a directory. */
 function change(root: string, random: Prng, step: number): void {
   const all = [...filesIn(root)];
   const one = all[random.below(all.length + 1)];
@@ -37,12 +37,12 @@ const ends = (work: Promise<unknown>): Promise<boolean> =>
     () => false,
   );
 
-describe('a folder that travels', () => {
-  it.each([1, 2])('is everywhere as it was saved last (seed %i)', async (seed) => {
+describe('a kept directory', () => {
+  it.each([1, 2])('matches the last save on every machine (seed %i)', async (seed) => {
     const random = prng(seed);
     const { folder, store } = machines();
     let faultIn = Number.POSITIVE_INFINITY;
-    /** One call or all from some call on fail, or its answer is lost. */
+    /** Makes one call, or all calls from some point on, fail or lose the response. */
     const trouble = () => {
       const kind = (['unreachable', 'refused', 'lost'] as const)[random.below(3)] ?? 'lost';
       const isLong = random.below(2) === 0;
@@ -60,11 +60,12 @@ describe('a folder that travels', () => {
       for (let i = 0; i < changes; i++) change(now.root, random, step * 10 + i);
       const wanted = picture(now.root);
       trouble();
-      // A save whose answer was lost may be there.
+      // A save whose response was lost may have succeeded.
       possible = (await ends(now.kept.save(null))) ? [wanted] : [...possible, wanted];
       calm();
       if (random.below(3) > 0) continue;
-      // Another machine goes on, or the same one anew; whoever prepares it may be killed more than once.
+      // Start on another machine or restart on the same one, after attempts that may be
+      // interrupted.
       const machine = `machine${random.below(3)}`;
       const isSame = now.root.endsWith(machine);
       for (let tries = 0; tries < 2; tries++) {
@@ -76,7 +77,7 @@ describe('a folder that travels', () => {
       await next.start();
       expect(isSame ? [wanted] : possible).toContainEqual(picture(next.root));
       if (!isSame) await expect(now.kept.save(null)).rejects.toThrow('another machine');
-      // What was not saved yet is still only here.
+      // After a restart on the same machine, unsaved changes still exist only there.
       if (!isSame) possible = [picture(next.root)];
       now = next;
     }

@@ -7,7 +7,7 @@ import { processAt, signalTo } from '../../../../src/agent/supervisor/processes.
 import { until } from '../runs.ts';
 import { machines, never, sealing } from './machines.ts';
 
-it('is of one moment, though its program writes all the time', async () => {
+it('takes a point-in-time save while the program keeps writing', async () => {
   const { folder, store } = machines();
   const { kept, root, start } = folder('here');
   await start();
@@ -18,7 +18,7 @@ it('is of one moment, though its program writes all the time', async () => {
   await until(() => existsSync(join(root, 'b')), 'its first files');
   for (let sound = 0; sound < 5; ) {
     const { isConsistent, name } = await kept.save(() => (program === null ? [] : [program]));
-    // A machine that is busy may need longer than a program may stand.
+    // On a busy machine the copy may exceed the pause limit.
     if (!isConsistent) continue;
     sound += 1;
     const copy = join(root, '..', `copy${sound}`);
@@ -30,7 +30,7 @@ it('is of one moment, though its program writes all the time', async () => {
   }
 });
 
-it('goes on when its keeper is killed while it stands still', async () => {
+it('resumes the program if the supervisor is killed during the pause', async () => {
   const { pid = 0 } = spawn('sleep', ['1000'], { stdio: 'ignore' });
   const program = processAt(pid);
   onTestFinished(() => program !== null && signalTo(program, 'SIGKILL'));

@@ -1,4 +1,4 @@
-// What becomes of old saves in the store of a folder that travels.
+// Pruning of old saves in a kept directory's store.
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
@@ -17,7 +17,7 @@ async function running() {
     appendFileSync(join(here.root, 'file'), 'line\n');
     return (await here.kept.save(null)).name;
   };
-  /** Saves for so long that everything has gone that may go. */
+  /** Keeps saving until everything that can be pruned has been. */
   const saveForLong = async () => {
     for (let i = 0; i < 3; i++) {
       vi.advanceTimersByTime(limits.keptTidyMs + 1);
@@ -28,7 +28,7 @@ async function running() {
   return { here, folder, store, save, saveForLong };
 }
 
-it('old saves are removed also after takeovers that failed', async () => {
+it('prunes old saves even after failed takeovers', async () => {
   const { folder, store, save, saveForLong } = await running();
   const old: string[] = [];
   let there = folder('there');
@@ -37,16 +37,16 @@ it('old saves are removed also after takeovers that failed', async () => {
     store.fault = (_, name) => (name.startsWith('packs/') ? 'unreachable' : null);
     await expect(there.start()).rejects.toThrow('store is unreachable');
     store.fault = () => null;
-    // Its next turn.
+    // Start a new tenure in the same process.
     if (i === 1) there = folder('there', 'shop', there.kept);
   }
   const newest = await saveForLong();
-  // From the last one it may still begin.
+  // The other machine may still start from the last save that it claimed.
   const left = [...old, newest].filter((name) => store.objects.has(name));
   expect(left).toEqual([old.at(-1), newest]);
 });
 
-it('a takeover that takes long finds what it began from, and so does the next one', async () => {
+it('retains the base save of a slow takeover for it and for the next machine', async () => {
   const { here, folder, store, save, saveForLong } = await running();
   const there = folder('there');
   await save();

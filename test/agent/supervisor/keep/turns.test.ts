@@ -1,5 +1,6 @@
-// Machines take turns with a folder, under a lock. Some die, some stand still in the middle and go on when their turn is
-// long over, and some cannot reach the store. None may ever start with less than was saved.
+// Machines take turns with a directory under a lock. Some die, some stall and resume long after
+// their tenure has ended, and some cannot reach the store. No machine may ever start with older
+// data than was saved.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -11,7 +12,7 @@ import { ClusterError, type Prng, prng } from '../../../../src/base/index.ts';
 import type { ObjectStore } from '../../../../src/io/interfaces/index.ts';
 import { machines, never, sealing } from './machines.ts';
 
-/** What a process does at each call to the outside: it may stand still there, for good or for a while. */
+/** Runs before each external call, and can stall the process temporarily or forever. */
 type Gate = (object: string | null) => Promise<void>;
 
 const gated = (store: ObjectStore, gate: Gate): ObjectStore => ({
@@ -27,7 +28,7 @@ const gated = (store: ObjectStore, gate: Gate): ObjectStore => ({
   nowMs: () => store.nowMs(),
 });
 
-/** The cluster as far as it matters here: whose turn it is, and the note of who started last. */
+/** A minimal cluster: the current lock token and the last-start record. */
 class Cluster {
   token = 0;
   note: string | null = null;
@@ -45,11 +46,11 @@ class Cluster {
   }
 }
 
-/** When a process stands still, and whether the store is away for it. */
+/** Draws the point at which a process stalls, and whether it can reach the store. */
 function trouble(random: Prng) {
   const isAway = random.below(4) === 0;
   let callsLeft = random.below(3) === 0 ? random.below(25) : Number.POSITIVE_INFINITY;
-  // The worst moment is the one before others hear of it.
+  // The worst point is just before the start becomes visible to other machines.
   const worst = random.below(3) === 0 ? 'started/0' : 'none';
   let stand = (): void => undefined;
   let wake = (): void => undefined;
@@ -70,25 +71,26 @@ function trouble(random: Prng) {
   return { gate, still, stand, wake, isAway };
 }
 
-describe('a folder that machines take turns with', () => {
-  it.each([3, 8])('never goes back behind what was saved (seed %i)', async (seed) => {
+describe('a directory that machines take turns with', () => {
+  it.each([3, 8])('never loses saved data (seed %i)', async (seed) => {
     const random = prng(seed);
     const { folder, store } = machines();
     const cluster = new Cluster();
     const sleepers = new Map<string, () => void>();
     let version = 0;
-    /** Who ran the program last, what it had then, and what of it was saved for certain. */
+    /** The machine that ran last, the version that it had, and the version known to be saved. */
     let last = { machine: '', had: 0, saved: 0, isOnly: true };
     let starts = 0;
     for (let step = 0; step < 25; step++) {
-      // One that stood still does what it was about to do, and learns then that its turn is over.
+      // A stalled process completes its pending call, and only then learns that its tenure has
+      // ended.
       const sleeper = `machine${random.below(9)}`;
       if (sleepers.has(sleeper)) {
         sleepers.get(sleeper)?.();
         sleepers.delete(sleeper);
         await new Promise((turn) => setTimeout(turn, 5));
       }
-      // Who stood still there was killed for it.
+      // A process that was still stalled on this machine counts as killed.
       const machine = `machine${random.below(3)}`;
       const { root } = folder(machine);
       const run = new RunFolder(join(root, '..', `state of ${machine}`), 'shop');
@@ -110,7 +112,7 @@ describe('a folder that machines take turns with', () => {
         over.abort();
       });
       if (isReady !== true) {
-        // It may have been about to start, and the cluster or the store heard of it.
+        // It may have been about to start, and have recorded that in the cluster or the store.
         if (cluster.note !== noteBefore) last = { ...last, isOnly: false };
         continue;
       }

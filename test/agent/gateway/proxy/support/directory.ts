@@ -8,7 +8,7 @@ import {
   serviceOfHost,
 } from '../../../../../src/core/services/index.ts';
 
-/** Services and routes as a test says them. */
+/** Services and routes that a test controls. */
 export class MadeUpDirectory implements Directory {
   isKnown = true;
   readonly #services = new Map<string, readonly Endpoint[]>();
@@ -38,13 +38,13 @@ export class MadeUpDirectory implements Directory {
     return () => void this.#calls.delete(call);
   };
 
-  /** These ports of this machine, and no others, answer for a service from now on. */
+  /** Replaces a service's instances with these local ports. */
   serve(service: string, ports: readonly number[], more: Partial<Endpoint> = {}): void {
     this.#services.set(service, endpointsAt(ports, more));
     this.changed();
   }
 
-  /** Beside those that are there. */
+  /** Adds an instance to the existing ones. */
   add(service: string, port: number, more: Partial<Endpoint> = {}): void {
     const before = this.#services.get(service) ?? [];
     this.#services.set(service, [...before, ...endpointsAt([port], more)]);

@@ -21,7 +21,7 @@ import { systemClock } from '../../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../../server/api/rpc/support/silent.ts';
 import { MadeUpDirectory } from './directory.ts';
 
-/** Waits until `check` holds, also on a machine that does much else. */
+/** Waits until `check` passes, with a timeout that allows for a busy machine. */
 export const until = (check: () => void): Promise<void> => vi.waitFor(check, 30_000);
 
 export type Proxied = {
@@ -30,7 +30,7 @@ export type Proxied = {
   readonly port: number;
 };
 
-/** A proxy on a free port, over a directory that the test fills. */
+/** Starts a proxy on a free port, with a service directory that the test fills. */
 export async function proxied(parts: Partial<ProxyParts> = {}): Promise<Proxied> {
   const directory = new MadeUpDirectory();
   const usual = { clock: systemClock(), logger: silentLogger };
@@ -50,7 +50,7 @@ const listening = async (
   return (server.address() as AddressInfo).port;
 };
 
-/** An instance that speaks HTTP. */
+/** Starts an HTTP instance. */
 export async function instance(answer: RequestListener): Promise<{ port: number; server: Server }> {
   const server = createServer({ maxHeaderSize: 2 * limits.proxyHeadBytesMax }, answer);
   onTestFinished(() => {
@@ -60,7 +60,7 @@ export async function instance(answer: RequestListener): Promise<{ port: number;
   return { port: await listening(server), server };
 }
 
-/** An instance that does with each connection what the test says. */
+/** Starts a TCP instance that passes each connection to the test. */
 export async function rawInstance(take: (socket: Socket) => void): Promise<number> {
   const sockets = new Set<Socket>();
   const server = createPlainServer((socket) => {
@@ -75,7 +75,7 @@ export async function rawInstance(take: (socket: Socket) => void): Promise<numbe
   return listening(server);
 }
 
-/** A port where nobody listens. */
+/** Returns a port on which nothing listens. */
 export async function closedPort(): Promise<number> {
   const server = createPlainServer();
   const port = await listening(server);
@@ -99,14 +99,14 @@ export type Asked = {
   readonly agent?: Agent;
 };
 
-/** Asks for `host` through the proxy. @throws when the answer is not whole. */
+/** Sends a request for `host` through the proxy. @throws if the response is truncated. */
 export async function ask(port: number, host: string, asked: Asked = {}): Promise<Answer> {
   const { agent = new Agent(), body, headers, method = 'GET', path = '/' } = asked;
   const sent = request({
     ...{ port, method, path, agent, host: '127.0.0.1' },
     headers: { host, ...headers },
   });
-  // Who has its answer may still be sending.
+  // The upload may still fail after the response has arrived.
   sent.on('error', () => {});
   sent.end(body);
   const [answer] = (await once(sent, 'response')) as [IncomingMessage];
@@ -120,7 +120,7 @@ export async function ask(port: number, host: string, asked: Asked = {}): Promis
   };
 }
 
-/** Sends bytes as they are. @returns what comes until the connection is closed. */
+/** Sends raw bytes, and returns everything received until the connection closes. */
 export async function sendRaw(port: number, text: string): Promise<string> {
   const socket = connect(port, '127.0.0.1');
   socket.on('error', () => {});
