@@ -1,4 +1,3 @@
-// Elections: who leads, which observer hears of it, and what a past leader cannot do any more.
 import { beforeEach, describe, expect, it } from 'vitest';
 import { textOf } from '../../src/base/index.ts';
 import type { Leadership } from '../../src/client/index.ts';
@@ -16,7 +15,7 @@ async function candidate(value: string) {
   return { outcome, leading: () => outcome.of() as Leadership };
 }
 
-/** What an observer has seen so far. */
+/** Starts an observer and records the values that it yields. */
 async function observer(client = world.client()) {
   const abort = new AbortController();
   const seen: (string | null)[] = [];
@@ -42,7 +41,7 @@ describe('an election', () => {
     expect(now?.token).toBeGreaterThan(first.leading().token);
   });
 
-  it('has none where nobody stands', async () => {
+  it('has no leader without candidates', async () => {
     expect(await world.client().leader('/e')).toBeNull();
     world.cluster.set('/e/notes');
     expect(await world.client().leader('/e')).toBeNull();
@@ -50,7 +49,7 @@ describe('an election', () => {
 });
 
 describe('a leader', () => {
-  it('proclaims another value and stays in office, on its lease', async () => {
+  it('proclaims a new value and keeps its token and lease', async () => {
     const { leading } = await candidate('a');
     const { token } = leading();
     await leading().proclaim('a2');
@@ -61,7 +60,7 @@ describe('a leader', () => {
     expect(file?.lease).toBe(leading().lease.id);
   });
 
-  it('proclaims nothing once it leads no more', async () => {
+  it('cannot proclaim after losing leadership', async () => {
     const { leading } = await candidate('a');
     world.cluster.delete(leading().path);
     const { revision } = world.cluster;
@@ -71,7 +70,7 @@ describe('a leader', () => {
 });
 
 describe('an observer', () => {
-  it('is told who leads now, of each change and each proclamation, and of nobody', async () => {
+  it('yields each new leader and proclamation, and null while there is no leader', async () => {
     const { abort, done, seen } = await observer();
     expect(seen).toEqual([null]);
     const first = await candidate('a');
@@ -89,7 +88,7 @@ describe('an observer', () => {
     await done;
   });
 
-  it('is not woken by candidates that come and go', async () => {
+  it('is not woken by changes to other candidates', async () => {
     await candidate('a');
     const { abort, done, seen } = await observer();
     const walks = world.of('walk').length;
@@ -102,7 +101,7 @@ describe('an observer', () => {
     await done;
   });
 
-  it('looks again when what it missed is forgotten', async () => {
+  it('reads the leader again after missed events were compacted', async () => {
     const { leading } = await candidate('a');
     const { abort, done, seen } = await observer();
     world.nodes[0]?.cut();

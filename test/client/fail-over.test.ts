@@ -3,17 +3,17 @@ import { ClusterError, clusterId } from '../../src/base/index.ts';
 import { begin, codeOf, opened, outcomeOf, settle, World } from './world.ts';
 
 describe('a client whose node is lost', () => {
-  it('goes on with a node it was never given the address of', async () => {
+  it('fails over to a node that it discovered', async () => {
     const { client, here: first, world } = await opened(3);
     first.die();
     expect(await world.outcomeAfter(1000, client.get('/a'))).toBe(null);
     expect(world.connected()).not.toBe(first);
-    // And to the last one, when that goes too.
+    // It fails over again when the second node dies.
     world.connected().die();
     expect(await world.outcomeAfter(1000, client.get('/a'))).toBe(null);
   });
 
-  it('asks again who the members are, and so finds those that came later', async () => {
+  it('refreshes the member list and finds nodes that joined later', async () => {
     const { client, node, world } = await opened();
     const late = world.cluster.node('late:1');
     await world.clock.advance(11_000);
@@ -22,7 +22,7 @@ describe('a client whose node is lost', () => {
     expect(world.connected()).toBe(late);
   });
 
-  it('goes where its node said the members are, when all it was given are gone', async () => {
+  it('uses a pushed member list when all configured nodes are gone', async () => {
     const { client, node, world } = await opened();
     const late = world.cluster.node('late:1');
     node.tellMembers();
@@ -32,20 +32,20 @@ describe('a client whose node is lost', () => {
     expect(world.connected()).toBe(late);
   });
 
-  it('follows the members while it has nothing to ask, until none that it knew is left', async () => {
+  it('tracks the members while idle, even as all of them are replaced', async () => {
     const { client, world } = await opened();
     for (const address of ['second:1', 'third:1', 'fourth:1', 'fifth:1']) {
       const next = world.cluster.node(address);
       await world.clock.advance(10_000);
       world.connected().die();
-      // Nobody waits for a link; it comes back at leisure.
+      // No request is waiting, so the client reconnects after a delay.
       await world.clock.advance(10_000);
       expect(world.connected()).toBe(next);
     }
     expect(await client.get('/a')).toBe(null);
   });
 
-  it('gives a slow network more time after a round in vain', async () => {
+  it('extends the connect timeout after a round in which every address was too slow', async () => {
     const { client, world } = begin();
     const { connect } = world.dial;
     const handshakeMs = 2000;
@@ -59,7 +59,7 @@ describe('a client whose node is lost', () => {
     expect(await world.outcomeAfter(5000, client.get('/a'))).toBe(null);
   });
 
-  it('is not held up by one address that never answers while the others come back', async () => {
+  it('is not delayed by one unresponsive address when another node recovers', async () => {
     const { client, world } = begin(2, { addresses: ['n1:1', 'n2:1'] });
     const { connect } = world.dial;
     const silentlyAtFirst = (address, timeoutMs) =>
@@ -78,7 +78,7 @@ describe('a client whose node is lost', () => {
     expect(read.of()).toBe(null);
   });
 
-  it('comes back at once when it is asked something, not at leisure', async () => {
+  it('reconnects immediately when a request arrives', async () => {
     const { client, here, world } = await opened(2);
     here.die();
     await world.clock.advance(100);
@@ -87,7 +87,7 @@ describe('a client whose node is lost', () => {
     expect(await world.clock.runUntil(() => read.of() === null, 5000)).toBeLessThanOrEqual(10);
   });
 
-  it('does not dial without end when nobody is there and nobody asks', async () => {
+  it('dials rarely while it is idle and no node is reachable', async () => {
     const { client, node, world } = await opened();
     node.die();
     world.dialled.length = 0;
@@ -100,7 +100,7 @@ describe('a client whose node is lost', () => {
     expect(world.dialled).toEqual([]);
   });
 
-  it('repeats reads, waits and questions on the next one', async () => {
+  it('retries reads, waits and status requests on the next node', async () => {
     const { client, here, world } = await opened(2);
     here.mute = () => true;
     const pending = [
@@ -120,10 +120,10 @@ describe('a client whose node is lost', () => {
     expect(waiting.of()).toMatchObject({ path: '/b', revision: 1 });
   });
 
-  it('does not know what a write did that was sent and not answered, and does not repeat it', async () => {
+  it('reports an unknown outcome and does not retry a sessionless write without a response', async () => {
     const { client, here, there, world } = await opened(2, { sessionLengthMs: null });
     here.mute = ({ kind }) => kind === 'set' || kind === 'delete' || kind === 'nop';
-    // A guard makes no difference: a repeat would fail on what the first one did.
+    // A guard does not help: a retry would fail because the first attempt succeeded.
     const writes = [client.set('/a', 'x', -1), client.set('/b', 'x', 0), client.delete('/c', 7)];
     const codes = [...writes, client.nop()].map(codeOf);
     await settle();
@@ -134,14 +134,14 @@ describe('a client whose node is lost', () => {
     expect(world.cluster.textAt('/a')).toBe('x');
   });
 
-  it('sends a write that had not been sent', async () => {
+  it('sends a write that was not sent before the failure', async () => {
     const { client, here, world } = await opened(2);
     here.die();
     await settle();
     expect(await world.outcomeAfter(500, client.set('/a', 'x', 0))).toBe(1);
   });
 
-  it('finds out within seconds that a stopped node answers no more, sooner with a request open', async () => {
+  it('detects a suspended node within two seconds when a request is in flight', async () => {
     const { client, here, world } = await opened(2);
     here.mood = 'frozen';
     const read = outcomeOf(client.get('/a'));
@@ -151,7 +151,7 @@ describe('a client whose node is lost', () => {
     expect(tookMs).toBeLessThanOrEqual(2000);
   });
 
-  it('finds it out also when nobody asks anything', async () => {
+  it('detects a suspended node when only a watch is open', async () => {
     const { client, world } = begin(2);
     const events = client.watch('/**', { from: 1 });
     const event = outcomeOf(events.next());
@@ -165,14 +165,14 @@ describe('a client whose node is lost', () => {
     expect(tookMs).toBeLessThanOrEqual(4500);
   });
 
-  it('stays with a quiet node that answers pings', async () => {
+  it('stays with an idle node that responds to pings', async () => {
     const { node, world } = await opened();
     await world.clock.advance(60_000);
     expect(node.hellos).toBe(1);
     expect(node.count('ping')).toBeGreaterThan(10);
   });
 
-  it('loses only a head start to a stopped node among its addresses', async () => {
+  it('waits only 250 ms for a suspended node before dialling the next address', async () => {
     const world = new World(2);
     const [first] = world.nodes;
     first.mood = 'frozen';
@@ -185,7 +185,7 @@ describe('a client whose node is lost', () => {
     }
   });
 
-  it('does not begin at the same address every time', async () => {
+  it('randomises the first address that it dials', async () => {
     const firsts = new Set<string>();
     for (let seed = 0; seed < 30; seed++) {
       const world = new World(3);
@@ -196,7 +196,7 @@ describe('a client whose node is lost', () => {
   });
 
   it.each(['ERR_NO_LEADER', 'ERR_STOPPED', 'ERR_CONDEMNED'] as const)(
-    'leaves a node that says %s for one that may serve',
+    'switches nodes after %s',
     async (code) => {
       const { client, here, there, world } = await opened(2);
       here.refuse = ({ kind }) => (kind === 'set' ? code : null);
@@ -205,7 +205,7 @@ describe('a client whose node is lost', () => {
     },
   );
 
-  it('leaves a node that takes all the time there is to say that it finds no leader', async () => {
+  it('leaves a node that uses the whole timeout to report that it has no leader', async () => {
     const { client, here, there, world } = await opened(2);
     here.fate = ({ kind }) => (kind === 'rev' ? 'mute' : 'answer');
     const first = outcomeOf(client.rev());
@@ -222,18 +222,15 @@ describe('a client whose node is lost', () => {
   it.each([
     [200, 'stays at', 1],
     [300, 'leaves', 0],
-  ])(
-    'after %s ms without an answer it %s the node, if the request has no longer',
-    async (timeoutMs, _, sessions) => {
-      const { client, here, world } = await opened(2);
-      here.mute = ({ kind }) => kind === 'get';
-      const read = await world.outcomeAfter(timeoutMs, client.get('/a', { timeoutMs }));
-      expect(read).toMatchObject({ code: 'ERR_TIMEOUT' });
-      expect(here.sessions.size).toBe(sessions);
-    },
-  );
+  ])('after a timeout of %s ms, %s the node', async (timeoutMs, _, sessions) => {
+    const { client, here, world } = await opened(2);
+    here.mute = ({ kind }) => kind === 'get';
+    const read = await world.outcomeAfter(timeoutMs, client.get('/a', { timeoutMs }));
+    expect(read).toMatchObject({ code: 'ERR_TIMEOUT' });
+    expect(here.sessions.size).toBe(sessions);
+  });
 
-  it('stays at a node that waits with it for a revision, and says when it waits no more', async () => {
+  it('stays with a node while waiting for a future revision, and cancels the read on timeout', async () => {
     const { client, here, world } = await opened(2);
     here.mute = ({ kind }) => kind === 'get';
     const read = await world.outcomeAfter(6000, client.get('/a', { revision: 99 }));
@@ -241,7 +238,7 @@ describe('a client whose node is lost', () => {
     expect([here.sessions.size, here.count('cancel')]).toEqual([1, 1]);
   });
 
-  it('leaves a node that answers no request, however short their time is', async () => {
+  it('leaves a node after two consecutive timeouts, however short', async () => {
     const { client, here, world } = await opened(2);
     here.mute = ({ kind }) => kind === 'get';
     const ask = async () => {
@@ -257,7 +254,7 @@ describe('a client whose node is lost', () => {
     expect(here.sessions.size).toBe(0);
   });
 
-  it('leaves a node that does not serve a request in all its time, however often it was sent', async () => {
+  it('leaves a node that fails to serve a request within its timeout despite retries', async () => {
     const { client, here, world } = await opened(2);
     const refusesUntilMs = world.clock.now() + 200;
     here.fate = ({ kind }) => {
@@ -269,7 +266,7 @@ describe('a client whose node is lost', () => {
     expect(here.sessions.size).toBe(0);
   });
 
-  it('watches on at another node when the state of its own is condemned', async () => {
+  it('resumes a watch on another node after ERR_CONDEMNED', async () => {
     const { client, here, there, world } = await opened(2);
     const watch = client.watch('/a', { from: 1 });
     await settle();
@@ -286,11 +283,11 @@ describe('a client whose node is lost', () => {
     await watch.return?.();
   });
 
-  it('waits on at another node from where it had come, not from where it began', async () => {
+  it('resumes a wait on another node from its latest progress', async () => {
     const { client, here, there, world } = await opened(2);
     const waiting = outcomeOf(client.wait('/b', 1));
     await settle();
-    // Nothing of it concerns who waits, and the node says so now and then.
+    // No event matches, so the node only reports its progress.
     const asked = here.requests.find(({ kind }) => kind === 'watch');
     here.mark(asked?.tag ?? -1, 5000);
     await settle();
@@ -300,7 +297,7 @@ describe('a client whose node is lost', () => {
     expect(waiting.of()).toBe('pending');
   });
 
-  it('waits on at another node when the state of its own is condemned', async () => {
+  it('resumes waits on another node after ERR_CONDEMNED', async () => {
     const { client, here, there, world } = await opened(2);
     const waits = [outcomeOf(client.wait('/a', 1)), outcomeOf(client.wait('/b', 1))];
     await settle();
@@ -313,23 +310,23 @@ describe('a client whose node is lost', () => {
     expect(waits.map((wait) => wait.of())).toEqual(['pending', 'pending']);
   });
 
-  it('hears the answers it has coming from a node it leaves', async () => {
+  it('keeps waiting for pending responses from a node that it leaves', async () => {
     const { client, here, world } = await opened(2);
     here.refuse = ({ kind }) => (kind === 'nop' ? 'ERR_STOPPED' : null);
     here.mute = ({ kind }) => kind === 'set';
     const write = outcomeOf(client.set('/a', 'x', 0));
     await settle();
     expect(await world.outcomeAfter(500, client.nop())).toBe(2);
-    // The write is not known to be lost: the node may answer it yet.
+    // The write is still pending, because the node may yet respond.
     expect(write.of()).toBe('pending');
     await world.clock.advance(6000);
     expect(write.of()).toMatchObject({ code: 'ERR_OUTCOME_UNKNOWN' });
     expect(here.sessions.size).toBe(0);
   });
 
-  it('sends elsewhere what a node that stops says it never took', async () => {
+  it('resends the requests that a stopping node never accepted', async () => {
     const { client, here, there, world } = await opened(2);
-    // Read by nobody: the node had stopped taking requests when it came.
+    // The node had stopped accepting requests when these arrived.
     here.mute = () => true;
     here.refuse = () => 'ERR_STOPPED';
     const pending = [outcomeOf(client.set('/a', 'x', 0)), outcomeOf(client.get('/b'))];
@@ -341,7 +338,7 @@ describe('a client whose node is lost', () => {
     expect(there.count('set')).toBe(1);
   });
 
-  it.each([1, 2, 3, 4, 5])('follows a change of members to the leader, seed %i', async (seed) => {
+  it.each([1, 2, 3, 4, 5])('redirects a membership change to the leader, seed %i', async (seed) => {
     const { client, here, others, world } = await opened(3, {}, seed);
     const [bystander, leader] = others;
     const leaderAddress = leader.address ?? null;
@@ -357,20 +354,20 @@ describe('a client whose node is lost', () => {
   });
 });
 
-describe('a client at the wrong port', () => {
-  it('says so at once when the secret is wrong', async () => {
+describe('a client that reaches the wrong cluster', () => {
+  it('fails immediately if the secret is wrong', async () => {
     const world = new World();
     world.cluster.secret = 'sesame';
     expect(await codeOf(world.client({ secret: 'wrong' }).get('/a'))).toBe('ERR_ACCESS_DENIED');
     expect(await codeOf(world.client({ secret: 'sesame' }).open())).toBe('no error but undefined');
   });
 
-  it('says so at once when the cluster has another name', async () => {
+  it('fails immediately if the cluster name differs', async () => {
     const world = new World();
     expect(await codeOf(world.client({ clusterName: 'prod' }).open())).toBe('ERR_WRONG_CLUSTER');
   });
 
-  it('does not take a new cluster at an old address for its own', async () => {
+  it('rejects a new cluster at an old address', async () => {
     const { client, node, world } = await opened();
     node.cut('bye');
     world.cluster.id = 'B'.repeat(16);
@@ -378,7 +375,7 @@ describe('a client at the wrong port', () => {
     expect(await codeOf(client.rev())).toBe('ERR_WRONG_CLUSTER');
   });
 
-  it('does not go back to an epoch that was given up', async () => {
+  it('rejects an earlier epoch than one that it has seen', async () => {
     const world = new World();
     const [node] = world.nodes;
     world.cluster.epoch = 2;
@@ -392,7 +389,7 @@ describe('a client at the wrong port', () => {
     expect(await client.rev()).toBe(0);
   });
 
-  it('never goes to an epoch before the one that it was told', async () => {
+  it('rejects an earlier epoch than the configured one', async () => {
     const world = new World();
     world.cluster.epoch = 2;
     const known = { clusterId: clusterId(world.cluster.id), epoch: 3, epochId: '' };
@@ -401,7 +398,7 @@ describe('a client at the wrong port', () => {
     expect(world.cluster.events).toEqual([]);
   });
 
-  it('stays with the first of two epochs of one number', async () => {
+  it('rejects a different epoch with the same number', async () => {
     const world = new World();
     const [node] = world.nodes;
     Object.assign(world.cluster, { epoch: 2, epochId: 'AAA' });

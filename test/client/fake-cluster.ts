@@ -1,4 +1,4 @@
-// A cluster without consensus: the real tree, whose one history all nodes show.
+// A cluster without consensus: all nodes serve one shared instance of the real tree.
 import {
   bootNumber,
   logIndex,
@@ -34,9 +34,12 @@ export class FakeCluster {
   epoch = 1;
   epochId = '';
   secret = '';
-  /** What a sign of life leaves of a lease: all of it, unless that is of an earlier epoch. */
+  /**
+   * The remaining time that a keep-alive reports. Override it to imitate a lease of an earlier
+   * epoch.
+   */
   leftMs = (lengthMs: number): number => lengthMs;
-  /** What is older is forgotten. */
+  /** Earlier revisions count as compacted. */
   oldest = 1;
   /** The state after each revision. */
   readonly #states: TreeState[] = [this.state];
@@ -57,7 +60,7 @@ export class FakeCluster {
     return this.do({ kind: 'set', path: path as Path, body: bytes, guard: -1 }).revision;
   }
 
-  /** Who asks from here on, and when. */
+  /** The author and time of subsequent commands. */
   authorship: Authorship = byNobody;
 
   delete(path: string): number {
@@ -91,12 +94,12 @@ export class FakeCluster {
     this.#late.push(run);
   }
 
-  /** What was taken and not done is done now. */
+  /** Applies the writes that were accepted but deferred. */
   late(): void {
     for (const run of this.#late.splice(0)) run();
   }
 
-  /** Every lease ends, and every session. */
+  /** Revokes all leases and sessions. */
   forget(): void {
     const ids = [...this.state.leases.entries()].map(([, lease]) => lease.id);
     for (const lease of ids) this.do({ kind: 'revoke', lease });

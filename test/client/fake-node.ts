@@ -1,4 +1,4 @@
-// One node of a made-up cluster, which fails as it is told.
+// A node of a fake cluster, with injectable faults.
 import {
   bootNumber,
   ClusterError,
@@ -37,25 +37,25 @@ type ErrorReply = Extract<NativeReply, { kind: 'error' }>;
 type Refusal = ErrorCode | Partial<ErrorReply>;
 type OfKind<Kind> = Extract<NativeRequest, { kind: Kind }>;
 
-/** What becomes of one copy of a request. */
+/** How the node handles one attempt of a request. */
 export type Fate =
   | 'answer'
-  /** Taken and done; no answer is sent. */
+  /** Applied, but no response is sent. */
   | 'mute'
-  /** Done; then the connection breaks, or it breaks first. */
+  /** The connection breaks after or before the request is applied. */
   | 'cutAfter'
   | 'cutBefore'
-  /** Taken; done only when `late()` is called. The connection breaks, or stays and is silent. */
+  /** Applied only by `applyDeferred()`. The connection breaks, or stays open without a response. */
   | 'cutLater'
   | 'muteLater'
-  /** Done at once, and answered when `answerLate()` is called. */
+  /** Applied immediately, but the response waits for `answerLate()`. */
   | 'slow'
-  /** Proposed twice by the node; one answer. */
+  /** Proposed twice, with one response. */
   | 'twice'
-  /** Done or not, the node answers that it does not know. */
+  /** The node reports an unknown outcome, with or without applying the request. */
   | 'unknownDone'
   | 'unknownUndone'
-  /** Certainly not done. */
+  /** Rejected without effect. */
   | 'noLeader'
   | 'overloaded';
 
@@ -72,28 +72,30 @@ type Connection = {
 };
 type Watching = OfKind<'watch'> & { next: number; credits: number };
 
-/** One node of it, and what is wrong with it. */
 export class FakeNode {
   readonly cluster: FakeCluster;
   readonly id: NodeId;
   readonly address: string;
-  /** `down`: refuses connections. `frozen`: takes them and never answers, like a stopped process. */
+  /**
+   * A `down` node refuses connections. A `frozen` one accepts them but never responds, like a
+   * suspended process.
+   */
   mood: 'up' | 'down' | 'frozen' = 'up';
-  /** What becomes of each copy, as it comes. */
+  /** Chooses the fate of each incoming request. */
   fate: (request: NativeRequest) => Fate = () => 'answer';
-  /** Requests for which this is true are done, and not answered. */
+  /** Selects requests that are applied without a response. */
   mute: (request: NativeRequest) => boolean = () => false;
-  /** Requests answered with an error instead of being done. */
+  /** Selects requests that are rejected with an error. */
   refuse: (request: NativeRequest) => Refusal | null = () => null;
-  /** Of what comes in one message, requests of this kind are answered when all others are done. */
+  /** Requests of this kind are handled after the others in the same message. */
   answersLast: NativeRequest['kind'] | null = null;
-  /** Watches begin this much earlier than they were asked to. */
+  /** Watches start this many revisions earlier than requested. */
   repeats = 0;
-  /** Whether watches are notified how far they came also when nothing matched. */
+  /** Whether watches receive progress notifications when no event matches. */
   marksProgress = false;
-  /** The node has not heard of anything later. */
+  /** The last revision that this node has applied. */
   appliedThrough = Number.POSITIVE_INFINITY;
-  /** Hellos that came. */
+  /** The number of hellos received. */
   hellos = 0;
   readonly requests: NativeRequest[] = [];
   readonly sessions = new Set<FakeSession>();
@@ -109,7 +111,7 @@ export class FakeNode {
     return Math.min(this.cluster.revision, this.appliedThrough);
   }
 
-  /** The requests of `kind` that came. */
+  /** Returns the received requests of one kind. */
   of<Kind extends NativeRequest['kind']>(kind: Kind): OfKind<Kind>[] {
     return this.requests.filter((request): request is OfKind<Kind> => request.kind === kind);
   }
@@ -124,19 +126,19 @@ export class FakeNode {
     return session;
   }
 
-  /** Sends it on every connection. */
+  /** Sends an error reply on every connection. */
   say(reply: Partial<ErrorReply>): void {
     for (const session of this.sessions) session.send(errorReply(reply));
   }
 
-  /** Notifies a watch that it has come as far as `progress`. */
+  /** Sends a progress notification to a watch. */
   mark(tag: number, progress: number): void {
     for (const session of this.sessions) {
       session.send({ kind: 'events', tag, progress: revision(progress), events: [] });
     }
   }
 
-  /** Every connection breaks, and no new one is taken. */
+  /** Breaks all connections and refuses new ones. */
   die(): void {
     this.mood = 'down';
     this.cut();
@@ -150,7 +152,7 @@ export class FakeNode {
     for (const answer of this.#slow.splice(0)) answer();
   }
 
-  /** Names the members, unasked. */
+  /** Pushes the member list to all clients. */
   tellMembers(): void {
     for (const session of this.sessions) session.send(membersReply(this, 0));
   }
@@ -200,7 +202,7 @@ export class FakeSession {
     this.deliver();
   }
 
-  /** Sends what its watches have coming. */
+  /** Sends pending events to the watches. */
   deliver(): void {
     if (this.#node.mood === 'frozen') return;
     const { cluster, marksProgress, revision: last } = this.#node;

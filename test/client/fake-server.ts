@@ -14,7 +14,10 @@ export type FakeServer = {
   readonly stop: () => Promise<void>;
 };
 
-/** A node of `cluster` behind a real socket on loopback, until the test ends; `http` with TLS, for instance. */
+/**
+ * Serves a fake node on a loopback socket until the test ends. Pass an HTTPS server as `http` for
+ * TLS.
+ */
 export async function serve(
   cluster: FakeCluster,
   http: HttpServer = createHttpServer(),
@@ -44,14 +47,16 @@ export async function serve(
   return { node, address, stop };
 }
 
-/** A client that is closed when the test ends. */
+/** Connects a client that is closed when the test ends. */
 export async function connected(...where: Parameters<typeof connect>) {
   const client = await connect(...where);
   onTestFinished(() => client.close());
   return client;
 }
 
-/** A port of loopback that takes connections and never says a word, or, closed, none at all. */
+/**
+ * Opens a loopback port that accepts connections but never responds. After `close` it refuses them.
+ */
 export async function silentPort(): Promise<{ address: string; close: () => Promise<void> }> {
   const sockets = new Set<{ destroy: () => void }>();
   const server: Server = createServer((socket) => {

@@ -1,4 +1,4 @@
-// A lease, as its holder sees it: counted from what it sent, by its own clock.
+// Leases from the holder's side, which counts from the send time on its own clock.
 import { describe, expect, it, vi } from 'vitest';
 import type { Fate } from './fake-node.ts';
 import { begin, codeOf, outcomeOf, World } from './world.ts';
@@ -13,7 +13,7 @@ describe('a lease', () => {
     expect(lease.leftMs()).toBe(29_000);
   });
 
-  it('is told from what is none', async () => {
+  it('must be a granted lease or a positive id', async () => {
     const { client, world } = begin(1);
     for (const lease of ['52', null, 0, -1, 1.5, {}] as unknown as number[]) {
       const why = `granted, or its id above 0, not ${JSON.stringify(lease)}`;
@@ -23,7 +23,7 @@ describe('a lease', () => {
     expect(world.of('set')).toEqual([]);
   });
 
-  it('is asked for in as few requests as their bound allows', async () => {
+  it('is renewed with others in as few requests as the limit allows', async () => {
     const { client, world } = begin(2);
     await Promise.all(Array.from({ length: 1500 }, () => client.grant(9000)));
     await world.clock.advance(3000);
@@ -33,7 +33,7 @@ describe('a lease', () => {
     expect(sizes.length).toBeLessThanOrEqual(4);
   });
 
-  it('is lost one length after the last answered sign of life was sent, not after its answer', async () => {
+  it('is lost one length after the last acknowledged keep-alive was sent', async () => {
     const { client, world } = begin(2);
     const lease = await client.grant(9000);
     await world.clock.advance(3500);
@@ -49,7 +49,7 @@ describe('a lease', () => {
     expect(lease.leftMs()).toBe(0);
   });
 
-  it('gains nothing from an answer that took long', async () => {
+  it('gains no extra time from a slow response', async () => {
     const world = new World();
     const lease = await world.client().grant(9000);
     world.fates('keepAlive', 'slow');
@@ -63,7 +63,7 @@ describe('a lease', () => {
     expect(lease.leftMs()).toBe(3000 + 9000 - 5000);
   });
 
-  it('is lost for whoever asks, however late its timer is', async () => {
+  it('is reported as lost on access, even if its timer is late', async () => {
     const world = new World(2);
     const lease = await world.client().grant(9000);
     const { lost } = lease;
@@ -76,7 +76,7 @@ describe('a lease', () => {
     expect(second.lost.aborted).toBe(true);
   });
 
-  it('is told as lost within a second of waking, though timers slept as well', async () => {
+  it('signals its loss within a second after the machine resumes', async () => {
     const world = new World(2);
     const { lost } = await world.client().grant(60_000);
     const told = [];
@@ -86,7 +86,7 @@ describe('a lease', () => {
     expect(told).toHaveLength(1);
   });
 
-  it('counts from the first copy of its grant, since that may be the one that was done', async () => {
+  it('counts from the first attempt of its grant, which may be the one that was applied', async () => {
     const { client, world } = begin(2);
     await client.nop();
     for (const node of world.nodes) {
@@ -99,13 +99,13 @@ describe('a lease', () => {
     await world.clock.advance(3000);
     const lease = granted.of();
     if (lease === 'pending' || lease instanceof Error) expect.fail('it was granted');
-    // Of its three copies the last one was answered, with what the first one did.
+    // Only the third attempt got a response, which was the cached result of the first.
     expect(world.of('grant').length).toBe(4);
     expect(lease.leftMs()).toBe(2000);
     expect(world.cluster.state.leases.size).toBe(2);
   });
 
-  it('is lost at once when the cluster says that it is not there', async () => {
+  it('is lost as soon as the cluster reports that it does not exist', async () => {
     const { client, world } = begin(2);
     const lease = await client.grant(9000);
     world.cluster.forget();
@@ -115,7 +115,7 @@ describe('a lease', () => {
     expect(world.of('set')).toEqual([]);
   });
 
-  it('survives a node that answers no sign of life, over another one', async () => {
+  it('is renewed at another node if one ignores keep-alives', async () => {
     const { client, world } = begin(2);
     const lease = await client.grant(3000);
     const silent = world.nodes.find(({ sessions }) => sessions.size > 0);
@@ -124,7 +124,7 @@ describe('a lease', () => {
     expect(lease.isLost).toBe(false);
   });
 
-  it('survives signs of life that are refused for a while', async () => {
+  it('survives keep-alives that are rejected temporarily', async () => {
     const { client, world } = begin(2);
     const lease = await client.grant(3000);
     world.fates('keepAlive', ...Array<Fate>(3).fill('noLeader'));
@@ -132,7 +132,7 @@ describe('a lease', () => {
     expect(lease.isLost).toBe(false);
   });
 
-  it('ends with its files when it is released, and twice is once', async () => {
+  it('deletes its files on release, which is idempotent', async () => {
     const { client, world } = begin(2);
     const lease = await client.grant(9000);
     await client.set('/a', 'x', 0, { lease });
@@ -147,7 +147,7 @@ describe('a lease', () => {
     );
   });
 
-  it('is not kept, nor ended with its client, when it is only granted', async () => {
+  it('with keep: false is neither renewed nor revoked on close', async () => {
     const { client, world } = begin(2);
     const lease = await client.grant(9000, { keep: false });
     await world.clock.advance(8000);
@@ -162,7 +162,7 @@ describe('a lease', () => {
     expect(world.cluster.state.leases.size).toBe(1);
   });
 
-  it('is lost for who only was granted it when the cluster says so', async () => {
+  it('with keep: false is marked as lost when the cluster reports its end', async () => {
     const { client } = begin();
     const ended = await client.grant(9000, { keep: false });
     const revoked = await client.grant(9000, { keep: false });
@@ -172,7 +172,7 @@ describe('a lease', () => {
     expect([ended.isLost, revoked.isLost]).toEqual([true, true]);
   });
 
-  it('is over for its holder, and in the cluster, when its client is closed', async () => {
+  it('is lost and revoked when its client is closed', async () => {
     const { client, world } = begin(2);
     const lease = await client.grant(9000);
     await client.close();
@@ -182,7 +182,7 @@ describe('a lease', () => {
     expect(world.clock.timers).toBe(0);
   });
 
-  it('has a length within its bounds', async () => {
+  it('rejects a length out of range', async () => {
     const client = new World(2).client();
     await expect(client.grant(999)).rejects.toThrow(/1000 to 86400000, not 999/);
     await expect(client.grant(86_400_001)).rejects.toThrow(RangeError);

@@ -17,14 +17,14 @@ beforeEach(() => {
 
 const settle = (): Promise<void> => world.settle();
 
-/** What a wait for the lock has come to. */
+/** Starts waiting for the lock and returns the outcome so far. */
 async function waiter(options: LockOptions = {}, client = world.client()) {
   const outcome = outcomeOf(client.lock('/l', options));
   await settle();
   return { client, outcome, held: () => outcome.of() as Lock };
 }
 
-/** The client misses `changes`, and they are forgotten when it asks again. */
+/** Applies `changes` while the client is disconnected, and compacts them before it reconnects. */
 async function missed(changes: () => void): Promise<void> {
   node.cut();
   cluster.set('/else');
@@ -34,7 +34,7 @@ async function missed(changes: () => void): Promise<void> {
   await settle();
 }
 
-/** Calls `act` when the next request of `kind` comes, before it is answered. */
+/** Calls `act` when the next request of `kind` arrives, before the node handles it. */
 function whenNext(kind: 'walk' | 'create', act: () => void): void {
   let isFirst = true;
   node.fate = (request) => {
@@ -47,7 +47,7 @@ function whenNext(kind: 'walk' | 'create', act: () => void): void {
 }
 
 describe('a lock', () => {
-  it('is held at once by who comes first, by the revision that made its file', async () => {
+  it('is acquired immediately if it is free, with its creation revision as the token', async () => {
     cluster.set('/else');
     const held = await world.client().lock('/l', { body: 'me' });
     expect(held.token).toBe(2);
@@ -56,7 +56,7 @@ describe('a lock', () => {
     expect(held.isLost).toBe(false);
   });
 
-  it('is gone on with by another process that knows what was noted of it', async () => {
+  it('can be resumed by another process from its path, token and lease', async () => {
     const first = await world.client().lock('/l');
     const noted = { path: first.path, token: first.token, lease: first.lease.id };
     const second = must(await world.client().resumeLock(noted), 'it is there');
@@ -66,7 +66,7 @@ describe('a lock', () => {
     expect(await world.client().resumeLock(noted)).toBe(null);
   });
 
-  it('is nowhere where no path is, which takes no lease', async () => {
+  it('rejects an invalid path before granting a lease', async () => {
     const client = world.client();
     for (const folder of ['l', '/l/', '/a b', '/a//b']) {
       const why = { code: 'ERR_BAD_PATH', message: expect.stringContaining(`"${folder}": a path`) };
@@ -76,13 +76,13 @@ describe('a lock', () => {
     expect(world.of('grant')).toEqual([]);
   });
 
-  it('is not gone on with by who notes another token', async () => {
+  it('cannot be resumed with a wrong token', async () => {
     const { lease, path, token } = await world.client().lock('/l');
     const wrong = { path, token: token + 1, lease: lease.id };
     expect(await world.client().resumeLock(wrong)).toBe(null);
   });
 
-  it('goes from one to the next in the order in which they came, tokens rising', async () => {
+  it('passes to the waiters in arrival order, with increasing tokens', async () => {
     const first = await waiter();
     const others = [await waiter(), await waiter(), await waiter()];
     expect(others.map(({ outcome }) => outcome.of())).toEqual(['pending', 'pending', 'pending']);
@@ -95,7 +95,7 @@ describe('a lock', () => {
     }
   });
 
-  it('wakes one when it is released, however many wait', async () => {
+  it('wakes only one waiter on release', async () => {
     const first = await waiter();
     for (let i = 0; i < 20; i++) await waiter();
     const walks = world.of('walk').length;
@@ -104,7 +104,7 @@ describe('a lock', () => {
     expect(world.of('walk').length - walks).toBe(1);
   });
 
-  it('stays with its holder when one that waits before another goes', async () => {
+  it('stays with its holder when a waiter in the middle of the queue leaves', async () => {
     const first = await waiter();
     const abort = new AbortController();
     const second = await waiter({ signal: abort.signal });
@@ -118,7 +118,7 @@ describe('a lock', () => {
     expect(third.held().isLost).toBe(false);
   });
 
-  it('passes over names that are no places', async () => {
+  it('ignores files that are not queue entries', async () => {
     cluster.set('/l/0');
     cluster.set('/l/README');
     cluster.set('/l/00000000000000001');
@@ -126,20 +126,20 @@ describe('a lock', () => {
     expect((await waiter()).held().isLost).toBe(false);
   });
 
-  it('is not granted on a lease that ended while the read was under way', async () => {
+  it('is not granted if the lease expired during the read', async () => {
     whenNext('walk', () => world.clock.jump(10_000));
     const { outcome } = await waiter();
     expect(outcome.of()).toMatchObject({ code: 'ERR_LOCK_LOST' });
     expect(cluster.paths('/l')).toEqual([]);
   });
 
-  it('is not taken for held by a file that is not there any more', async () => {
+  it('is not granted if its file was deleted', async () => {
     whenNext('walk', () => cluster.delete(must(cluster.paths('/l')[0], 'its file')));
     const { outcome } = await waiter();
     expect(outcome.of()).toMatchObject({ code: 'ERR_LOCK_LOST' });
   });
 
-  it('is waited for while the cluster has no leader', async () => {
+  it('keeps waiting while the cluster has no leader', async () => {
     const isLed = (): boolean => world.clock.now() > 12_000;
     node.refuse = ({ kind }) => (kind === 'walk' && !isLed() ? 'ERR_NO_LEADER' : null);
     const { held, outcome } = await waiter();
@@ -149,7 +149,7 @@ describe('a lock', () => {
     expect(held().isLost).toBe(false);
   });
 
-  it('is not waited for by a client that was closed', async () => {
+  it('stops waiting when the client is closed', async () => {
     await waiter();
     const { client, outcome } = await waiter();
     await client.close();
@@ -158,7 +158,7 @@ describe('a lock', () => {
     expect(cluster.paths('/l').length).toBe(1);
   });
 
-  it('is waited for also when what happened meanwhile is forgotten', async () => {
+  it('keeps waiting after missed events were compacted', async () => {
     const first = await waiter();
     const second = await waiter();
     await missed(() => undefined);
@@ -168,7 +168,7 @@ describe('a lock', () => {
   });
 });
 
-describe('a wait that is given up', () => {
+describe('an abandoned wait for a lock', () => {
   it('leaves no file and no lease', async () => {
     const first = await waiter();
     const abort = new AbortController();
@@ -181,7 +181,7 @@ describe('a wait that is given up', () => {
     expect(world.of('revoke')).toHaveLength(1);
   });
 
-  it('ends soon after its time also while no node answers', async () => {
+  it('times out promptly even if no node responds', async () => {
     await waiter();
     const { outcome } = await waiter({ timeoutMs: 1000 });
     node.die();
@@ -191,7 +191,7 @@ describe('a wait that is given up', () => {
     expect(outcome.of()).toMatchObject({ code: 'ERR_TIMEOUT' });
   });
 
-  it('ends with its place when somebody deletes its file', async () => {
+  it('fails when its file is deleted', async () => {
     await waiter();
     const second = await waiter();
     cluster.delete(cluster.paths('/l')[1] ?? '');
@@ -199,7 +199,7 @@ describe('a wait that is given up', () => {
     expect(second.outcome.of()).toMatchObject({ code: 'ERR_LOCK_LOST' });
   });
 
-  it('ends with its lease', async () => {
+  it('fails when its lease is revoked', async () => {
     await waiter();
     const { client, outcome } = await waiter();
     await client.revoke(must(world.of('create')[1], 'its file').lease);
@@ -209,7 +209,7 @@ describe('a wait that is given up', () => {
   });
 });
 
-describe('a holder', () => {
+describe('a lock holder', () => {
   it('loses the lock with its lease', async () => {
     const { held } = await waiter();
     await held().lease.release();
@@ -217,7 +217,7 @@ describe('a holder', () => {
     expect(held().lost.reason).toMatchObject({ code: 'ERR_LOCK_LOST' });
   });
 
-  it('knows by the clock what no timer has told yet', async () => {
+  it('detects the loss from the clock before any timer fires', async () => {
     const { held } = await waiter();
     world.clock.jump(10_000);
     expect(held().isLost).toBe(true);
@@ -234,7 +234,7 @@ describe('a holder', () => {
     });
   });
 
-  it('loses with it what was to go with it', async () => {
+  it('releases its lease and the attached files when it loses the lock', async () => {
     const { client, held } = await waiter();
     const { lease, path } = held();
     await client.set('/service/a', 'here', { lease });
@@ -245,17 +245,17 @@ describe('a holder', () => {
     await held().release();
   });
 
-  it('loses it also when that is forgotten by the time it looks', async () => {
+  it('detects a deletion whose event was compacted', async () => {
     const { held } = await waiter();
     await missed(() => cluster.delete(held().path));
     expect(held().isLost).toBe(true);
   });
 
-  it('loses it also when the first look at its file fails', async () => {
+  it('detects a deletion even if the first read of its file fails', async () => {
     const { client, held } = await waiter();
     node.refuse = ({ kind }) => (kind === 'get' ? 'ERR_NO_LEADER' : null);
     await missed(() => cluster.delete(held().path));
-    // Something else shows the client a later revision meanwhile.
+    // Meanwhile another request shows the client a later revision.
     await client.nop();
     await world.clock.advance(6000);
     expect(held().isLost).toBe(false);
@@ -264,14 +264,14 @@ describe('a holder', () => {
     expect(held().isLost).toBe(true);
   });
 
-  it('keeps it when what happened is forgotten and its file is there', async () => {
+  it('keeps the lock after a compaction if its file still exists', async () => {
     const { held } = await waiter();
     await missed(() => undefined);
     expect(world.of('get')).toHaveLength(1);
     expect(held().isLost).toBe(false);
   });
 
-  it('has a guard that fails once it holds no more', async () => {
+  it('has a guard that fails once the lock is lost', async () => {
     const { client, held } = await waiter();
     const { guard } = held();
     expect(await client.transact({ compares: [guard] })).toMatchObject({ succeeded: true });
@@ -280,7 +280,7 @@ describe('a holder', () => {
     expect(await client.transact({ compares: [guard] })).toMatchObject({ succeeded: false });
   });
 
-  it('releases its own file and nobody else’s', async () => {
+  it('does not delete a different file at the same path on release', async () => {
     const { held } = await waiter();
     cluster.delete(held().path);
     cluster.set(held().path, 'by hand');
@@ -288,7 +288,7 @@ describe('a holder', () => {
     expect(cluster.paths('/l')).toEqual([held().path]);
   });
 
-  it('may release twice, and loses nothing by it', async () => {
+  it('can release twice without signalling a loss', async () => {
     const { held } = await waiter();
     await Promise.all([held().release(), held().release()]);
     await held().release();
@@ -297,7 +297,7 @@ describe('a holder', () => {
     expect(cluster.paths('/l')).toEqual([]);
   });
 
-  it('leaves a lease alone that it was given', async () => {
+  it('does not revoke a lease supplied by the caller', async () => {
     const client = world.client();
     const lease = await client.grant(5000);
     const held = await client.lock('/l', { lease });
@@ -309,18 +309,18 @@ describe('a holder', () => {
 });
 
 describe('tryLock', () => {
-  it('takes a lock that is free', async () => {
+  it('acquires a free lock', async () => {
     expect((await world.client().tryLock('/l'))?.token).toBe(1);
   });
 
-  it('leaves one that is held, without a trace', async () => {
+  it('returns null for a held lock without writing anything', async () => {
     await waiter();
     const { revision } = cluster;
     expect(await world.client().tryLock('/l')).toBeNull();
     expect(cluster.revision).toBe(revision);
   });
 
-  it('gives way to a client that came between its look and its file', async () => {
+  it('yields to a client that joined between its read and its write', async () => {
     whenNext('create', () => cluster.set('/l/0000000000000000'));
     expect(await world.client().tryLock('/l')).toBeNull();
     expect(cluster.paths('/l')).toEqual(['/l/0000000000000000']);
@@ -355,7 +355,7 @@ describe('a long queue', () => {
     expect(world.of('walk').every(({ offset }) => offset === 0)).toBe(true);
   });
 
-  it('is not passed when the entries before a waiter leave from the back', async () => {
+  it('keeps a waiter blocked until all earlier entries have left, last to first', async () => {
     const paths = fill(25, 3);
     const { outcome, held } = await waiter();
     for (const path of paths.reverse()) {

@@ -3,7 +3,7 @@ import { must } from '../../src/base/index.ts';
 import { begin, opened, outcomeOf, settle, World } from './world.ts';
 
 describe('a read', () => {
-  it('says what it saw, and when that was', async () => {
+  it('returns the file and the revision at which it was read', async () => {
     const { client } = begin(2);
     const lease = await client.grant(9000);
     await client.set('/a', 'x', 0, { lease });
@@ -14,7 +14,7 @@ describe('a read', () => {
     expect(await client.get('/a')).toEqual(file);
   });
 
-  it('of one node alone asks for no less than the client has seen by the time it is sent', async () => {
+  it('that is local requests at least the highest revision seen when it is sent', async () => {
     const { client, world } = await opened(2);
     await client.get('/a', { local: true });
     await client.set('/a', 'x', 0);
@@ -30,7 +30,7 @@ describe('a read', () => {
     }
     await world.clock.advance(1000);
     expect(repeated.of()).toMatchObject({ revision: 1 });
-    // The last one was asked a second time, of the other node.
+    // The last read was retried on the other node.
     expect(
       world
         .of('get')
@@ -40,14 +40,14 @@ describe('a read', () => {
     expect(world.of('get').every(({ rev }) => rev === null)).toBe(true);
   });
 
-  it('is of one kind', async () => {
+  it('rejects conflicting or invalid revision options', async () => {
     const { client, world } = begin(2);
     await expect(client.get('/a', { local: true, revision: 1 })).rejects.toThrow(TypeError);
     expect(() => client.list('/', { atLeast: 0.5 })).toThrow(RangeError);
     expect(world.of('get')).toEqual([]);
   });
 
-  it('of many pages says which revision it is of', async () => {
+  it('of several pages uses and reports one revision', async () => {
     const world = new World();
     const [node] = world.nodes;
     for (let i = 0; i < 1500; i++) world.cluster.set(`/d/${i}`, '');
@@ -64,11 +64,11 @@ describe('a read', () => {
   });
 });
 
-describe('a watch from now on', () => {
-  it('sees every write that its client is asked for after it', async () => {
+describe('a watch from the current revision', () => {
+  it('sees every write that its client makes after starting it', async () => {
     const { client, node, world } = await opened();
     world.cluster.set('/a', 'before');
-    // The node answers from what it has when it answers, in whatever order.
+    // A node may handle the requests of one message in any order.
     node.answersLast = 'rev';
     const watch = client.watch('/a');
     const wrote = await client.set('/a', 'after', -1);
@@ -90,7 +90,7 @@ describe('a watch from now on', () => {
     expect([between.of(), after.of()]).toEqual([2, 'pending']);
   });
 
-  it('holds writes back no longer than until it is known what now is', async () => {
+  it('stops delaying writes when it is cancelled', async () => {
     const { client, world } = begin(2);
     await client.nop();
     const abort = new AbortController();

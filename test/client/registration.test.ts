@@ -1,4 +1,4 @@
-// One file on one lease, whatever happens to either.
+// A registration keeps its file and lease in place through outages and interference.
 import { describe, expect, it } from 'vitest';
 import { prng } from '../../src/base/index.ts';
 import type { InstanceOptions } from '../../src/client/index.ts';
@@ -20,11 +20,11 @@ async function registered(world = new World(), seed = 1) {
 const leaseOf = ({ cluster }: World, path = file): number =>
   cluster.state.files.get(path as Path)?.lease ?? 0;
 
-/** How long a write may be put off: others lost their leases together with this one. */
+/** The maximum jitter before a rewrite, since other instances may have lost their leases too. */
 const spreadMs = lengthMs / 3 + 100;
 
 describe('a registration', () => {
-  it('writes nothing while nothing happens', async () => {
+  it('writes nothing while idle', async () => {
     const { cluster, world } = await registered();
     const { revision } = cluster;
     const index = cluster.state.appliedIndex;
@@ -34,7 +34,7 @@ describe('a registration', () => {
     expect(JSON.parse(cluster.textAt(file) ?? '')).toEqual({ address: web.address });
   });
 
-  it('is written once for each change that is reported, with the last word', async () => {
+  it('writes reported changes, and coalesces them to the latest', async () => {
     const { cluster, registration, world } = await registered();
     const { revision } = cluster;
     registration.report('failing', 'GET /: 503');
@@ -53,7 +53,7 @@ describe('a registration', () => {
     expect(() => registration.move('db')).toThrow('use IP:PORT');
   });
 
-  it('renews the lease that it had after an outage of any length', async () => {
+  it('renews its existing lease after an outage of any length', async () => {
     const { cluster, registration, world } = await registered();
     const { revision } = cluster;
     const lease = leaseOf(world);
@@ -73,7 +73,7 @@ describe('a registration', () => {
     expect([cluster.revision, leaseOf(world)]).toEqual([revision, lease]);
   });
 
-  it('goes on while the cluster refuses, for whatever reason that may pass', async () => {
+  it('retries writes after temporary rejections', async () => {
     const { cluster, registration, world } = await registered();
     const [node] = world.nodes;
     for (const code of ['ERR_DISK_FULL', 'ERR_OVERLOADED', 'ERR_OUTCOME_UNKNOWN'] as const) {
@@ -95,7 +95,7 @@ describe('a registration', () => {
     expect(cluster.paths('/service/web/')).toEqual([]);
   });
 
-  it('is written anew when its lease is gone, each at another time within a third of a length', async () => {
+  it('is rewritten after its lease is lost, with a jitter of up to a third of the length', async () => {
     const world = new World();
     const all = Array.from({ length: 30 }, async (_, i) =>
       world.client({}, i + 1).register('web', { address: `10.0.0.${i + 1}:80` }),
@@ -118,7 +118,7 @@ describe('a registration', () => {
     expect(world.clock.now() - startMs).toBeLessThan(lengthMs / 3 + spreadMs);
   });
 
-  it('is written anew on a lease of its own before one of an earlier epoch ends', async () => {
+  it('moves to a new lease before one from an earlier epoch expires', async () => {
     const { cluster, world } = await registered();
     const old = leaseOf(world);
     cluster.leftMs = () => 6000;
@@ -131,13 +131,13 @@ describe('a registration', () => {
     expect(cluster.revision).toBe(revision);
   });
 
-  it('comes back when somebody deletes its file, or writes over it', async () => {
+  it('restores its file after a deletion or an overwrite', async () => {
     const { cluster, world } = await registered();
     const lease = leaseOf(world);
     for (const spoil of [
       () => cluster.delete(file),
       () => cluster.set(file, 'by hand'),
-      // The same text, but free of the lease: it would stay for ever.
+      // The same body without the lease would never expire.
       () => cluster.set(file, `{"address":"${web.address}"}`),
     ]) {
       spoil();
@@ -147,7 +147,7 @@ describe('a registration', () => {
     }
   });
 
-  it('comes back also when nobody remembers what happened', async () => {
+  it('restores its file even if the deletion event was compacted', async () => {
     const { cluster, world } = await registered();
     const [node] = world.nodes;
     node?.die();
@@ -158,7 +158,7 @@ describe('a registration', () => {
     expect(cluster.textAt(file)).toBe(`{"address":"${web.address}"}`);
   });
 
-  it('takes another id when another program takes its own', async () => {
+  it('chooses a new id when another program registers with the same one', async () => {
     const { cluster, registration, world } = await registered();
     const other = await world.client({}, 2).register('web', web);
     await world.settle();
@@ -170,7 +170,7 @@ describe('a registration', () => {
     expect(cluster.revision).toBe(revision);
   });
 
-  it('leaves the id to an instance at another address, and to one that is there for good', async () => {
+  it('does not take the id of an instance at another address, or of a static one', async () => {
     const { world } = await registered();
     const elsewhere = await world.client({}, 2).register('web', { ...web, address: '10.0.0.6:80' });
     expect(elsewhere.id).toMatch(/^i-7-/);
@@ -178,11 +178,11 @@ describe('a registration', () => {
     expect((await world.client({}, 3).register('db', web)).id).toMatch(/^i-7-/);
   });
 
-  it('has its id again after the program died and was started again', async () => {
+  it('reuses its id after the program restarts', async () => {
     const world = new World();
     const { client } = await registered(world);
     const old = leaseOf(world);
-    // Nobody hears of the first one any more.
+    // Disconnect the first client, as in a crash.
     world.nodes[0]?.cut();
     void client.close();
     const again = await world.client({}, 2).register('web', web);
@@ -190,7 +190,7 @@ describe('a registration', () => {
     expect(leaseOf(world)).not.toBe(old);
   });
 
-  it('says that it drains before it goes, and is lost then', async () => {
+  it('reports draining before it deregisters, and then signals the loss', async () => {
     const { client, cluster, registration } = await registered();
     const from = cluster.events.length;
     await Promise.all([registration.close(), registration.close()]);
@@ -202,14 +202,14 @@ describe('a registration', () => {
     expect(cluster.textAt(file)).toBe(null);
   });
 
-  it('goes with its client', async () => {
+  it('is removed when its client is closed', async () => {
     const { client, cluster, registration } = await registered();
     await client.close();
     expect(cluster.textAt(file)).toBe(null);
     expect(registration.lost.aborted).toBe(true);
   });
 
-  it('does not succeed when its client is closed before the cluster has it', async () => {
+  it('fails if its client is closed before it is stored', async () => {
     const world = new World(0);
     const client = world.client();
     const registering = outcomeOf(client.register('web', web));
@@ -219,13 +219,13 @@ describe('a registration', () => {
     expect(registering.of()).toMatchObject({ code: 'ERR_STOPPED' });
   });
 
-  it('is closed in time when the cluster does not answer', async () => {
+  it('closes within four seconds when the cluster does not respond', async () => {
     const { registration, world } = await registered();
     for (const node of world.nodes) node.mood = 'frozen';
     expect(await world.outcomeAfter(4000, registration.close())).toBe(undefined);
   });
 
-  it('can be given up while it waits for a cluster, and while it waits to be written anew', async () => {
+  it('can be cancelled while waiting for the cluster, and closed while waiting to be rewritten', async () => {
     const world = new World();
     for (const node of world.nodes) node.die();
     const client = world.client();
@@ -243,7 +243,7 @@ describe('a registration', () => {
     expect(world.cluster.textAt(file)).toBe(null);
   });
 
-  it('is lost, with the reason, when it may not write there any more', async () => {
+  it('is lost with ERR_ACCESS_DENIED when it loses write permission', async () => {
     const { registration, world } = await registered();
     for (const node of world.nodes) node.refuse = () => 'ERR_ACCESS_DENIED';
     registration.report('failing');
@@ -251,7 +251,7 @@ describe('a registration', () => {
     expect(registration.lost.reason).toMatchObject({ code: 'ERR_ACCESS_DENIED' });
   });
 
-  it('leaves no lease when it is refused', async () => {
+  it('leaves no lease behind when it is rejected', async () => {
     const world = new World();
     for (const node of world.nodes) {
       node.refuse = ({ kind }) => (kind === 'set' ? 'ERR_ACCESS_DENIED' : null);
@@ -263,7 +263,7 @@ describe('a registration', () => {
     expect(leases).not.toContain(lengthMs);
   });
 
-  it('of many is kept alive together with all others of its client', async () => {
+  it('shares keep-alive requests with the other registrations of its client', async () => {
     const world = new World();
     const client = world.client();
     const wanted = Array.from({ length: 200 }, (_, i) =>
@@ -286,7 +286,7 @@ async function outcome<T>(world: World, promise: Promise<T>): Promise<T> {
   return promise;
 }
 
-describe('what cannot be registered', () => {
+describe('an invalid or cancelled registration', () => {
   it.each<[string, Partial<InstanceOptions>, string]>([
     ['Web', {}, 'as in "web"'],
     ['a_b', {}, 'as in "a-b"'],
@@ -296,14 +296,14 @@ describe('what cannot be registered', () => {
     ['web', { ports: { metrics: 0 } }, '"ports" must be'],
     ['web', { lengthMs: 10 }, 'lengthMs must be from 1000'],
     ['web', { meta: { all: 'x'.repeat(20_000) } }, 'more than 16384 bytes'],
-  ])('%s %j', async (service, options, why) => {
+  ])('is rejected: %s %j', async (service, options, why) => {
     const world = new World();
     const asked = world.client().register(service, { ...web, ...options });
     await expect(asked).rejects.toThrow(why);
     expect(world.of('set')).toEqual([]);
   });
 
-  it('is over, and its client lets go of it, when its signal was aborted already', async () => {
+  it('ends immediately if its signal is already aborted', async () => {
     const world = new World();
     const parts = {
       clock: world.clock,

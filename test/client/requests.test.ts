@@ -9,7 +9,7 @@ const all = async <T>(items: AsyncIterable<T>): Promise<T[]> => {
 };
 
 describe('a client of one node', () => {
-  it('writes, reads and deletes, and says which revision it was', async () => {
+  it('writes, reads and deletes, and returns the revisions', async () => {
     const { client } = begin();
     expect(await client.set('/a', 'one', 0)).toBe(1);
     const bytes = Uint8Array.of(0, 255, 10);
@@ -22,7 +22,7 @@ describe('a client of one node', () => {
     expect(await client.rev()).toBe(4);
   });
 
-  it('tells a file, a directory and nothing apart', async () => {
+  it('distinguishes a file, a directory and a missing path', async () => {
     const { client, world } = begin();
     world.cluster.set('/d/a', 'body');
     expect(await client.stat('/d/a')).toMatchObject({ kind: 'file', revision: 1, size: 4 });
@@ -31,14 +31,14 @@ describe('a client of one node', () => {
     expect(await codeOf(client.get('/d'))).toBe('ERR_IS_DIRECTORY');
   });
 
-  it('reads who answers and who belongs to the cluster', async () => {
+  it('returns the node id and the cluster members', async () => {
     const { client, node } = begin(2);
     expect(await client.self()).toBe(node.id);
     expect((await client.status()).nodeId).toBe(node.id);
     expect([...(await client.members()).membership.addresses.values()]).toEqual(['n1:1', 'n2:1']);
   });
 
-  it('throws what the node refused with', async () => {
+  it('throws the error that the node returned', async () => {
     const { client } = begin();
     await client.set('/a', '', 0);
     expect(await codeOf(client.set('/a', '', 0))).toBe('ERR_REV_MISMATCH');
@@ -66,7 +66,7 @@ describe('a client of one node', () => {
     expect(walked[7]).toMatchObject({ path: '/d/f0007', body: utf8('7'), revision: 8 });
   });
 
-  it('sends what was asked in one turn as one message', async () => {
+  it('batches the requests of one event loop iteration into one message', async () => {
     const { client, node, world } = await opened(1, { sessionLengthMs: null });
     let messages = 0;
     for (const session of node.sessions ?? []) {
@@ -81,7 +81,7 @@ describe('a client of one node', () => {
     expect(world.cluster.revision).toBe(100);
   });
 
-  it('holds back what is more than a connection takes, and sends it when there is room', async () => {
+  it('queues requests beyond the connection limit until there is capacity', async () => {
     const { client, node } = await opened();
     const waiting = Array.from({ length: 5000 }, () => client.get('/a'));
     await settle();
@@ -89,7 +89,7 @@ describe('a client of one node', () => {
     expect(node.count('get')).toBe(5000);
   });
 
-  it('sends what it held back when the caller gives up what was before it', async () => {
+  it('sends a queued request when earlier ones are cancelled', async () => {
     const { client, node } = await opened();
     node.mute = ({ kind }) => kind === 'get';
     const abort = new AbortController();
@@ -103,22 +103,22 @@ describe('a client of one node', () => {
     expect(new Set(await Promise.all(given))).toEqual(new Set(['ERR_CANCELLED']));
     await settle();
     expect(held.of()).toBe(0);
-    // The last one was given up, too, before its turn came.
+    // The last read was cancelled while it was still queued.
     expect(node.count('get')).toBe(most);
   });
 
-  it('refuses what its queue has no room for, and leaves time for other work', async () => {
+  it('rejects requests when its queue is full, without starving the event loop', async () => {
     const { client, world } = begin(0);
     for (let i = 0; i < limits.proposalsMax; i++) client.get('/a').catch(() => undefined);
     const late = outcomeOf(client.get('/a'));
-    // It looks again whenever it was refused.
+    // An observer retries after every rejection.
     const leader = outcomeOf(client.observe('/e').next());
     await world.clock.advance(100);
     expect(late.of()).toMatchObject({ code: 'ERR_OVERLOADED', effect: 'none' });
     expect(leader.of()).toBe('pending');
   });
 
-  it('refuses wrong arguments before anything is sent', async () => {
+  it('rejects invalid arguments before sending anything', async () => {
     const { client, node, world } = begin();
     expect(() => world.client({ addresses: [] })).toThrow(RangeError);
     expect(() => world.client({ requestTimeoutMs: 0 })).toThrow(RangeError);
@@ -141,7 +141,7 @@ describe('a client of one node', () => {
     expect(node.hellos).toBe(0);
   });
 
-  it('never says a revision that lies behind one it said', async () => {
+  it('never returns a revision lower than one that it has already seen', async () => {
     const { client, node } = begin();
     expect(await client.set('/a', '', 0)).toBe(1);
     expect(await client.set('/a', '', 1)).toBe(2);
@@ -151,8 +151,8 @@ describe('a client of one node', () => {
   });
 });
 
-describe('waits of a client', () => {
-  it('end at their time: a read certainly did nothing, a write may have taken effect', async () => {
+describe('pending requests', () => {
+  it('time out with no effect for a read, and an unknown effect for a write', async () => {
     const { client, node, world } = await opened(1, { requestTimeoutMs: 400 });
     node.mute = ({ kind }) => kind === 'get' || kind === 'set';
     const read = outcomeOf(client.get('/a'));
@@ -164,14 +164,14 @@ describe('waits of a client', () => {
     expect(write.of()).toMatchObject({ code: 'ERR_OUTCOME_UNKNOWN', effect: 'unknown' });
   });
 
-  it('take the time of one request where one is given', async () => {
+  it('use the timeout of the call if one is given', async () => {
     const { client, node, world } = begin();
     node.mute = ({ kind }) => kind === 'get';
     const read = await world.outcomeAfter(101, client.get('/a', { timeoutMs: 100 }));
     expect(read).toMatchObject({ code: 'ERR_TIMEOUT' });
   });
 
-  it('end when the caller says so, also before anything was sent', async () => {
+  it('are cancelled by their signal, even before they are sent', async () => {
     const { client, node } = begin();
     const early = AbortSignal.abort();
     expect(await codeOf(client.get('/a', { signal: early }))).toBe('ERR_CANCELLED');
@@ -186,14 +186,14 @@ describe('waits of a client', () => {
     expect(node.count('cancel')).toBe(1);
   });
 
-  it('end when the client is closed, and nothing starts after that', async () => {
+  it('fail when the client is closed, as do later requests', async () => {
     const { client, node, world } = await opened();
     node.mute = () => true;
     const pending = [client.get('/a'), client.wait('/a', 9)].map(codeOf);
     await settle();
     await client.close();
     await client.close();
-    // What a closed client had sent is lost; being asked again it refuses.
+    // A closed client fails its pending requests and rejects new ones.
     expect(await Promise.all(pending)).toEqual(['ERR_STOPPED', 'ERR_STOPPED']);
     expect(await codeOf(client.rev())).toBe('ERR_STOPPED');
     expect(node.sessions.size).toBe(0);
@@ -201,7 +201,7 @@ describe('waits of a client', () => {
     expect(world.clock.timers).toBe(0);
   });
 
-  it('say where no node answered, within their time', async () => {
+  it('name the unreachable address when they time out', async () => {
     const world = new World();
     const [node] = world.nodes;
     node.mood = 'down';
@@ -211,12 +211,12 @@ describe('waits of a client', () => {
       effect: 'none',
       message: 'Cannot set "/a": Cannot reach n1:1: connection refused',
     });
-    // Tried again and again, and ever less often.
+    // The client retried with increasing backoff.
     expect(world.dialled.length).toBeGreaterThan(4);
     expect(world.dialled.length).toBeLessThan(20);
   });
 
-  it('outlast a node that starts late', async () => {
+  it('succeed if the node starts late', async () => {
     const world = new World();
     const [node] = world.nodes;
     node.mood = 'down';
@@ -232,7 +232,7 @@ describe('waits of a client', () => {
     ['ERR_OVERLOADED', { code: 'ERR_OVERLOADED' }],
     ['ERR_NO_LEADER', { code: 'ERR_NO_LEADER' }],
     ['ERR_PROPOSAL_OVERWRITTEN', { code: 'ERR_PROPOSAL_OVERWRITTEN' }],
-  ] as const)('wait out %s, which certainly did nothing', async (_, refusal) => {
+  ] as const)('are retried after %s, which has no effect', async (_, refusal) => {
     const world = new World();
     const [node] = world.nodes;
     let refusals = 3;
@@ -242,7 +242,7 @@ describe('waits of a client', () => {
     expect(node.count('set')).toBe(4);
   });
 
-  it('tell the last refusal when the time is up', async () => {
+  it('fail with the last rejection when they time out', async () => {
     const world = new World();
     const [node] = world.nodes;
     node.refuse = () => 'ERR_OVERLOADED';
@@ -250,7 +250,7 @@ describe('waits of a client', () => {
     expect(write).toMatchObject({ code: 'ERR_OVERLOADED', effect: 'none' });
   });
 
-  it('tell a refusal that took so long that another try would be cut off', async () => {
+  it('are not retried if another slow attempt would exceed the timeout', async () => {
     const world = new World();
     const [node] = world.nodes;
     node.mute = ({ kind }) => kind === 'set';
@@ -265,7 +265,7 @@ describe('waits of a client', () => {
     expect(node.count('set')).toBe(1);
   });
 
-  it('do not repeat a write whose outcome the node calls unknown, whatever its code', async () => {
+  it('are not retried without a session if the node reports an unknown effect', async () => {
     const world = new World();
     const [node] = world.nodes;
     node.refuse = ({ kind }) =>
@@ -275,7 +275,7 @@ describe('waits of a client', () => {
     expect(node.count('set')).toBe(1);
   });
 
-  it('leave a refused change of members to the caller', async () => {
+  it('are not retried after a rejected membership change', async () => {
     const world = new World();
     const [node] = world.nodes;
     node.refuse = () => ({ code: 'ERR_MEMBERSHIP_REFUSED', detail: 'a change is under way' });

@@ -13,26 +13,26 @@ type Row = readonly [
 
 const because = (code: ErrorCode, effect: Effect) => new ClusterError(code, 'no', { effect });
 
-describe('retryAfter() a refused copy', () => {
+describe('the retry decision for a rejected attempt', () => {
   it.each<Row>([
     ['ERR_NO_LEADER', 'none', false, false, 'repeat'],
     ['ERR_NO_LEADER', 'none', false, true, 'repeat'],
     ['ERR_NOT_LEADER', 'none', false, false, 'repeat'],
     ['ERR_OUTCOME_UNKNOWN', 'unknown', false, false, 'repeat'],
     ['ERR_DISK_FAILED', 'unknown', false, false, 'repeat'],
-    // The session remembers it: the same number gets the same answer.
+    // The session cached the rejection, so the same number would get the same response.
     ['ERR_OVERLOADED', 'none', true, false, 'renumber'],
     ['ERR_OVERLOADED', 'none', true, true, 'renumber'],
     ['ERR_OVERLOADED', 'none', false, true, 'repeat'],
     ['ERR_REV_MISMATCH', 'none', true, true, 'fail'],
     ['ERR_BAD_PATH', 'none', false, false, 'fail'],
-    // What one node says for itself ends nothing of which another copy may have run.
+    // One node's rejection is not final if an earlier attempt may have been applied.
     ['ERR_DISK_FULL', 'none', false, false, 'fail'],
     ['ERR_DISK_FULL', 'none', false, true, 'repeat'],
     ['ERR_SESSION_LOST', 'unknown', true, false, 'newSession'],
     ['ERR_SESSION_LOST', 'unknown', true, true, 'fail'],
     ['ERR_REQUEST_NUMBER', 'unknown', true, false, 'fail'],
-  ])('under a number: %s, effect %s, decided %s, in doubt %s: %s', (...row) => {
+  ])('with a request number: %s, effect %s, decided %s, in doubt %s: %s', (...row) => {
     const [code, effect, decided, mayHaveRun, decision] = row;
     const refusal = { why: because(code, effect), decided, mayHaveRun };
     expect(retryAfter(refusal, true)).toBe(decision);
@@ -43,14 +43,14 @@ describe('retryAfter() a refused copy', () => {
     ['ERR_OUTCOME_UNKNOWN', 'unknown', 'fail'],
     ['ERR_MEMBERSHIP_REFUSED', 'none', 'fail'],
     ['ERR_REV_MISMATCH', 'none', 'fail'],
-  ])('without one: %s, effect %s: %s', (code, effect, decision) => {
+  ])('without a request number: %s, effect %s: %s', (code, effect, decision) => {
     const refusal = { why: because(code, effect), decided: false, mayHaveRun: false };
     expect(retryAfter(refusal, false)).toBe(decision);
   });
 });
 
 describe('S3: the numbers of a session', () => {
-  it('rise, span less than the window, and acknowledge what is below the lowest open one', () => {
+  it('increase, span less than the window, and acknowledge everything below the lowest open one', () => {
     const session = new Session(leaseId(7), 3);
     expect([session.take(), session.take(), session.take()]).toEqual([1, 2, 3]);
     expect(session.hasRoom).toBe(false);
@@ -63,7 +63,7 @@ describe('S3: the numbers of a session', () => {
     expect(session.inSession(4)).toMatchObject({ ackedBelow: 4 });
   });
 
-  it('are not given while one that was given up is not acknowledged: it may yet run', () => {
+  it('are not issued until an abandoned number that may still run is acknowledged', () => {
     const session = new Session(leaseId(7), 9);
     session.take();
     session.take();
@@ -74,7 +74,7 @@ describe('S3: the numbers of a session', () => {
     expect(session.inSession(3)).toMatchObject({ ackedBelow: 3 });
   });
 
-  it('are not given beyond the window, nor sent once closed', () => {
+  it('are not issued beyond the window, or sent once closed', () => {
     const session = new Session(leaseId(7), 1);
     session.take();
     expect(() => session.take()).toThrow('a session has no more requests open than its window');

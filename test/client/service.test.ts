@@ -1,4 +1,4 @@
-// What a program knows of a service, while instances and the cluster come and go.
+// A client's view of a service, as instances and the cluster come and go.
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { must, prng } from '../../src/base/index.ts';
@@ -20,7 +20,7 @@ async function followed() {
 
 describe('a service', () => {
   it.each([{}, { timeoutMs: 1000 }])(
-    'ends with its signal, and leaves nothing on it (%j)',
+    'closes when its signal is aborted, and removes its listener (%j)',
     async (bounds) => {
       const { client } = await followed();
       const abort = new AbortController();
@@ -38,7 +38,7 @@ describe('a service', () => {
     },
   );
 
-  it('is kept up to date, and is woken by its own changes alone', async () => {
+  it('stays up to date and yields only its own changes', async () => {
     const { cluster, web, world } = await followed();
     expect(web.pick()?.address).toBe('10.0.0.1:80');
     const seen: string[][] = [];
@@ -51,7 +51,7 @@ describe('a service', () => {
     await world.settle();
     cluster.set('/service/web/a.weight', '0');
     await world.settle();
-    // Nothing that matters.
+    // This write does not change the endpoints.
     cluster.set('/service/web/a.weight', ' 0 ');
     await world.settle();
     web.close();
@@ -60,13 +60,13 @@ describe('a service', () => {
     expect(world.of('watch').map(({ glob }) => glob)).toEqual(['/service/web/*']);
   });
 
-  it('keeps what it knew while the cluster is away, and after its client was closed', async () => {
+  it('keeps the last known state during an outage and after its client is closed', async () => {
     const { client, cluster, web, world } = await followed();
     for (const node of world.nodes) node.die();
     await world.clock.advance(600_000);
     expect(addresses(web)).toEqual(['10.0.0.1:80']);
     cluster.set('/service/web/a', body('10.0.0.3:80'));
-    // What happened meanwhile is forgotten.
+    // The missed events are compacted.
     cluster.oldest = cluster.nop();
     for (const node of world.nodes) node.mood = 'up';
     await world.clock.advance(5000);
@@ -76,7 +76,7 @@ describe('a service', () => {
     expect(await web.changes().next()).toMatchObject({ done: true });
   });
 
-  it('is followed again after nodes refused the client for a while', async () => {
+  it('resumes after nodes rejected the client for a while', async () => {
     const { cluster, web, world } = await followed();
     for (const node of world.nodes) {
       node.refuse = () => 'ERR_ACCESS_DENIED';
@@ -90,7 +90,7 @@ describe('a service', () => {
     expect(addresses(web)).toEqual(['10.0.0.3:80']);
   });
 
-  it('is not emptied by instances that went without a word, for one more length', async () => {
+  it('keeps its last instance for one lease length if it vanished without draining', async () => {
     const { cluster, web, world } = await followed();
     const seen: number[] = [];
     void (async () => {
@@ -109,7 +109,7 @@ describe('a service', () => {
     expect(web.pick()).toBe(null);
   });
 
-  it('has only instances with a tag, and those that fail if no other one has it', async () => {
+  it('filters by tag, and falls back to failing instances with that tag', async () => {
     const { client, cluster, web, world } = await followed();
     const failing = { state: 'failing', tags: ['blue'] };
     cluster.set('/service/web/b', body('10.0.0.2:80', failing));
@@ -123,7 +123,7 @@ describe('a service', () => {
     await expect(client.service('web', { tag: 7 as never })).rejects.toThrow('The tag must be');
   });
 
-  it('gives another instance than the one that failed, if there is one', async () => {
+  it('picks an instance other than the excluded one if possible', async () => {
     const { cluster, web, world } = await followed();
     const first = must(web.pick(), 'there is one');
     expect(web.pick(first)).toEqual(first);
@@ -132,7 +132,7 @@ describe('a service', () => {
     for (let i = 0; i < 20; i++) expect(web.pick(first)?.address).toBe('10.0.0.2:80');
   });
 
-  it('may be one that nobody has registered yet, and needs a name and the right to read', async () => {
+  it('may have no instances yet, but requires a valid name and read permission', async () => {
     const { client, world } = await followed();
     expect((await client.service('later')).pick()).toBe(null);
     await expect(client.service('Web')).rejects.toThrow('as in "web"');

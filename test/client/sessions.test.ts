@@ -1,4 +1,5 @@
-// A write takes effect once, however often it is sent; or it is told that nobody knows.
+// A write takes effect once however often it is sent, or the caller learns that its outcome is
+// unknown.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
@@ -6,7 +7,7 @@ import type { Fate } from './fake-node.ts';
 import { begin, codeOf, opened, outcomeOf, settle, World } from './world.ts';
 
 describe('a write in a session', () => {
-  it('opens one with the first write, and numbers them all', async () => {
+  it('opens the session on first use and gets a request number', async () => {
     const { client, world } = await opened(2);
     await client.get('/a');
     expect(world.of('grant')).toEqual([]);
@@ -20,7 +21,7 @@ describe('a write in a session', () => {
   });
 
   it.each<Fate>(['cutAfter', 'cutBefore', 'cutLater', 'unknownDone', 'unknownUndone', 'twice'])(
-    'takes effect once when its first copy meets "%s"',
+    'takes effect once when its first attempt has the fault "%s"',
     async (fate) => {
       const { client, world } = begin(2);
       await client.nop();
@@ -34,7 +35,7 @@ describe('a write in a session', () => {
     },
   );
 
-  it('is told a refusal also when the copy that was refused had no answer', async () => {
+  it('reports a rejection whose first response was lost', async () => {
     const { client, world } = begin(2);
     await client.set('/a', 'x', 0);
     world.fates('set', 'cutAfter');
@@ -42,7 +43,7 @@ describe('a write in a session', () => {
     expect(late).toMatchObject({ code: 'ERR_REV_MISMATCH', effect: 'none' });
   });
 
-  it('is not known when a node may have taken it and its time is up', async () => {
+  it('has an unknown outcome if it times out after a node may have accepted it', async () => {
     const { client, world } = begin(2, { requestTimeoutMs: 1000 });
     await client.nop();
     world.fates('set', 'cutLater', ...Array<Fate>(40).fill('noLeader'));
@@ -50,7 +51,7 @@ describe('a write in a session', () => {
     expect(write).toMatchObject({ code: 'ERR_OUTCOME_UNKNOWN', effect: 'unknown' });
   });
 
-  it('is certainly not done when every copy was refused until its time was up', async () => {
+  it('has no effect if every attempt was rejected until the timeout', async () => {
     const { client, world } = begin(2, { requestTimeoutMs: 1000 });
     await client.nop();
     world.fates('set', ...Array<Fate>(40).fill('noLeader'));
@@ -58,7 +59,7 @@ describe('a write in a session', () => {
     expect(write).toMatchObject({ code: 'ERR_NO_LEADER', effect: 'none' });
   });
 
-  it('never runs any more, once given up, when a later one has run', async () => {
+  it('never runs after it was abandoned and a later write has run', async () => {
     const { client, world } = begin(2);
     await client.nop();
     world.fates('set', 'muteLater');
@@ -73,7 +74,7 @@ describe('a write in a session', () => {
     expect(world.cluster.textAt('/a')).toBe(null);
   });
 
-  it('is not sent when it waits for its turn and is cancelled together with those before it', async () => {
+  it('is not sent if it is cancelled in the queue together with earlier writes', async () => {
     const { client, world } = begin();
     await client.nop();
     world.fates('count', ...Array<Fate>(1000).fill('mute'));
@@ -89,7 +90,7 @@ describe('a write in a session', () => {
     expect(effects).toEqual([...Array(256).fill('unknown'), ...Array(44).fill('none')]);
   });
 
-  it('certainly did nothing when it is cancelled before it was sent', async () => {
+  it('has no effect if it is cancelled before it is sent', async () => {
     const world = new World(2);
     for (const node of world.nodes) node.mood = 'down';
     const abort = new AbortController();
@@ -100,7 +101,7 @@ describe('a write in a session', () => {
     expect(write.of()).toMatchObject({ code: 'ERR_CANCELLED', effect: 'none' });
   });
 
-  it('goes into a new session when its own turns out lost and it was never in doubt', async () => {
+  it('is retried in a new session if the old one is lost and the write had no effect', async () => {
     const { client, world } = begin(2);
     await client.nop();
     world.cluster.forget();
@@ -109,7 +110,7 @@ describe('a write in a session', () => {
     expect(world.of('grant').length).toBe(2);
   });
 
-  it('opens one new session for all that find the old one lost, however late they hear of it', async () => {
+  it('shares one new session with other writes that find the old one lost, however late', async () => {
     const { client, world } = begin();
     await client.nop();
     world.cluster.forget();
@@ -123,7 +124,7 @@ describe('a write in a session', () => {
     expect(world.of('grant').length).toBe(2);
   });
 
-  it('is not known when the session was lost while it was in doubt, and is not done again', async () => {
+  it('has an unknown outcome and is not retried if the session is lost while it is in doubt', async () => {
     const { client, world } = begin(2);
     await client.nop();
     for (const node of world.nodes) {
@@ -139,7 +140,7 @@ describe('a write in a session', () => {
     expect(await client.count('/n', 1)).toMatchObject({ value: 2 });
   });
 
-  it('takes a new number after a refusal that the session remembers', async () => {
+  it('gets a new number after a rejection that the session cached', async () => {
     const world = new World(2);
     const { state } = world.cluster;
     world.cluster.state = { ...state, limits: { ...state.limits, leasesMax: 1 } };
@@ -153,7 +154,7 @@ describe('a write in a session', () => {
     expect(new Set(world.of('grant').map(({ seq }) => seq)).size).toBe(world.of('grant').length);
   });
 
-  it('waits while as many are open as the session takes, and loses its place to nobody', async () => {
+  it('waits in order while the session window is full', async () => {
     const { client, world } = begin(2);
     await client.nop();
     world.fates('nop', 'muteLater');
@@ -167,14 +168,14 @@ describe('a write in a session', () => {
     expect(revisions).toEqual([...revisions].sort((a, b) => a - b));
   });
 
-  it('has time left for another node when one swallows the opening of its session', async () => {
+  it('has time to try another node if one ignores the request to open the session', async () => {
     const world = new World(2);
     world.fates('grant', 'mute');
     expect(await world.outcomeAfter(2000, world.client({ requestTimeoutMs: 2000 }).nop())).toBe(1);
     expect(world.nodes.map((node) => node.of('grant').length)).toEqual([1, 1]);
   });
 
-  it('says why there was no session when its time is up', async () => {
+  it('reports why no session could be opened when it times out', async () => {
     const world = new World(2);
     world.fates('grant', ...Array<Fate>(60).fill('noLeader'));
     const write = await world.outcomeAfter(
@@ -184,14 +185,14 @@ describe('a write in a session', () => {
     expect(write).toMatchObject({ code: 'ERR_NO_LEADER', effect: 'none' });
   });
 
-  it('does not wait for its session at a node that says nothing: another is asked soon', async () => {
+  it('quickly tries another node if opening the session gets no response', async () => {
     const world = new World(2);
     world.fates('grant', 'mute');
     expect(await world.outcomeAfter(2000, world.client().set('/a', 'x', 0))).toBe(1);
     expect(world.of('grant').length).toBe(2);
   });
 
-  it('goes without a number where the client wants no session', async () => {
+  it('is sent without a number if sessions are disabled', async () => {
     const world = new World(2);
     await world.client({ sessionLengthMs: null }).set('/a', 'z', -1);
     expect(world.of('set')).toMatchObject([{ session: 0, seq: 0 }]);
@@ -200,7 +201,7 @@ describe('a write in a session', () => {
     expect(() => world.client({ sessionLengthMs: 0 })).toThrow(RangeError);
   });
 
-  it('keeps its session alive while the program is idle, and ends it when the client is closed', async () => {
+  it('keeps its session alive while idle, and revokes it when the client is closed', async () => {
     const { client, world } = begin(2);
     await client.nop();
     await world.clock.advance(61_000);
@@ -213,7 +214,7 @@ describe('a write in a session', () => {
     expect(await codeOf(client.nop())).toBe('ERR_STOPPED');
   });
 
-  it('lets it go when the cluster is away for longer than it lasts, and dials at leisure then', async () => {
+  it('drops its session during a longer outage, and then dials rarely', async () => {
     const { client, world } = begin();
     await client.nop();
     for (const node of world.nodes) {
@@ -229,7 +230,7 @@ describe('a write in a session', () => {
     expect(world.of('nop').at(-1)).toMatchObject({ seq: 1 });
   });
 
-  it('waits half a second at most for the end of its session', async () => {
+  it('delays close() by at most half a second to revoke the session', async () => {
     const { client, world } = begin(2);
     await client.nop();
     world.fates('revoke', 'mute');
@@ -243,7 +244,7 @@ describe('a write in a session', () => {
     await closing;
   });
 
-  it('is not known when the client is closed before its answer', async () => {
+  it('has an unknown outcome if the client is closed before the response', async () => {
     const { client, world } = begin(2);
     await client.nop();
     world.fates('set', 'muteLater');
@@ -254,7 +255,7 @@ describe('a write in a session', () => {
   });
 });
 
-describe('whatever happens to copies and answers', () => {
+describe('under random faults of requests and responses', () => {
   const bad: Fate[] = [
     'mute',
     'cutAfter',
@@ -277,7 +278,7 @@ describe('whatever happens to copies and answers', () => {
     for (let i = 0; i < 1000 && !done(); i++) await world.clock.advance(50);
   };
 
-  it('each write is done once, not at all, or told to be unknown', async () => {
+  it('each write is applied once, not applied, or reported as unknown', async () => {
     const property = fc.asyncProperty(
       fc.array(step, { maxLength: 40 }),
       fc.integer({ min: 1, max: 6 }),
@@ -313,7 +314,8 @@ describe('whatever happens to copies and answers', () => {
         await soon(world, () => all.of() !== 'pending');
         expect(all.of()).toHaveLength(abreast);
         const before = new Map(told.map(({ path }) => [path, world.cluster.textAt(path)]));
-        // A number that was given up is passed; then what hangs about never runs.
+        // A later write acknowledges the abandoned numbers, so their delayed attempts can never
+        // run.
         steps.length = 0;
         const passed = outcomeOf(client.nop());
         await soon(world, () => passed.of() !== 'pending');

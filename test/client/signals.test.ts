@@ -8,7 +8,7 @@ import { opened, outcomeOf, settle, World } from './world.ts';
 type Bounds = { readonly signal: AbortSignal };
 const someNode = nodeId('SOMENODEXXXXXXXX');
 
-/** What begins each wait. */
+/** Starts each kind of wait. */
 const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise<unknown>>> = {
   open: (client, bounds) => client.open(bounds),
   get: (client, bounds) => client.get('/a', bounds),
@@ -69,10 +69,10 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   changeMembership: (client, bounds) =>
     client.changeMembership({ kind: 'remove', id: someNode }, null, bounds),
 };
-/** Resolve at once, or hold no wait. */
+/** Members that do not take a signal. */
 const waitless = ['constructor', 'floor', 'close', 'on', 'off'];
 
-/** Are sent under a number. */
+/** Writes that are sent with a request number. */
 const numbered = [
   'set',
   'delete',
@@ -84,7 +84,7 @@ const numbered = [
   'revoke',
 ] as const;
 
-/** A watch that is aborted was not refused anything: its loop ends. */
+/** The expected outcome of an abort. A stream ends without an error. */
 const ended = (name: string): unknown =>
   ['watch', 'follow', 'observe'].includes(name)
     ? { done: true }
@@ -94,7 +94,7 @@ const ended = (name: string): unknown =>
       };
 const why = new Error('enough');
 
-/** What `begin` comes to when its signal is aborted while it waits. */
+/** Starts a wait, aborts its signal, and returns the outcome. */
 async function aborted<T>(begin: (signal: AbortSignal) => Promise<T>): Promise<unknown> {
   const abort = new AbortController();
   const outcome = outcomeOf(begin(abort.signal));
@@ -106,7 +106,7 @@ async function aborted<T>(begin: (signal: AbortSignal) => Promise<T>): Promise<u
 }
 
 describe('a signal', () => {
-  it('is taken by every method that waits', () => {
+  it('is accepted by every method that waits', () => {
     const { admin } = new World(0).client();
     const methods = [Client.prototype, Object.getPrototypeOf(admin)].flatMap(
       Object.getOwnPropertyNames,
@@ -116,13 +116,13 @@ describe('a signal', () => {
   });
 
   describe.each(Object.entries(waits))('of %s()', (name, begin) => {
-    it('ends it while no node is found', async () => {
+    it('cancels the call while no node is reachable', async () => {
       const client = new World(0).client();
       const outcome = await aborted((signal) => begin(client, { signal }));
       expect(outcome).toMatchObject(ended(name) as object);
     });
 
-    it('ends it while the node does not answer', async () => {
+    it('cancels the call while the node does not respond', async () => {
       const world = new World();
       const [node] = world.nodes;
       if (node !== undefined) {
@@ -144,7 +144,7 @@ describe('a signal', () => {
       expect([world.dialled, world.clock.timers]).toEqual([[], 0]);
     });
 
-    it('ends it before anything is sent, when it was aborted already', async () => {
+    it('cancels the call before anything is sent if it is already aborted', async () => {
       const world = new World();
       const [node] = world.nodes;
       const client = world.client();
@@ -163,7 +163,7 @@ describe('a signal', () => {
   });
 
   it.each(numbered)(
-    'ends %s() while its session is there and the node does not answer',
+    'cancels %s() in an open session while the node does not respond',
     async (name) => {
       const world = new World();
       const client = world.client();
@@ -174,7 +174,7 @@ describe('a signal', () => {
     },
   );
 
-  it('ends the release of a lease', async () => {
+  it('cancels the release of a lease', async () => {
     const world = new World();
     const lease = await world.client().grant(1000);
     world.fates('revoke', 'mute');
@@ -182,7 +182,7 @@ describe('a signal', () => {
     expect(outcome).toMatchObject({ code: 'ERR_CANCELLED', effect: 'unknown' });
   });
 
-  it('ends a watch that has yet to learn where now is', async () => {
+  it('cancels a watch that is still fetching the current revision', async () => {
     const world = new World();
     const abort = new AbortController();
     const next = outcomeOf(world.client().watch('/a', { signal: abort.signal }).next());
@@ -213,7 +213,7 @@ describe('a loop that is left while it waits', () => {
   });
 });
 
-it('has one listener at a signal, however many calls that ends, and none once they are over', async () => {
+it('adds one listener to a signal shared by many calls, and removes it afterwards', async () => {
   const world = new World();
   const [node] = world.nodes;
   const client = world.client();
@@ -224,7 +224,7 @@ it('has one listener at a signal, however many calls that ends, and none once th
   const reads = Array.from({ length: 30 }, () => outcomeOf(client.get('/a', { signal })));
   const waits = Array.from({ length: 30 }, () => outcomeOf(client.wait('/a', 1, { signal })));
   await settle();
-  // Node warns of more than ten on standard error.
+  // Node prints a warning for more than ten listeners.
   expect(getEventListeners(signal, 'abort')).toHaveLength(1);
   world.cluster.set('/a', 'x');
   await settle();

@@ -4,7 +4,7 @@ import { type Compare, count, create, del, get, put, when } from '../../src/clie
 import { begin, codeOf, World } from './world.ts';
 
 describe('a transaction', () => {
-  it('answers each operation of the branch it took in its own words', async () => {
+  it('returns a result for each operation of the branch that ran', async () => {
     const client = new World(2).client();
     const made = await client.transact({
       compares: [when.absent('/a'), when.changed('/a', '=', 0)],
@@ -45,14 +45,14 @@ describe('a transaction', () => {
     expect(await holds(when.lease('/a', '!=', lease.id))).toBe(false);
   });
 
-  it('is refused whole when one of its writes is', async () => {
+  it('is rejected entirely if one of its writes is rejected', async () => {
     const { client, world } = begin(2);
     const refused = client.transact({ ifTrue: [put('/a', 'x'), put('/b', 'x', { guard: -2 })] });
     expect(await codeOf(refused)).toBe('ERR_REV_MISMATCH');
     expect(world.cluster.textAt('/a')).toBe(null);
   });
 
-  it('is measured before it is sent', async () => {
+  it('is validated before it is sent', async () => {
     const { client, world } = begin(2);
     const many = Array.from({ length: 129 }, (_, i) => get(`/${i}`));
     await expect(client.transact({ ifTrue: many })).rejects.toThrow(
@@ -64,7 +64,7 @@ describe('a transaction', () => {
     expect(() => when.changed('/a', 'about' as never, 1)).toThrow(/one of = != < >, not "about"/);
     expect(() => put(7 as never, '')).toThrow(TypeError);
     expect(() => count('/a', 0.5)).toThrow(RangeError);
-    // Made by hand, and nothing a node could read.
+    // Hand-built operations that a node could not decode.
     const text = { kind: 'set', path: '/a', body: 'text', rev: -1, lease: 0 };
     for (const ifTrue of [[text], [{ kind: 'put', path: '/a' }], '']) {
       await expect(client.transact({ ifTrue: ifTrue as never })).rejects.toThrow(TypeError);

@@ -18,7 +18,7 @@ const upTo = (n: number, from = 1): number[] =>
   Array.from({ length: n - from + 1 }, (_, i) => from + i);
 
 describe('a watch', () => {
-  it('gives the past from its revision on, then what happens', async () => {
+  it('yields past events from its start revision, and then new ones', async () => {
     const world = new World();
     for (const body of ['1', '2', '3']) world.cluster.set('/a', body);
     const watch = world.client().watch('/a', { from: 2 });
@@ -32,7 +32,7 @@ describe('a watch', () => {
     expect(next.of()).toMatchObject({ value: { kind: 'delete', path: '/a', revision: 4 } });
   });
 
-  it('ends behind the last revision wanted, whether or not that matches', async () => {
+  it('ends after revision `to`, whether or not that revision matches', async () => {
     const world = new World();
     for (const path of ['/a', '/b', '/a', '/a', '/b']) world.cluster.set(path, '');
     const client = world.client();
@@ -47,7 +47,7 @@ describe('a watch', () => {
     expect(await ofTo(6)).toEqual({ revisions: [1, 3, 4], isOver: false });
   });
 
-  it('ends at once when the last revision wanted is past, and none is given to begin at', async () => {
+  it('ends immediately if `to` is in the past and `from` is omitted', async () => {
     const { client, world } = begin();
     world.cluster.set('/a');
     world.cluster.set('/a');
@@ -56,7 +56,7 @@ describe('a watch', () => {
     expect(ended.of()).toEqual({ value: undefined, done: true });
   });
 
-  it('begins after the present revision when none is given', async () => {
+  it('starts after the current revision by default', async () => {
     const world = new World();
     world.cluster.set('/a', 'old');
     const { revisions } = revisionsOf(world.client().watch('/**'));
@@ -67,7 +67,7 @@ describe('a watch', () => {
     expect(revisions).toEqual([2]);
   });
 
-  it('goes on over a new node without a gap or a repeat', async () => {
+  it('resumes on a new node without gaps or duplicates', async () => {
     const world = new World(3);
     const nodes = world.nodes;
     const client = world.client({ addresses: nodes.map(({ address }) => address) });
@@ -75,7 +75,7 @@ describe('a watch', () => {
     for (let round = 0; round < 12; round++) {
       for (let i = 0; i < 5; i++) world.cluster.set(`/k${i}`, `${round}`);
       await world.clock.advance(100);
-      // Cut in the middle of it, with more to come while no link is up.
+      // Break the connection mid-stream, and write more while it is down.
       world.cluster.set('/cut', `${round}`);
       must(world.connected(), 'the watch has a node').cut('connection reset');
       world.cluster.set('/while-down', `${round}`);
@@ -84,7 +84,7 @@ describe('a watch', () => {
     expect(revisions).toEqual(upTo(world.cluster.revision));
   });
 
-  it('waits for a node that is behind, and takes no step back', async () => {
+  it('waits for a lagging node without repeating events', async () => {
     const world = new World(2);
     const [first, second] = world.nodes;
     const client = world.client();
@@ -103,7 +103,7 @@ describe('a watch', () => {
     expect(revisions).toEqual(upTo(11));
   });
 
-  it('drops what a node repeats', async () => {
+  it('drops duplicate events from a node', async () => {
     const world = new World(2);
     const [first, second] = world.nodes;
     const { revisions } = revisionsOf(world.client().watch('/**', { from: 1 }));
@@ -117,7 +117,7 @@ describe('a watch', () => {
     expect(revisions).toEqual(upTo(11));
   });
 
-  it('remembers how far it came also where nothing matched', async () => {
+  it('resumes from its progress even if no event matched', async () => {
     const world = new World(2);
     const [first, second] = world.nodes;
     first.marksProgress = true;
@@ -136,7 +136,7 @@ describe('a watch', () => {
     expect(second.requests.find(({ kind }) => kind === 'watch')).toMatchObject({ from: 13 });
   });
 
-  it('ends with the oldest revision there is when what comes next is forgotten', async () => {
+  it('fails with the oldest available revision if its next event was compacted', async () => {
     const world = new World();
     for (let i = 0; i < 9; i++) world.cluster.set('/a', '');
     world.cluster.oldest = 6;
@@ -147,7 +147,7 @@ describe('a watch', () => {
     expect(revisions).toEqual([]);
   });
 
-  it('hands out what it had before it ended with an error', async () => {
+  it('delivers buffered events before it throws an error', async () => {
     const world = new World(2);
     const [node, second] = world.nodes;
     for (let i = 0; i < 5; i++) world.cluster.set('/a', '');
@@ -163,7 +163,7 @@ describe('a watch', () => {
     expect(end()).toMatchObject({ code: 'ERR_COMPACTED' });
   });
 
-  it('holds no more for a slow reader than it gave credit for, and loses nothing', async () => {
+  it('buffers only as many events as its credit for a slow reader, and loses none', async () => {
     const world = new World();
     const [node] = world.nodes;
     for (let i = 0; i < 2000; i++) world.cluster.set('/a', `${i}`);
@@ -181,7 +181,7 @@ describe('a watch', () => {
     expect(granted.length).toBeLessThanOrEqual(2000 / 64 + 1);
   });
 
-  it('asks a new node for no more than there is room for', async () => {
+  it('gives a new node credit only for its free buffer space', async () => {
     const world = new World(2);
     const [first, second] = world.nodes;
     for (let i = 0; i < 300; i++) world.cluster.set('/a', `${i}`);
@@ -193,7 +193,7 @@ describe('a watch', () => {
     expect(second.requests.find(({ kind }) => kind === 'watch')).toMatchObject({ credits: 10 });
   });
 
-  it('ends in the node, too, when its loop is left', async () => {
+  it('is cancelled on the node when the caller leaves the loop', async () => {
     const world = new World();
     const [node] = world.nodes;
     world.cluster.set('/a', '');
@@ -206,7 +206,7 @@ describe('a watch', () => {
     expect([...(node.sessions ?? [])].map(({ watches }) => watches)).toEqual([0]);
   });
 
-  it('ends quietly when its signal says so', async () => {
+  it('ends without an error when its signal is aborted', async () => {
     const world = new World();
     const abort = new AbortController();
     const { end } = revisionsOf(world.client().watch('/**', { from: 1, signal: abort.signal }));
@@ -219,7 +219,7 @@ describe('a watch', () => {
     expect(never.end()).toBe(undefined);
   });
 
-  it('ends with what was wrong with it', async () => {
+  it('throws for an invalid glob or a closed client', async () => {
     const { client } = begin();
     expect(await codeOf(client.watch('[', { from: 1 }).next())).toBe('ERR_BAD_GLOB');
     const open = codeOf(client.watch('/**', { from: 1 }).next());
@@ -228,7 +228,7 @@ describe('a watch', () => {
     expect(await open).toBe('ERR_STOPPED');
   });
 
-  it('waits out a node that has too many watches', async () => {
+  it('retries while the node has too many watches', async () => {
     const world = new World();
     const [node] = world.nodes;
     world.cluster.set('/a', '');
@@ -241,7 +241,7 @@ describe('a watch', () => {
 });
 
 describe('follow()', () => {
-  /** What the copy held after each change. */
+  /** Records the contents of the map after each change. */
   const copiesOf = (world: World, glob: string, signal?: AbortSignal) => {
     const copies: string[] = [];
     const files = world.client().follow(glob, signal && { signal });
@@ -255,7 +255,7 @@ describe('follow()', () => {
     return { copies, end: end.of };
   };
 
-  it('gives the files as they are, and again after each change', async () => {
+  it('yields the current files, and again after each change', async () => {
     const world = new World();
     world.cluster.set('/d/a', '1');
     world.cluster.set('/else', 'x');
@@ -272,7 +272,7 @@ describe('follow()', () => {
     expect(end()).toBe(undefined);
   });
 
-  it('reads anew what it missed when that is forgotten, and waits while nobody leads', async () => {
+  it('reads the files again after a compaction, and waits while there is no leader', async () => {
     const world = new World();
     const [node] = world.nodes;
     const { copies, end } = copiesOf(world, '/**');
@@ -293,7 +293,7 @@ describe('follow()', () => {
     expect(end()).toBe('pending');
   });
 
-  it('ends with what will not pass', async () => {
+  it('throws a permanent error', async () => {
     const world = new World();
     const { end } = copiesOf(world, '[');
     await world.clock.advance(0);

@@ -1,11 +1,11 @@
-// What programs say to a client, and what they get, in the words that they would choose.
+// The convenience API: write conditions, body decoding, timeouts, events and disposal.
 import { describe, expect, it, vi } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
 import { del, put } from '../../src/client/index.ts';
 import { codeOf, opened, outcomeOf, World } from './world.ts';
 
 describe('a write', () => {
-  it('needs no terms', async () => {
+  it('is unconditional by default', async () => {
     const client = new World().client();
     await client.set('/a', 'one');
     await client.set('/a', 'two', {});
@@ -14,14 +14,14 @@ describe('a write', () => {
     expect(await client.get('/a')).toBeNull();
   });
 
-  it('is done only where there is no file, or the revision that was read', async () => {
+  it('honours ifAbsent and ifRevision', async () => {
     const client = new World().client();
     const first = await client.set('/a', 'one', { ifAbsent: true });
     expect(await codeOf(client.set('/a', 'two', { ifAbsent: true }))).toBe('ERR_REV_MISMATCH');
     expect(await codeOf(client.set('/a', 'two', { ifRevision: 0 }))).toBe('ERR_REV_MISMATCH');
     const second = await client.set('/a', 'two', { ifRevision: first });
     expect(await codeOf(client.set('/a', 'three', { ifRevision: first }))).toBe('ERR_REV_MISMATCH');
-    // A guard allows any older revision; this is the one that was read, or none.
+    // Unlike a guard, ifRevision requires an exact match.
     const later = { ifRevision: second + 1 };
     expect(await codeOf(client.set('/a', 'three', later))).toBe('ERR_REV_MISMATCH');
     expect(await codeOf(client.delete('/a', { ifRevision: first }))).toBe('ERR_REV_MISMATCH');
@@ -32,7 +32,7 @@ describe('a write', () => {
     expect(put('/a', '', { ifAbsent: true }).rev).toBe(0);
   });
 
-  it('with a term that has no value is refused, and done to nobody', async () => {
+  it('with an undefined, conflicting or misspelt condition is rejected and writes nothing', async () => {
     const world = new World();
     const client = world.client();
     const none = undefined as unknown as number;
@@ -53,8 +53,8 @@ describe('a write', () => {
   });
 });
 
-describe('what was read', () => {
-  it('gives its body as text, JSON and a Buffer, wherever it comes from', async () => {
+describe('a read result', () => {
+  it('decodes its body as text, JSON and a Buffer, whichever method returned it', async () => {
     const client = new World().client();
     const revision = await client.set('/a', '\uFEFF{"colour":"blau, größer"}');
     const [file] = await client.walk('/**').toArray();
@@ -72,7 +72,7 @@ describe('what was read', () => {
     expect(() => text?.json()).toThrow(/^The body is no JSON: /);
   });
 
-  it('is a list where one is wanted', async () => {
+  it('of a listing can be collected into an array', async () => {
     const client = new World().client();
     for (const name of ['b', 'a']) await client.set(`/d/${name}`, '');
     expect(await client.list('/d').toArray()).toEqual(['a', 'b']);
@@ -80,7 +80,7 @@ describe('what was read', () => {
 });
 
 describe('a wait', () => {
-  it('ends with its time, however it waits', async () => {
+  it('times out in wait(), lock() and campaign()', async () => {
     const world = new World();
     const client = world.client();
     const held = await client.lock('/lock');
@@ -100,7 +100,7 @@ describe('a wait', () => {
 });
 
 describe('a client', () => {
-  it('tells when its node is lost, and when there is one again', async () => {
+  it('emits disconnected and connected events', async () => {
     const { client, here, there, world } = await opened(2);
     const told = vi.fn();
     client.on('connected', (address) => told('connected', address));
@@ -120,7 +120,7 @@ describe('a client', () => {
     expect(() => client.on('connected', undefined as never)).toThrow(TypeError);
   });
 
-  it('warns once of a path without its slash, where nothing is found', async () => {
+  it('warns once about a path without a leading slash', async () => {
     const warn = vi.fn();
     const client = new World().client({}, 1, { warn });
     expect(await client.get('config')).toBeNull();
@@ -130,7 +130,7 @@ describe('a client', () => {
     ]);
   });
 
-  it('ends what follows files when it is closed, without an error', async () => {
+  it('ends follow() without an error when it is closed', async () => {
     const client = new World().client();
     await client.set('/a', '');
     const sizes: number[] = [];
@@ -143,7 +143,7 @@ describe('a client', () => {
     expect(sizes).toEqual([1]);
   });
 
-  it('is closed, and what it holds let go, at the end of a block', async () => {
+  it('is closed and releases its locks at the end of an await using block', async () => {
     const world = new World();
     const other = world.client();
     {

@@ -6,12 +6,12 @@ import { FakeClock } from '../support/fake-clock.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import type { FakeNode, Fate } from './fake-node.ts';
 
-/** Lets everything happen that waits for nothing but its turn. */
+/** Runs the event loop until all immediately runnable work is done. */
 export async function settle(): Promise<void> {
   for (let i = 0; i < 12; i++) await new Promise((turn) => setImmediate(turn));
 }
 
-/** A clock for clients, whose turns come by themselves. */
+/** A fake clock whose `soon` callbacks run on the real event loop. */
 class ClientClock extends FakeClock {
   override readonly soon = (then: () => void): void => {
     setImmediate(then);
@@ -21,7 +21,9 @@ class ClientClock extends FakeClock {
     return settle();
   }
 
-  /** Time goes on until `done`, at most `mostMs`; returns how long that took. */
+  /**
+   * Advances time until `done` returns true or the limit is reached, and returns the elapsed time.
+   */
   async runUntil(done: () => boolean, mostMs: number): Promise<number> {
     const startedAt = this.now();
     await settle();
@@ -30,7 +32,7 @@ class ClientClock extends FakeClock {
   }
 }
 
-/** A cluster of fake nodes, and clients of it over made-up sockets and time. */
+/** A cluster of fake nodes, and clients that use fake sockets and a fake clock. */
 export class World {
   readonly clock = new ClientClock();
   readonly cluster = new FakeCluster();
@@ -48,24 +50,27 @@ export class World {
     return new Client(parts, { addresses: ['n1:1'], ...options });
   }
 
-  /** Long enough for several requests after each other, and for another connection. */
+  /** Advances time enough for several consecutive requests and a reconnect. */
   async settle(): Promise<void> {
     for (let i = 0; i < 8; i++) await this.clock.advance(20);
   }
 
-  /** What `promise` has come to after `ms`. */
+  /** Returns the outcome of `promise` after `ms`. */
   async outcomeAfter<T>(ms: number, promise: Promise<T>): Promise<T | Error | 'pending'> {
     const outcome = outcomeOf(promise);
     await this.clock.advance(ms);
     return outcome.of();
   }
 
-  /** All copies of requests of a kind, whichever node they came to. */
+  /** Returns all attempts of one kind of request, across all nodes. */
   of<Kind extends NativeRequest['kind']>(kind: Kind) {
     return this.nodes.flatMap((node) => node.of(kind));
   }
 
-  /** What becomes of each copy of such a request, in the order in which they come; then they are answered. */
+  /**
+   * Sets the fates of the next attempts of one kind of request. Later attempts are handled
+   * normally.
+   */
   fates(kind: NativeRequest['kind'], ...fates: Fate[]): void {
     for (const node of this.nodes) {
       node.fate = (request) => (request.kind === kind && fates.shift()) || 'answer';
@@ -91,13 +96,13 @@ export class World {
 
 type Wanted = Parameters<World['client']>;
 
-/** So many nodes, the first of them, and a client that has not asked anything yet. */
+/** Creates `count` nodes and a client that has not connected yet. */
 export function begin(count = 1, ...wanted: Wanted) {
   const world = new World(count);
   return { world, client: world.client(...wanted), node: world.nodes[0] as FakeNode };
 }
 
-/** The same with an open connection: to the node `here`, and not to `there`, the first of the `others`. */
+/** Also connects the client. `here` is its node, and `there` is the first of the `others`. */
 export async function opened(count = 1, ...wanted: Wanted) {
   const begun = begin(count, ...wanted);
   await begun.client.open();
@@ -106,7 +111,7 @@ export async function opened(count = 1, ...wanted: Wanted) {
   return { ...begun, here, there: others[0] as FakeNode, others };
 }
 
-/** A made-up node, as a socket sees it. */
+/** The interface that a fake socket needs from a node. */
 type Listener = {
   readonly connect: (connection: {
     readonly send: (bytes: Uint8Array) => void;
@@ -114,7 +119,7 @@ type Listener = {
   }) => { readonly received: (bytes: Uint8Array) => void; readonly gone: () => void };
 };
 
-/** Both directions take a turn, as real ones do. */
+/** Creates a fake socket. Like a real one, it delivers asynchronously in both directions. */
 export function socketTo(node: Listener): Socket {
   let message: (bytes: Uint8Array) => void = () => undefined;
   let closed: (reason: string) => void = () => undefined;
@@ -150,7 +155,7 @@ export function socketTo(node: Listener): Socket {
   };
 }
 
-/** How a promise ended, as far as it has. */
+/** Tracks a promise, so that its outcome can be read synchronously. */
 export function outcomeOf<T>(promise: Promise<T>): { readonly of: () => T | Error | 'pending' } {
   let outcome: T | Error | 'pending' = 'pending';
   promise.then(
@@ -164,7 +169,7 @@ export function outcomeOf<T>(promise: Promise<T>): { readonly of: () => T | Erro
   return { of: () => outcome };
 }
 
-/** The code an operation fails with. */
+/** Returns the error code with which a promise rejects. */
 export async function codeOf(promise: Promise<unknown>): Promise<string> {
   try {
     return `no error but ${String(await promise)}`;

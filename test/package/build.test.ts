@@ -20,7 +20,7 @@ beforeAll(() => {
 
 afterAll(() => rmSync(clone, { recursive: true, force: true }));
 
-/** What `npm COMMAND` gets from its `prepare` where no package is installed. */
+/** Runs the `prepare` script as `npm COMMAND` would, in a clone without installed packages. */
 function prepare(command: string, env = {}) {
   const { status, stdout } = spawnSync(process.execPath, [join(clone, 'tools', 'build.mjs')], {
     encoding: 'utf8',
@@ -34,7 +34,7 @@ function prepare(command: string, env = {}) {
   return { status, last: stdout.trim().split('\n').at(-1) };
 }
 
-test('a clone in which nothing is installed is never packed without its programs', () => {
+test('packing a fresh clone first installs the build dependencies', () => {
   expect(prepare('pack')).toEqual({ status: 7, last: 'npm ci' });
   expect(prepare('publish')).toEqual({ status: 7, last: 'npm ci' });
 });

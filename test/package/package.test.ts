@@ -1,5 +1,5 @@
-// The package as somebody else gets it: packed, installed into an empty project, imported, type-checked; and
-// every example of docs/guides/client.md, run there against a cluster of its own, and those of docs/guides/embedding.md.
+// Tests the package as a user gets it: packed, installed into an empty project, imported and
+// type-checked. Also runs every example in docs/guides/client.md and docs/guides/embedding.md.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
@@ -10,11 +10,11 @@ import { examplesOf } from './support/examples.ts';
 import { listLoaded } from './support/loaded.ts';
 import { Project } from './support/project.ts';
 
-/** The address that stands in the examples. */
+/** The address used in the examples. */
 const writtenAddress = '127.0.0.1:8046';
 
 const examples = examplesOf('docs/guides/client.md').map((example, i) => ({ ...example, i }));
-/** They start what they need. */
+/** These examples start their own nodes. */
 const embedded = examplesOf('docs/guides/embedding.md').map(({ code }, i) => ({
   code,
   file: `embedded/example-${i}.ts`,
@@ -44,7 +44,7 @@ afterAll(async () => {
   project.remove();
 });
 
-/** What a client may need: sockets and message packing, with the addons that these use if they are there. */
+/** The packages that the client may load: WebSockets, MessagePack and their optional addons. */
 const clientPackages = [
   '@msgpackr-extract',
   'detect-libc',
@@ -55,14 +55,14 @@ const clientPackages = [
 ];
 
 describe('the package, installed into an empty project', () => {
-  it('does its main job with its own programs and library', async () => {
+  it('starts a node, writes with the library and reads with the CLI', async () => {
     const program = fileURLToPath(new URL('support/main-job.mjs', import.meta.url));
     project.write('main-job.mjs', readFileSync(program, 'utf8'));
     const [port] = await freePorts(1);
     expect(await project.run('main-job.mjs', String(port))).toEqual(fine);
   });
 
-  it('loads no code of the server', async () => {
+  it('loads no server code', async () => {
     project.write('loaded.mjs', listLoaded);
     const { code, err, out } = await project.run('loaded.mjs');
     expect({ code, err }).toEqual({ code: 0, err: '' });
@@ -77,8 +77,8 @@ describe('the package, installed into an empty project', () => {
     expect(packages).toContain('ws');
   });
 
-  it('has types that hold and object, for Node and for bundlers', async () => {
-    // Each of the three lines is an error, or this is one.
+  it('has types that accept valid code and reject mistakes, for Node and for bundlers', async () => {
+    // Compilation fails unless each of the three marked lines is a type error.
     const consumer = `
       import { type Client, connect } from 'doozer';
       const client: Client = await connect('doozer:?ca=127.0.0.1:8046');
@@ -98,7 +98,7 @@ describe('the package, installed into an empty project', () => {
   });
 });
 
-test('docs/guides/embedding.md holds: a node runs inside a program of the project', async () => {
+test('the examples in docs/guides/embedding.md run in the project', async () => {
   expect(embedded).toHaveLength(3);
   const programs = embedded.map(({ code, file }) => {
     const program = file.replace('.ts', '.mjs');
@@ -113,7 +113,7 @@ describe('docs/guides/client.md', () => {
     expect(examples.length).toBeGreaterThan(10);
   });
 
-  it('holds: each example runs against a node of its own', async () => {
+  it('runs each example against a separate node', async () => {
     const write = async ({ name, code, i }: (typeof examples)[number]) => {
       expect(code, name).toContain(writtenAddress);
       const { address } = await town.start(`example-${i}`, { dataFolder: null });
@@ -122,7 +122,7 @@ describe('docs/guides/client.md', () => {
       return [name, `./examples/example-${i}.mjs`];
     };
     const files = await Promise.all(examples.map(write));
-    // One process for all: what takes time is to start one.
+    // Use one process for all examples, because starting a process is slow.
     project.write(
       'examples.mjs',
       `for (const [name, file] of ${JSON.stringify(files)}) {

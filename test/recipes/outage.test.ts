@@ -41,7 +41,8 @@ test('every recipe continues after an outage that ends its lease', {
   expect(await limit.ended).toMatch(/^denied: .*\n1$/);
   expect(await add.ended).toMatch(/ERR_UNREACHABLE.*\n1$/s);
   await one.prints('one no longer leads');
-  // The waiters print nothing until their own cleanup has timed out, so a lease of the test shows when theirs end.
+  // The waiters print nothing until their cleanup times out, so a probe lease shows when their
+  // leases have expired.
   await until(async () => probe.isLost, 'the leases have ended');
 
   await town.start('0', { listen: node.address });

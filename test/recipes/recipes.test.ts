@@ -1,4 +1,4 @@
-// The programs of docs/guides/recipes, in real processes.
+// Runs the programs in docs/guides/recipes as real processes.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
@@ -30,7 +30,7 @@ async function withBacklog(program: ReturnType<typeof run>, path: string, last: 
   program.kill('SIGCONT');
 }
 
-test('all are on their page', () => {
+test('recipes.md links to every recipe', () => {
   const page = readFileSync(new URL('../recipes.md', folder), 'utf8');
   for (const name of readdirSync(folder)) expect(page).toContain(`(recipes/${name})`);
 });
@@ -57,7 +57,7 @@ test('a flag is on for a share of the users', async () => {
   expect(flags.lines()).toEqual(['new-cart for ada: off', 'new-cart for ada: on']);
 });
 
-test('the second leader works when the first is gone', async () => {
+test('the second candidate takes over when the leader dies', async () => {
   const one = run('leader', 'one');
   await one.prints('one leads');
   const two = run('leader', 'two');
@@ -71,14 +71,14 @@ test('the second leader works when the first is gone', async () => {
     Array.from({ length: 200 }, () => client.createNumbered('/leader/report/', '', { lease })),
   );
   one.kill();
-  // Its lease would end by itself, after ten seconds.
+  // Revoke its lease rather than wait ten seconds for it to expire.
   const [held] = await client.walk('/leader/report/*').toArray();
   await client.revoke(held?.lease ?? 0);
   await two.prints('two leads');
   await until(async () => (await client.get('/report'))?.text().startsWith('by two'), 'two works');
 });
 
-test('a job of all machines is done once', async () => {
+test('a cron job that starts on several machines runs once', async () => {
   const today = new Date().toISOString().slice(0, 10);
   const lock = await client.lock('/locks/clean-up');
   const machines = Array.from({ length: 4 }, () => run('cron').ended);
@@ -91,7 +91,7 @@ test('a job of all machines is done once', async () => {
   expect(results).toEqual([...Array(3).fill(`done already, ${today}\n0`), `done, ${today}\n0`]);
 });
 
-test('each job is done, by one worker or another', async () => {
+test('a worker runs each queued job', async () => {
   expect(await run('queue', 'add', 'first').ended).toMatch(/^added \/jobs\/todo\/\d{16}\n0$/);
   const worker = run('queue', 'work');
   await worker.prints('does first');

@@ -17,7 +17,7 @@ function take(files) {
     try {
       config[name] = file === undefined ? defaults[name] : file.json();
     } catch (error) {
-      // After a typing error the last valid value stays.
+      // Keep the last valid value if the new one is not valid JSON.
       console.error(`${name} stays ${JSON.stringify(config[name])}: ${error.message}`);
     }
   }

@@ -3,7 +3,7 @@ import { locate } from '../../../src/client/discovery/index.ts';
 import { codeOf, World } from '../world.ts';
 
 describe('locate()', () => {
-  it('finds the addresses a cluster is announced under', async () => {
+  it('returns the addresses that a cluster has announced', async () => {
     const world = new World();
     world.cluster.set('/ctl/ns/prod/A', '10.0.0.1:8046');
     world.cluster.set('/ctl/ns/prod/B', '10.0.0.2\n');
@@ -12,7 +12,7 @@ describe('locate()', () => {
     expect(await locate(world.client(), 'prod')).toEqual(['10.0.0.1:8046', '10.0.0.2:8046']);
   });
 
-  it.each(['prod', 'no such', 'a/b', '*', ''])('knows no cluster %j', async (name) => {
+  it.each(['prod', 'no such', 'a/b', '*', ''])('fails for the unknown cluster %j', async (name) => {
     const world = new World();
     world.cluster.set('/ctl/ns/other/A', '10.0.0.1:8046');
     expect(await codeOf(locate(world.client(), name))).toBe('ERR_UNREACHABLE');

@@ -14,7 +14,7 @@ describe('parseAddress()', () => {
     ['fe80::1', '[fe80::1]:8046'],
     [' 127.0.0.1:32502\r\n', '127.0.0.1:32502'],
     ['\ufeff\u200bnode-1:1\u00a0', 'node-1:1'],
-  ])('reads %j as %j', (text, address) => {
+  ])('parses %j as %j', (text, address) => {
     expect(parseAddress(text)).toBe(address);
   });
 
@@ -40,7 +40,7 @@ describe('parseAddress()', () => {
     '1::2::3',
     'fe80::1%eth0',
     '8046',
-  ])('takes %j for no address', (text) => {
+  ])('rejects %j', (text) => {
     expect(parseAddress(text)).toBe(null);
   });
 
@@ -53,7 +53,7 @@ describe('parseAddress()', () => {
     ['8046', null],
     ['db^1:1', null],
     ['a:65536', null],
-  ])('reads %j, to listen on, as %j', (text, address) => {
+  ])('parses the listen address %j as %j', (text, address) => {
     expect(parseListenAddress(text)).toBe(address);
   });
 });
@@ -94,7 +94,7 @@ describe('parseUri()', () => {
       'doozers:?cn=prod&tlscert=c%26.pem&tlskey=k.pem',
       { clusterName: 'prod', tls: { certFile: 'c&.pem', keyFile: 'k.pem' } },
     ],
-  ])('reads %s', (text, said) => {
+  ])('parses %s', (text, said) => {
     expect(parseUri(text)).toEqual({ ...uri, ...said });
   });
 
@@ -117,13 +117,13 @@ describe('parseUri()', () => {
     ['doozer:?ca=%', 'hexadecimal'],
     ['doozer:?ca=a:1&sk=%zz', 'hexadecimal'],
     ['doozer:?ca=a:1&sk=%ff', 'hexadecimal'],
-  ])('refuses %j and says why', (text, reason) => {
+  ])('rejects %j with a reason', (text, reason) => {
     const read = parseUri(text);
     expect(read).toMatchObject({ kind: 'invalid' });
     expect(read.kind === 'invalid' && read.reason).toContain(reason);
   });
 
-  it('never repeats a secret in what it says', () => {
+  it('never includes the secret in the reason', () => {
     for (const text of [
       'doozer?ca=a&sk=hush',
       'doozer:?ca=:&sk=hush',

@@ -2,7 +2,7 @@ import { getEventListeners } from 'node:events';
 import { expect, it } from 'vitest';
 import { aborted } from '../../../src/io/async/aborted.ts';
 
-it('waits for one signal any number of times with one listener', async () => {
+it('shares one listener among all waits for a signal', async () => {
   const ending = new AbortController();
   const { signal } = ending;
   const all = [aborted(signal), aborted(signal), aborted(signal)];

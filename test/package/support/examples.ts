@@ -1,20 +1,20 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-/** An example of a page, made a whole program. */
+/** An example from a documentation page, completed to a runnable program. */
 export type Example = {
-  /** The heading it stands under, and which one of those it is: `Write 2`. */
+  /** The heading of the example and its number under that heading, such as `Write 2`. */
   readonly name: string;
-  /** TypeScript, an ECMAScript module. */
+  /** The TypeScript source, as an ECMAScript module. */
   readonly code: string;
 };
 
-/** Stands in the page's frame where an example is to be put. */
+/** The placeholder in the page's frame that an example replaces. */
 const place = '// The example.';
 
 /**
- * The `ts` blocks of a page. One that imports nothing is put into the page's frame, the block that is marked
- * `ts frame`.
+ * Returns the `ts` blocks of a page. A block without imports is inserted into the block marked `ts
+ * frame`.
  */
 export function examplesOf(page: string): Example[] {
   const text = readFileSync(fileURLToPath(new URL(`../../../${page}`, import.meta.url)), 'utf8');

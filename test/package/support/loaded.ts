@@ -1,6 +1,6 @@
 /**
- * A program that imports `doozer` and prints, as JSON, the addresses of all modules that were loaded for it,
- * whether by `import` or by `require`.
+ * A program that imports `doozer` and prints the URLs of all loaded modules as JSON, whether they
+ * were imported or required.
  */
 export const listLoaded = `
 import { Session } from 'node:inspector';

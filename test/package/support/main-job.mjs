@@ -1,5 +1,5 @@
-// For a project that has doozer installed, to be run in its folder: `node main-job.mjs PORT`. The program that starts
-// nodes, the one that asks them and the library do together what they are for.
+// A smoke test of `doozerd`, `doozer` and the library together. Run `node main-job.mjs PORT` in a
+// project that has doozer installed.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -15,20 +15,20 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** What a command said, and how it ended. */
+/** The exit code and output of a command. */
 type Said = { readonly code: number; readonly out: string; readonly err: string };
 
 const top = fileURLToPath(new URL('../../../', import.meta.url));
 const inTop = (...path: string[]): string => join(top, 'node_modules', ...path);
 
 /**
- * An empty project of somebody else, with doozer installed from an archive as `npm publish` would make it.
- * Nothing comes over the network: what doozer depends on is copied from here, so npm finds it there already.
+ * An empty user project, with doozer installed from the archive that `npm publish` would create. It
+ * needs no network, because the dependencies are copied from this repository first.
  */
 export class Project {
   readonly folder = mkdtempSync(join(tmpdir(), 'doozer-package-'));
 
-  /** Packs what was built, and installs it. */
+  /** Packs the current build and installs it. */
   async install(): Promise<void> {
     const pack = [join(top, 'tools', 'pack.mjs'), this.folder];
     const archive = (await must(command(top, process.execPath, pack))).trim();
@@ -37,7 +37,7 @@ export class Project {
     const flags = ['--offline', '--ignore-scripts', '--no-audit', '--no-fund'];
     const cache = ['--cache', join(this.folder, '.cache')];
     await must(command(this.folder, 'npm', ['install', ...flags, ...cache, archive]));
-    // For the compiler alone.
+    // Only the compiler needs these.
     for (const name of ['@types/node', 'undici-types']) this.#copy(`node_modules/${name}`);
   }
 
@@ -46,14 +46,14 @@ export class Project {
     writeFileSync(join(this.folder, file), text);
   }
 
-  /** Runs a program of the project. */
+  /** Runs a script in the project. */
   run(file: string, ...args: string[]): Promise<Said> {
     return command(this.folder, process.execPath, [file, ...args]);
   }
 
   /**
-   * Checks the types of `files` as strictly as can be, doozer's own declarations included. `world`: whose
-   * globals there are.
+   * Type-checks `files` in strict mode, including doozer's own declarations, with the globals of
+   * Node or of a browser.
    */
   compile(
     files: readonly string[],
@@ -76,7 +76,7 @@ export class Project {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  /** Everything of our own lock file that is not for development, with the commands that npm looks for. */
+  /** Copies the production dependencies in the lock file, and the `.bin` links that npm expects. */
   #copyDependencies(): void {
     const lock: unknown = JSON.parse(readFileSync(join(top, 'package-lock.json'), 'utf8'));
     const { packages } = lock as { packages: Record<string, { readonly dev?: boolean }> };

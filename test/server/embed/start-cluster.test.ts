@@ -1,9 +1,8 @@
-// Clusters in memory, for tests: such as this one.
 import { startCluster } from 'doozer/node';
 import { expect, test, vi } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
 
-test('a cluster in memory is whole at once, and outlives the node that leads', async () => {
+test('an in-memory cluster starts with all its voters and survives the loss of its leader', async () => {
   await using cluster = await startCluster(3, { secret: 'of the nodes' });
   const ids = cluster.nodes.map(({ id }) => id);
   const client = await cluster.connect();
@@ -20,7 +19,7 @@ test('a cluster in memory is whole at once, and outlives the node that leads', a
   await client.close();
 });
 
-test('a node that is removed comes back under a new id, and founds nothing', async () => {
+test('a removed node rejoins with a new id and does not bootstrap a cluster', async () => {
   await using cluster = await startCluster(3);
   const [, node] = cluster.nodes;
   const client = await cluster.connect();
@@ -32,14 +31,14 @@ test('a node that is removed comes back under a new id, and founds nothing', asy
   await client.close();
 });
 
-test('the next cluster knows nothing of the one before, and one node is a cluster too', async () => {
+test('a new cluster starts empty, and may have a single node', async () => {
   await using cluster = await startCluster(1);
   const client = await cluster.connect();
   expect(await client.get('/a')).toBeNull();
   await client.close();
 });
 
-test('what only a node with a folder or a known address has is refused', async () => {
+test('rejects an invalid node count, and options that apply only to a single node', async () => {
   await expect(startCluster(0)).rejects.toThrow('A cluster has 1 to 15 nodes, not 0');
   const options: object = { data: 'folder' };
   await expect(startCluster(3, options)).rejects.toThrow('startCluster() has no option "data"');

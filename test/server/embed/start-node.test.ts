@@ -1,4 +1,4 @@
-// A node inside a program, which is this test. Each is a thread that loads the server: few are started.
+// Each embedded node is a thread that loads the server, so these tests start few of them.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,8 +9,8 @@ import { afterAll, describe, expect, test } from 'vitest';
 const folder = mkdtempSync(join(tmpdir(), 'doozer-embed-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-describe('a node inside a program', () => {
-  test('serves, keeps its data, is alone on its folder, and says why it ends', async () => {
+describe('an embedded node', () => {
+  test('serves requests, persists data, locks its data directory and reports why it exits', async () => {
     const options = { data: join(folder, 'a'), secret: 'of the nodes' };
     const lines: LogLine[] = [];
     const first = await startNode({ ...options, log: (line) => lines.push(line) });
@@ -38,14 +38,14 @@ describe('a node inside a program', () => {
     expect(new TextDecoder().decode((await again.get('/kept'))?.body)).toBe('body');
     await again.close();
 
-    // It ends by itself, and leaves the program alone.
+    // The node exits on its own without terminating the program.
     writeFileSync(join(options.data, 'lock'), 'somebody else');
     expect(await second.ended).toMatchObject({ code: 'ERR_LOCKED' });
     await second.stop();
   });
 
   test.each([{ seed: ['127.0.0.1:1', '127.0.0.1:2'] }, { attach: ['127.0.0.1:1'] }])(
-    'whose start takes too long is given up, with what it waits for: %o',
+    'reports what it was waiting for when its start is cancelled: %o',
     async (others) => {
       let isWaiting = () => {};
       const waiting = new Promise<void>((resolve) => {
@@ -67,7 +67,7 @@ describe('a node inside a program', () => {
   );
 });
 
-test('options that are none are refused before anything starts', async () => {
+test('rejects invalid options before starting anything', async () => {
   const refused: [object, string][] = [
     [{ sede: [] }, 'TypeError: There is no option "sede"; did you mean "seed"?'],
     [{ ssl: {} }, 'TypeError: There is no option "ssl"; did you mean "tls"?'],
