@@ -45,7 +45,7 @@ export class AdminPort {
     }
     // Prevents DNS rebinding, which would let any web page read this port.
     if (!isOwnHost(headers.host ?? '')) {
-      return plain(response, 403, 'Ask for it by address, or as localhost.\n');
+      return plain(response, 403, 'The Host header must be an IP address or localhost.\n');
     }
     if (method !== 'GET' && method !== 'HEAD') return plain(response, 405, '');
     switch (url.replace(/\?.*$/, '')) {
@@ -60,7 +60,7 @@ export class AdminPort {
       case '/services':
         return this.#services(response);
       default:
-        return plain(response, 404, 'There are /services, /metrics, /livez and /readyz.\n');
+        return plain(response, 404, 'Not found. Try /services, /metrics, /livez or /readyz.\n');
     }
   }
 

@@ -61,7 +61,7 @@ function load(files: CertificateFiles, clock: Clock, logger: Logger): Certificat
   const { certFile } = files;
   const alarms = new Alarms(({ cause, name, next }, state) => {
     if (state === 'raised') logger.error({ alarm: name, certFile, cause, next }, 'alarm');
-    else logger.info({ alarm: name, certFile }, 'alarm is over: nothing need be done');
+    else logger.info({ alarm: name, certFile }, 'alarm cleared');
   });
   return new Certificates({ files, address: null, clock, logger, alarms });
 }

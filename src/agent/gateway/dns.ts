@@ -57,10 +57,7 @@ export class DnsServer {
       }
     }
     server.on('error', ({ message }) => {
-      this.#parts.logger.error(
-        { address: text, reason: message },
-        'a connection could not be taken',
-      );
+      this.#parts.logger.error({ address: text, reason: message }, 'failed to accept a connection');
     });
     this.#servers.push(server);
     const address = addressOf(server);
@@ -98,7 +95,7 @@ export class DnsServer {
       });
     });
     socket.on('error', ({ message }) => {
-      this.#parts.logger.error({ address, reason: message }, 'questions over UDP cannot be read');
+      this.#parts.logger.error({ address, reason: message }, 'failed to read a DNS query over UDP');
     });
     socket.on('message', (message, from) => {
       this.#errors.guard(
@@ -189,14 +186,14 @@ const nameOf = (code: number): string =>
 /** Adds advice to a listen error, because port 53 is often in use or privileged. */
 function withAdvice(text: string, error: unknown): unknown {
   const cause = error instanceof ClusterError ? error.cause : error;
-  const another = 'take another port, such as 127.0.0.1:8053, and have the resolver ask there';
+  const another = 'use another port, such as 127.0.0.1:8053, and point the resolver at it';
   if (codeOf(cause) === 'EADDRINUSE') {
-    const why = `another program has the address, perhaps systemd-resolved or dnsmasq; ${another}`;
-    return new ClusterError('ERR_ADDRESS_IN_USE', `Cannot answer DNS on "${text}": ${why}`, {
+    const why = `the address is in use, perhaps by systemd-resolved or dnsmasq; ${another}`;
+    return new ClusterError('ERR_ADDRESS_IN_USE', `Cannot serve DNS on "${text}": ${why}`, {
       cause,
     });
   }
   if (codeOf(cause) !== 'EACCES') return error;
-  const why = `this user may not use that port; give the program CAP_NET_BIND_SERVICE, or ${another}`;
-  return new ClusterError('ERR_BAD_ARGUMENT', `Cannot answer DNS on "${text}": ${why}`, { cause });
+  const why = `this user may not bind that port; give the program CAP_NET_BIND_SERVICE, or ${another}`;
+  return new ClusterError('ERR_BAD_ARGUMENT', `Cannot serve DNS on "${text}": ${why}`, { cause });
 }

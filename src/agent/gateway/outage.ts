@@ -41,9 +41,9 @@ function tell({ logger, reason, table }: OutageParts, isCurrent: boolean): void 
   if (isCurrent) return logger.info({}, 'the table is current again');
   const ageSeconds = table.ageMs === null ? null : Math.round(table.ageMs / 1000);
   const what = table.isKnown
-    ? 'the cluster does not answer: the last table is used'
-    : 'the cluster does not answer, and there is no table yet';
-  logger.error({ ageSeconds, reason: reason() ?? 'no answer yet' }, what);
+    ? 'the cluster is not responding; using the last known table'
+    : 'the cluster is not responding and there is no table yet';
+  logger.error({ ageSeconds, reason: reason() ?? 'no response yet' }, what);
 }
 
 /** Returns the addresses that accept connections. */

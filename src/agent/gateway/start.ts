@@ -128,7 +128,7 @@ async function listenAdmin(
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     if (error.code !== 'ERR_ADDRESS_IN_USE' || options.adminFallback !== true) {
-      const message = `${error.message}; -admin takes another address for the admin port`;
+      const message = `${error.message}; use -admin to choose another address for the admin port`;
       throw new ClusterError(error.code, message, { cause: error });
     }
     const address = await admin.listen(options.admin.replace(/\d+$/, '0'));
@@ -142,9 +142,9 @@ async function listenAdmin(
 
 // biome-ignore format: one table row per line.
 export const gatewayMetrics = (table: Table, dns: DnsServer, errors: InternalErrors): readonly Metric[] => [
-  { name: 'doozer_gateway_ready', kind: 'gauge', help: '1: it has a table, as /readyz says', read: () => [[{}, table.isKnown ? 1 : 0]] },
-  { name: 'doozer_gateway_table_age_seconds', kind: 'gauge', help: 'Since a cluster last confirmed its table', read: () => (table.ageMs === null ? [] : [[{}, table.ageMs / 1000]]) },
-  { name: 'doozer_gateway_services', kind: 'gauge', help: 'Services in its table', read: () => [[{}, table.list().length]] },
-  { name: 'doozer_gateway_dns_answers_total', kind: 'counter', help: 'Answers to questions over DNS, by outcome', labels: ['over', 'code'], read: () => [...dns.counts()].map(([over, code, count]) => [{ over, code }, count]) },
+  { name: 'doozer_gateway_ready', kind: 'gauge', help: '1 if the gateway has a table, as reported by /readyz', read: () => [[{}, table.isKnown ? 1 : 0]] },
+  { name: 'doozer_gateway_table_age_seconds', kind: 'gauge', help: 'Time since the cluster last confirmed the table', read: () => (table.ageMs === null ? [] : [[{}, table.ageMs / 1000]]) },
+  { name: 'doozer_gateway_services', kind: 'gauge', help: 'Services in the table', read: () => [[{}, table.list().length]] },
+  { name: 'doozer_gateway_dns_answers_total', kind: 'counter', help: 'DNS responses by transport and response code', labels: ['over', 'code'], read: () => [...dns.counts()].map(([over, code, count]) => [{ over, code }, count]) },
   { name: 'doozer_gateway_internal_errors_total', kind: 'counter', help: 'Unexpected exceptions that failed one request or stored file', labels: ['source'], read: () => errors.counts.map(([source, count]) => [{ source }, count]) },
 ];

@@ -43,7 +43,7 @@ export class TableFile {
       if (codeOf(error) === 'ENOENT') return null;
       why = errorMessage(error);
     }
-    this.#logger.error({ file: this.#path, reason: why }, 'the table on the disk is not used');
+    this.#logger.error({ file: this.#path, reason: why }, 'ignoring the saved table');
     return null;
   }
 
@@ -78,8 +78,8 @@ export class TableFile {
     if (trouble === this.#trouble) return;
     this.#trouble = trouble;
     const file = this.#path;
-    if (trouble === '') this.#logger.info({ file }, 'the table is written to the disk again');
-    else this.#logger.error({ file, reason: trouble }, 'the table cannot be written to the disk');
+    if (trouble === '') this.#logger.info({ file }, 'saving the table works again');
+    else this.#logger.error({ file, reason: trouble }, 'failed to save the table');
   }
 
   async #tidy(): Promise<void> {

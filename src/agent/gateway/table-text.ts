@@ -40,13 +40,13 @@ export function tableText(table: SavedTable): string {
 
 /** Parses the output of `formatTable`. Returns a human-readable reason if the table is unusable. */
 export function readTable(text: string): SavedTable | string {
-  if (text === '') return 'it is empty';
+  if (text === '') return 'the file is empty';
   const [head = '', rest = ''] = text.split('\n');
   const is = parsed(head) as { format?: unknown; version?: unknown; crc32?: unknown } | null;
-  if (is?.format !== format) return 'it is no table of a gateway';
+  if (is?.format !== format) return 'the file is not a gateway table';
   if (is.version !== version)
-    return `it is of version ${JSON.stringify(is.version)}, this program writes ${version}`;
-  if (is.crc32 !== crc32(rest)) return 'it is damaged';
+    return `the file has version ${JSON.stringify(is.version)}, but this program uses version ${version}`;
+  if (is.crc32 !== crc32(rest)) return 'the file is corrupt';
   const table = parsed(rest);
   if (!isStoredTable(table)) return 'its checksum is correct, but its contents are malformed';
   const { cluster, confirmedAtMs, ...files } = table;

@@ -180,7 +180,7 @@ export class Table implements Directory {
       const { epoch, id, name } = cluster;
       this.#parts.logger.info(
         { cluster: name, id, epoch },
-        'the table becomes that of another cluster',
+        'switching the table to another cluster',
       );
     }
     this.#cluster = cluster;
@@ -255,12 +255,12 @@ export class Table implements Directory {
     const isRead = typeof read !== 'string';
     if (host !== host.toLowerCase()) {
       this.#parts.logger.error(
-        { path, reason: 'a host is in lower case here' },
-        'routes are not used',
+        { path, reason: 'the host name must be lower case' },
+        'ignoring routes',
       );
       return;
     }
-    if (!isRead) this.#parts.logger.error({ path, reason: read }, 'routes are not used');
+    if (!isRead) this.#parts.logger.error({ path, reason: read }, 'ignoring routes');
     // Store empty routes for an invalid file, so that the host's requests fail instead of using the
     // default routes.
     if (!isTooMany) this.#hosts.set(host, { file, routes: isRead ? read : new Map() });

@@ -14,7 +14,7 @@ export type Check =
 /** `code` is the system's error code, if a socket error caused the failure. */
 type CheckFailure = { readonly reason: string; readonly code: string | undefined };
 
-const kinds = 'a check is tcp, http:/path, https:/path or none';
+const kinds = 'expected tcp, http:/path, https:/path or none';
 
 /**
  * Parses a check. Returns `null` for `none`. @throws TypeError that explains what is wrong with
@@ -25,23 +25,25 @@ export function parseCheck(text: string): Check | null {
   if (given === 'none') return null;
   if (given === 'tcp') return { kind: 'tcp' };
   const wrong = (why: string): TypeError =>
-    new TypeError(`Cannot check by ${JSON.stringify(shown(text))}: ${why}`);
+    new TypeError(`Invalid check ${JSON.stringify(shown(text))}: ${why}`);
   const [, kind, rest = ''] = /^(https?)(?::(.*))?$/s.exec(given) ?? [];
   if (kind !== 'http' && kind !== 'https') {
     if (/^https?:/i.test(given))
       throw wrong(`use ${given.replace(/^\w+/, (it) => it.toLowerCase())}`);
     if (given.startsWith('/')) throw wrong(`use http:${given}`);
     if (/^tcp:/i.test(given))
-      throw wrong('tcp goes to the address of the service, use "tcp" alone');
+      throw wrong('a check always uses the service\'s address; use "tcp" alone');
     throw wrong(kinds);
   }
   const [, ofUrl] = /^\/\/[^/?#]*(.*)$/s.exec(rest) ?? [];
   if (ofUrl !== undefined) {
-    throw wrong(`it goes to the address of the service, use ${kind}:${ofUrl || '/'}`);
+    throw wrong(`a check always uses the service's address; use ${kind}:${ofUrl || '/'}`);
   }
-  if (!rest.startsWith('/')) throw wrong(`the path is missing, use ${kind}:/${rest}`);
+  if (!rest.startsWith('/')) throw wrong(`the path is missing; use ${kind}:/${rest}`);
   if (!/^[!-"$-~]+$/.test(rest)) {
-    throw wrong('a path has no blank, no "#" and only ASCII; write others as %20');
+    throw wrong(
+      'the path must be ASCII without spaces or "#"; percent-encode other characters, as in %20',
+    );
   }
   return { kind, path: rest };
 }
@@ -65,7 +67,7 @@ export async function runCheck(
   // Add a hint for a service that listens only on loopback, because a manual test on this machine
   // would succeed.
   const here = await whyNotWell({ kind: 'tcp' }, `localhost:${portOf(address)}`, options);
-  return here === null ? `${why}; only 127.0.0.1 answers: let it listen on 0.0.0.0` : why;
+  return here === null ? `${why}; it listens only on 127.0.0.1, so make it listen on 0.0.0.0` : why;
 }
 
 async function whyNotWell(
@@ -82,7 +84,7 @@ async function whyNotWell(
     };
     const stop = (): void => void started.destroy();
     const timer = setTimeout(() => {
-      end(`no answer within ${checkTimeoutMs / 1000} s`);
+      end(`no response within ${checkTimeoutMs / 1000} s`);
       stop();
     }, checkTimeoutMs);
     if (signal?.aborted === true) stop();

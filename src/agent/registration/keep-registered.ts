@@ -56,7 +56,7 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
       if (address !== now.address) {
         now = { ...now, address };
         registration?.move(address);
-        note(`${service} is at ${address} now`);
+        note(`${service} moved to ${address}`);
       }
       return check && (await runCheck(check, at, { name: plan.place, signal: ended }));
     } catch (error) {
@@ -86,8 +86,8 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
     // A supervised service keeps running, so keep retrying: the cluster may accept it later.
     const isFinal = !wasRegistered && plan.watch === undefined && why?.retry === 'never';
     if (isFinal) return refused.abort(why);
-    if (why !== null) note(`no cluster for ${service}: ${why.message}; waiting for it`);
-    else if (isAway) note(`the cluster of ${service} answers again`);
+    if (why !== null) note(`cannot use the cluster for ${service}: ${why.message}; retrying`);
+    else if (isAway) note(`the cluster of ${service} is available again`);
     isAway = why !== null;
   };
 
@@ -98,7 +98,8 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
       const isNews = state === 'failing' || (state === 'passing' && !isFirst);
       now = { ...now, state, reason };
       registration?.report(state, reason);
-      if (isNews) note(state === 'failing' ? `${service} fails: ${reason}` : `${service} is well`);
+      if (isNews)
+        note(state === 'failing' ? `${service} is failing: ${reason}` : `${service} is healthy`);
       known();
     };
     // Run the loop even with `watch`, because it also detects address changes.

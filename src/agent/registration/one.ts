@@ -193,7 +193,9 @@ export class One {
     const { lengthMs } = this.#noted ?? this.#plan;
     if (leftMs <= lengthMs * askedAt) {
       ending.abort(
-        this.#noted === null ? 'its lock is lost' : 'its lock may end: the cluster does not answer',
+        this.#noted === null
+          ? 'its lock was lost'
+          : 'its lock may expire because the cluster is not responding',
       );
     }
     if (leftMs <= lengthMs * endedAt) over.abort();
@@ -229,8 +231,8 @@ export class One {
     const isNew = this.#noted === null && nowMs() - this.#beganAtMs < typedMs;
     if (why !== null && refusals.has(why.code) && isNew) this.#refusal = why;
     else if (why?.code === 'ERR_QUOTA_EXCEEDED') note(`${why.message}; retrying`);
-    else if (why !== null) note(`no cluster: ${why.message}; waiting for it`);
-    else if (this.#isAway) note('the cluster answers again');
+    else if (why !== null) note(`cannot use the cluster: ${why.message}; retrying`);
+    else if (this.#isAway) note('the cluster is available again');
     this.#isAway = why !== null;
   }
 
@@ -333,7 +335,7 @@ export class One {
     this.#isOffered = false;
     if (found?.kind !== 'directory' || found.count < 2) return;
     this.#isPassing = true;
-    this.#turn?.ending.abort('it does not get well here, and others wait');
+    this.#turn?.ending.abort('it is not becoming healthy and other machines are waiting');
   }
 }
 

@@ -25,25 +25,26 @@ import {
 export function servicePlace(typed: string, isHere = false): string {
   const text = trimmed(typed);
   const wrong = (why: string): TypeError =>
-    new TypeError(`${JSON.stringify(shown(typed))} is no address of a service: ${why}`);
-  if (/["'`\u2018-\u201f]/.test(text)) throw wrong('it has quotes in it');
+    new TypeError(`${JSON.stringify(shown(typed))} is not a service address: ${why}`);
+  if (/["'`\u2018-\u201f]/.test(text)) throw wrong('it contains quotes');
   const [, scheme = '', authority] = /^([a-z][a-z0-9+.-]*):\/\/([^/?#]*)/i.exec(text) ?? [];
   if (authority !== undefined) {
     const port = /:[0-9]+$/.test(authority) ? '' : (usualPorts[scheme.toLowerCase()] ?? ':PORT');
-    throw wrong(`it is a URL, use ${authority.replace(/^.*@/, '')}${port}`);
+    throw wrong(`it is a URL; use ${authority.replace(/^.*@/, '')}${port}`);
   }
-  if (isIP(text) === 6) throw wrong(`the port is missing, use [${text}]:PORT`);
+  if (isIP(text) === 6) throw wrong(`the port is missing; use [${text}]:PORT`);
   const [, port] = /(?:^|:)([0-9]+)$/.exec(text) ?? [];
-  if (port === undefined) throw wrong(`the port is missing, use ${text || 'HOST'}:PORT`);
-  if (Number(port) < 1 || Number(port) > 65_535) throw wrong('a port is from 1 to 65535');
+  if (port === undefined) throw wrong(`the port is missing; use ${text || 'HOST'}:PORT`);
+  if (Number(port) < 1 || Number(port) > 65_535)
+    throw wrong('the port must be between 1 and 65535');
   const isPort = /^:?[0-9]+$/.test(text);
   const address = isPort ? `0.0.0.0:${port}` : parseAddress(text);
-  if (address === null) throw wrong('use HOST:PORT, or a port alone for this machine');
+  if (address === null) throw wrong('use HOST:PORT, or just a port for this machine');
   if (isHere && isWildcard(hostOf(address))) return `127.0.0.1:${port}`;
   const [only, ...more] = addressesForOthers(address);
   if (more.length === 0) return only;
   const all = [only, ...more];
-  throw wrong(`this machine has ${all.length}, use one of them: ${all.join(', ')}`);
+  throw wrong(`this machine has ${all.length} addresses; use one of them: ${all.join(', ')}`);
 }
 
 const usualPorts: Readonly<Record<string, string>> = { http: ':80', https: ':443' };
@@ -53,7 +54,7 @@ export function advertisedPlace(typed: string, place: string): string {
   const address = parseAddress(typed, portOf(place));
   if (address !== null && !isWildcard(hostOf(address))) return address;
   throw new TypeError(
-    `Cannot advertise ${JSON.stringify(shown(typed))}: others need HOST or HOST:PORT at which they reach the service`,
+    `Cannot advertise ${JSON.stringify(shown(typed))}: expected the HOST or HOST:PORT at which clients reach the service`,
   );
 }
 
@@ -71,9 +72,9 @@ export async function located(place: string, last: string | null = null): Promis
     lookup(host, { all: true, order: 'ipv4first' }).catch((error: NodeJS.ErrnoException) => error),
     sleep(checkTimeoutMs, null, { signal: late.signal }),
   ]).finally(() => late.abort());
-  if (found === null) throw new Error(`${host} was not found within ${checkTimeoutMs / 1000} s`);
+  if (found === null) throw new Error(`${host} did not resolve within ${checkTimeoutMs / 1000} s`);
   if (found instanceof Error) {
-    throw new Error(found.code === 'ENOTFOUND' ? `there is no host ${host}` : found.message);
+    throw new Error(found.code === 'ENOTFOUND' ? `host ${host} was not found` : found.message);
   }
   const all = found.map(({ address }) => formatHostPort(address, portOf(place)));
   const [first] = all;
@@ -85,10 +86,10 @@ export async function located(place: string, last: string | null = null): Promis
 export function whyOnlyHere(address: string): string | null {
   const host = bareHost(hostOf(address));
   if (isLoopback(hostOf(address))) {
-    return `${address} leads nowhere from other machines; for them give -advertise HOST`;
+    return `${address} is not reachable from other machines; use -advertise HOST if they need it`;
   }
   if (!containerMarks.some((file) => existsSync(file)) || !isVirtual(host)) return null;
-  return `${address} is an address of this container, which other machines may not reach; for them give -advertise HOST:PORT with the address of its machine and the published port`;
+  return `${address} is a container address that other machines may be unable to reach; use -advertise HOST:PORT with the host's address and the published port`;
 }
 
 /** Returns true if `address` is one of this machine's external addresses. */

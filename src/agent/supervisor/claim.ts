@@ -72,6 +72,6 @@ export function claimByFile(directory: string): Claim | null {
 /** Node has no public API for this. */
 function fdOf(server: Server): number {
   const { _handle: handle } = server as unknown as { readonly _handle?: { readonly fd?: unknown } };
-  assert(typeof handle?.fd === 'number', 'a server that listens has a file descriptor');
+  assert(typeof handle?.fd === 'number', 'a listening server has a file descriptor');
   return handle.fd;
 }

@@ -132,7 +132,7 @@ function whyUnwell(record: RunRecord | null, shell: Process): string | null {
   if (record?.state !== 'running') return 'it has not started yet';
   const { health } = record;
   if (health !== null)
-    return health.state === 'passing' ? null : health.reason || 'no check passed';
+    return health.state === 'passing' ? null : health.reason || 'no health check has passed';
   return ageMs(shell) < startedMs ? 'it has only just started' : null;
 }
 
@@ -152,13 +152,13 @@ export async function order(
   // A suspended supervisor would not read the order.
   for (const one of keepersOf(folder)) signalTo(one, 'SIGCONT');
   const endMs = performance.now() + stopMs;
-  let why = 'it has not ended yet';
+  let why = 'it has not exited yet';
   while (performance.now() < endMs) {
     const now = shellOf(mark);
     if (wanted === 'restart') {
       const death = deathSinceOrder(folder);
       if (death !== null) return `it ${death}`;
-      if (!isKept(folder)) return 'nobody watches over it any more';
+      if (!isKept(folder)) return 'it is no longer supervised';
       const unwell =
         now !== null && now.pid !== before?.pid ? whyUnwell(readRecord(folder), now) : why;
       if (unwell === null) return null;
@@ -173,7 +173,7 @@ export async function order(
       if (now !== null && record !== null) {
         writeRecord(folder, { ...record, state: 'ended', since: new Date().toISOString() });
       }
-      return left.length === 0 ? null : `process ${left[0]?.pid} does not end`;
+      return left.length === 0 ? null : `process ${left[0]?.pid} does not exit`;
     }
     await sleep(100);
   }

@@ -193,7 +193,7 @@ export class Keeper {
           await this.#end(program.shell, graceMs);
         }
         program = null;
-        this.#output.note(`${folder.name} was ended, as somebody wished (${order})`);
+        this.#output.note(`${folder.name} was stopped on request (${order})`);
         if (order === 'stop') return 0;
         // A different order may have arrived meanwhile.
         if (this.#order() !== order) continue;
@@ -208,7 +208,7 @@ export class Keeper {
       const { shell } = program;
       program = null;
       if (over.kind === 'turn') {
-        this.#output.note(`${folder.name} has to end here: ${over.why}`);
+        this.#output.note(`${folder.name} must stop on this machine: ${over.why}`);
         await this.#end(shell, graceMs);
         await this.#plan.kept?.leave(this.#note, this.#hurry.signal);
         continue;
@@ -232,14 +232,16 @@ export class Keeper {
     const turns = this.#cluster?.turns ?? null;
     this.#turn = shell && turns && (await turns.resumed());
     if (shell !== null && turns !== null && this.#turn === null) {
-      this.#output.note(`${folder.name} has to end here: its lock was lost while nobody watched`);
+      this.#output.note(
+        `${folder.name} must stop on this machine: its lock was lost while it was unsupervised`,
+      );
       await this.#end(shell, 0);
       return null;
     }
     const isSame =
       JSON.stringify([before?.program, before?.cwd]) === JSON.stringify([program, cwd]);
     if (shell !== null && (isSame || isSuccessor())) {
-      this.#output.note(`process ${process.pid} watches over ${folder.name} now`);
+      this.#output.note(`process ${process.pid} now supervises ${folder.name}`);
       this.#plan.kept?.resume(this.#turn, this.#note);
       return programIn(shell, folder);
     }
@@ -269,7 +271,7 @@ export class Keeper {
 
   #standBy(): void {
     this.#tell({ state: 'standby', health: null });
-    this.#output.note(`${this.#plan.folder.name} waits for its turn: another machine may run it`);
+    this.#output.note(`${this.#plan.folder.name} is on standby: another machine may be running it`);
   }
 
   /** Returns `null` if an order arrives or the tenure ends first. */
@@ -376,7 +378,7 @@ export class Keeper {
     const pauseMs = this.#failures === 1 ? 0 : longest * (0.5 + Math.random() / 2);
     if (pauseMs === 0) return;
     this.#tell({ nextStart: new Date(Date.now() + pauseMs).toISOString() });
-    this.#output.note(`it is started again in ${(pauseMs / 1000).toFixed(1)} s`);
+    this.#output.note(`restarting in ${(pauseMs / 1000).toFixed(1)} s`);
     await sleep(pauseMs, null, { signal: this.#ends }).catch(() => null);
     this.#tell({ nextStart: null });
   }
@@ -440,7 +442,7 @@ export class Keeper {
     if (which === this.#leftBefore) return;
     this.#leftBefore = which;
     this.#output.note(
-      `still there after SIGKILL: process ${which}; it hangs in the system, or is another user's`,
+      `process ${which} survived SIGKILL; it is stuck in the kernel or belongs to another user`,
     );
   }
 

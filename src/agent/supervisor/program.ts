@@ -76,7 +76,7 @@ export function startProgram(plan: ProgramPlan, claim: Claim, output: OutputFds)
   let shell: Process | null = null;
   const ended = new Promise<Ending>((resolve) => {
     const whyNot = ({ message }: Error): void => {
-      const why = isFolder(cwd) ? message : `its folder ${cwd} is not there`;
+      const why = isFolder(cwd) ? message : `its directory ${cwd} does not exist`;
       resolve({ status: null, why: `cannot start: ${why}` });
     };
     const title = `doozer run ${folder.name}`;
@@ -133,22 +133,23 @@ const endingOf = (status: number | null, folder: RunFolder): Ending => ({
 
 /** A shell gives the same status for `exit 137` and for SIGKILL, but prints a `report` only for the signal. */
 function whyEnded(status: number | null, report: string): string {
-  if (status === null) return 'was killed, with all around it, or its machine went down';
+  if (status === null)
+    return 'was killed together with its wrapper shell, or its machine went down';
   const signal = Object.entries(constants.signals).find(([, number]) => number === status - 128);
   if (signal !== undefined) {
     const [name] = signal;
     // Shells never report these two, and the shell of release 0.2.0 reports nothing.
     if (name === 'SIGINT' || name === 'SIGPIPE' || report === '') {
-      return `ended with status ${status}, or was killed by ${name}`;
+      return `exited with status ${status}, or was killed by ${name}`;
     }
-    const hint = name === 'SIGKILL' ? ': by hand, or for lack of memory' : '';
+    const hint = name === 'SIGKILL' ? ', either manually or for lack of memory' : '';
     if (report !== noSignal) return `was killed by ${name}${hint}`;
   }
   const reasons: Readonly<Record<number, string>> = {
-    0: 'ended with status 0; what is kept alive has to stay in the foreground',
+    0: 'exited with status 0; a supervised program must stay in the foreground',
     126: 'cannot be run (status 126)',
-    127: 'was not found, or what its first line asks for (status 127)',
-    [wrongConfiguration]: `ended with status ${wrongConfiguration}: its configuration is wrong`,
+    127: 'was not found, or its interpreter was not (status 127)',
+    [wrongConfiguration]: `exited with status ${wrongConfiguration}: its configuration is invalid`,
   };
-  return reasons[status] ?? `ended with status ${status}`;
+  return reasons[status] ?? `exited with status ${status}`;
 }

@@ -130,7 +130,7 @@ export class SecondKeeper {
 
   #start(): void {
     // Pass the script in the environment to keep it out of the process list.
-    const title = `doozer run ${this.#folder.name}: second keeper`;
+    const title = `doozer run ${this.#folder.name}: watchdog`;
     const child = spawned(['/bin/sh', '-c', 'eval "$DOOZER_RUN_LOOP"', title], {
       cwd: this.#folder.path,
       env: this.#env,

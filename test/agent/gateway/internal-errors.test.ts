@@ -28,12 +28,12 @@ test('the proxy responds 500, and says whether the service may have had the requ
   vi.spyOn(directory, 'route').mockImplementationOnce(boom);
   expect(await ask(port, 'web.localhost')).toMatchObject({
     status: 500,
-    body: expect.stringContaining('not passed on'),
+    body: expect.stringContaining('not forwarded'),
   });
   vi.spyOn(ProxiedInstance.prototype, 'worked').mockImplementationOnce(boom);
   expect(await ask(port, 'web.localhost')).toMatchObject({
     status: 500,
-    body: expect.stringContaining('may have done'),
+    body: expect.stringContaining('may have processed'),
   });
   expect((await ask(port, 'web.localhost')).body).toBe('ok');
   expect(errors.counts).toEqual([['proxy', 2]]);

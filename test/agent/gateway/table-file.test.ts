@@ -64,7 +64,7 @@ test('falls back to the saved table when the cluster does not respond in time', 
   expect(table.route('shop.example', '/')).toEqual({ service: 'web', tag: null });
   expect(Math.round((table.ageMs ?? 0) / 1000)).toBe(62);
   expect(lines).toEqual([
-    'error the cluster does not answer: the last table is used {"ageSeconds":62,"reason":"nobody is there"}',
+    'error the cluster is not responding; using the last known table {"ageSeconds":62,"reason":"nobody is there"}',
   ]);
   await end();
 });
@@ -110,14 +110,14 @@ test('uses addresses that are a day old only if they accept connections', async 
 });
 
 test.each([
-  ['empty', () => '', 'it is empty'],
-  ['half written', (text: string) => text.slice(0, text.length / 2), 'it is damaged'],
-  ['changed', (text: string) => text.replace('10.0.0.5', '10.0.0.6'), 'it is damaged'],
-  ['of another program', () => '{"some":"json"}\n', 'it is no table of a gateway'],
+  ['empty', () => '', 'the file is empty'],
+  ['half written', (text: string) => text.slice(0, text.length / 2), 'the file is corrupt'],
+  ['changed', (text: string) => text.replace('10.0.0.5', '10.0.0.6'), 'the file is corrupt'],
+  ['from another program', () => '{"some":"json"}\n', 'the file is not a gateway table'],
   [
-    'of a later version',
+    'from a later version',
     (text: string) => text.replace('"version":1', '"version":2'),
-    'it is of version 2',
+    'the file has version 2',
   ],
 ])('logs and ignores a file that is %s', async (_what, change, why) => {
   const { path } = await written();
@@ -125,7 +125,7 @@ test.each([
   const { clock, end, lines, table } = await started(path);
   await clock.advance(limits.tableWaitMs);
   expect(table.isKnown).toBe(false);
-  expect(lines[0]).toContain(`the table on the disk is not used`);
+  expect(lines[0]).toContain(`ignoring the saved table`);
   expect(lines[0]).toContain(why);
   expect(lines[1]).toContain('there is no table yet');
   await end();
@@ -164,5 +164,5 @@ test('logs an unwritable directory only once', async () => {
   const file = new TableFile(join(folder, 'plain', 'table'), of.clock, noting(of.lines));
   await file.keep(of.table, AbortSignal.abort());
   await file.keep(of.table, AbortSignal.abort());
-  expect(of.lines).toEqual([expect.stringContaining('the table cannot be written to the disk')]);
+  expect(of.lines).toEqual([expect.stringContaining('failed to save the table')]);
 });

@@ -18,17 +18,17 @@ describe('parsing a check', () => {
   });
 
   it.each([
-    ['', 'a check is tcp, http:/path, https:/path or none'],
-    ['ping', 'a check is tcp, http:/path, https:/path or none'],
+    ['', 'expected tcp, http:/path, https:/path or none'],
+    ['ping', 'expected tcp, http:/path, https:/path or none'],
     ['tcp:80', 'use "tcp" alone'],
     ['/health', 'use http:/health'],
     ['http', 'use http:/'],
     ['http:health', 'use http:/health'],
     ['HTTP:/health', 'use http:/health'],
-    ['http://10.0.0.5:80/health', 'goes to the address of the service, use http:/health'],
+    ['http://10.0.0.5:80/health', "uses the service's address; use http:/health"],
     ['https://web', 'use https:/'],
-    ['http:/a b', 'a path has no blank'],
-    ['http:/a#b', 'a path has no blank, no "#"'],
+    ['http:/a b', 'without spaces'],
+    ['http:/a#b', 'without spaces or "#"'],
   ])('rejects %j with advice', (text, why) => {
     expect(() => parseCheck(text)).toThrow(why);
   });
@@ -86,7 +86,7 @@ describe('runCheck()', () => {
     const given = runCheck({ kind: 'http', path: '/' }, address, { signal: gone.signal });
     gone.abort();
     expect(await given).toMatch(/^GET \/: /);
-    expect(await silent).toBe('GET /: no answer within 2 s');
+    expect(await silent).toBe('GET /: no response within 2 s');
     await close();
     expect(await runCheck({ kind: 'tcp' }, address)).toBe(`${address}: connection refused`);
   });
@@ -95,7 +95,7 @@ describe('runCheck()', () => {
   it.runIf(own)('adds a hint when the service listens only on 127.0.0.1', async () => {
     const port = portOf(await httpService((_, response) => response.end()));
     expect(await runCheck({ kind: 'http', path: '/' }, formatHostPort(own ?? '', port))).toBe(
-      'GET /: connection refused; only 127.0.0.1 answers: let it listen on 0.0.0.0',
+      'GET /: connection refused; it listens only on 127.0.0.1, so make it listen on 0.0.0.0',
     );
   });
 

@@ -22,13 +22,13 @@ describe('the address of a service', () => {
     ['', 'use HOST:PORT'],
     ['10.0.0.5', 'use 10.0.0.5:PORT'],
     ['fd00::1', 'use [fd00::1]:PORT'],
-    ['0', 'a port is from 1 to 65535'],
-    ['web:65536', 'a port is from 1 to 65535'],
-    ['"web:80"', 'it has quotes in it'],
-    ['http://me:secret@web/x', 'it is a URL, use web:80'],
-    ['postgres://db:5432/shop', 'it is a URL, use db:5432'],
-    ['redis://cache', 'it is a URL, use cache:PORT'],
-    ['a b:80', 'use HOST:PORT, or a port alone'],
+    ['0', 'the port must be between 1 and 65535'],
+    ['web:65536', 'the port must be between 1 and 65535'],
+    ['"web:80"', 'it contains quotes'],
+    ['http://me:secret@web/x', 'it is a URL; use web:80'],
+    ['postgres://db:5432/shop', 'it is a URL; use db:5432'],
+    ['redis://cache', 'it is a URL; use cache:PORT'],
+    ['a b:80', 'use HOST:PORT, or just a port'],
   ])('rejects %j', (typed, why) => {
     expect(() => servicePlace(typed)).toThrow(why);
   });
@@ -37,7 +37,7 @@ describe('the address of a service', () => {
     expect(advertisedPlace('10.0.0.5', '127.0.0.1:8080')).toBe('10.0.0.5:8080');
     expect(advertisedPlace('10.0.0.5:80', '127.0.0.1:8080')).toBe('10.0.0.5:80');
     for (const wrong of ['0.0.0.0', '8080', 'http://web']) {
-      expect(() => advertisedPlace(wrong, 'web:80')).toThrow('others need HOST or HOST:PORT');
+      expect(() => advertisedPlace(wrong, 'web:80')).toThrow('expected the HOST or HOST:PORT');
     }
   });
 });

@@ -18,7 +18,7 @@ async function listen(port = 0) {
 async function firstDeath(program) {
   const run = aRun();
   run.start(program);
-  await until(() => Boolean(run.now()?.record?.lastDeath), 'its death');
+  await until(() => Boolean(run.now()?.record?.lastDeath), 'the program to die');
   return run.now().record.lastDeath;
 }
 
@@ -36,7 +36,7 @@ describe('a port that another process holds', () => {
     expect(health().state).toBe('failing');
     expect(health().reason).toContain(`port ${port} is held by process ${process.pid} `);
     server.close();
-    await until(() => health()?.state === 'passing', 'its health');
+    await until(() => health()?.state === 'passing', 'a passing check');
   });
 
   it.runIf(process.platform === 'linux').each([
@@ -47,7 +47,7 @@ describe('a port that another process holds', () => {
     const { port } = await listen();
     const run = aRun();
     run.start([process.execPath, '-e', script, join(run.state, 'socket')], '-port', String(port));
-    await until(() => run.now()?.record?.health?.state === 'passing', 'its health');
+    await until(() => run.now()?.record?.health?.state === 'passing', 'a passing check');
     expect(run.now().record.deaths).toBe(0);
   });
 
@@ -63,9 +63,9 @@ describe('a port that another process holds', () => {
 
 describe('the cause of a death', () => {
   it.each([
-    ['exit 137', 'ended with status 137'],
-    ['kill -9 $$', 'was killed by SIGKILL: by hand, or for lack of memory'],
-    ['exit 130', 'ended with status 130, or was killed by SIGINT'],
+    ['exit 137', 'exited with status 137'],
+    ['kill -9 $$', 'was killed by SIGKILL, either manually or for lack of memory'],
+    ['exit 130', 'exited with status 130, or was killed by SIGINT'],
   ])('distinguishes an exit status from a signal: %s', async (script, why) => {
     expect((await firstDeath(['sh', '-c', script])).why).toBe(why);
   });

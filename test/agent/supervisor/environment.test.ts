@@ -33,7 +33,7 @@ it('passes variables of any name to the program, also after the supervisor was r
   process.kill(first, 'SIGKILL');
   await until(
     () => run.now()?.keepers.length === 2 && run.now()?.keepers[0] !== first,
-    'a new one',
+    'a new supervisor',
   );
   const count = starts().length;
   await until(() => starts().length > count + 1, 'a start by the new supervisor');
@@ -56,7 +56,7 @@ it.each([
 it.runIf(existsSync('/proc/self'))('keeps the values out of the process list', async () => {
   const run = aRun('web', { 'db.password': 'very-secret' });
   run.start(['sh', '-c', 'cat /proc/$PPID/cmdline >"$0"; exit 78', join(run.state, 'args')]);
-  await until(() => run.now()?.record?.state === 'misconfigured', 'its end');
+  await until(() => run.now()?.record?.state === 'misconfigured', 'the program to exit');
   const args = readFileSync(join(run.state, 'args'), 'utf8');
   expect([args.includes('program-of-'), args.includes('very-secret')]).toEqual([true, false]);
 });

@@ -25,10 +25,10 @@ describe('a program that hangs', () => {
     const run = aRun();
     const alive = ['-port', port, '-alive', 'http:/livez', '-grace', '100ms'];
     run.start([process.execPath, '-e', server, port], ...alive);
-    await until(() => run.now()?.record?.health?.state === 'passing', 'its health');
+    await until(() => run.now()?.record?.health?.state === 'passing', 'a passing check');
     const first = run.pid();
     await fetch(`http://localhost:${port}/hang`);
-    await until(() => ![0, first].includes(run.pid()), 'its next start');
+    await until(() => ![0, first].includes(run.pid()), 'a restart');
     expect(run.now()?.record?.lastDeath?.why).toBe('hung: GET /livez: status 500');
   });
 
@@ -36,7 +36,7 @@ describe('a program that hangs', () => {
     const run = aRun();
     const script = 'for i in 1 2 3 4 5; do touch "$DOOZER_ALIVE"; sleep 0.1; done; exec sleep 1000';
     run.start(['sh', '-c', script], '-watchdog', '300ms', '-grace', '100ms');
-    await until(() => Boolean(run.now()?.record?.lastDeath) && run.pid() > 0, 'its next start');
+    await until(() => Boolean(run.now()?.record?.lastDeath) && run.pid() > 0, 'a restart');
     expect(run.now()?.record?.lastDeath?.why).toContain(
       'hung: it did not touch $DOOZER_ALIVE for 0.',
     );
@@ -65,7 +65,7 @@ describe('the hang detector', () => {
       return false;
     };
     const { over, verdict } = judge(late);
-    await until(() => looks > 10, 'ten looks');
+    await until(() => looks > 10, 'ten checks');
     over.abort();
     expect(await verdict).toBeNull();
   });

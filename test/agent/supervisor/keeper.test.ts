@@ -15,13 +15,13 @@ describe('a supervised program', () => {
     await until(() => run.pid() > 0 && run.now()?.keepers.length === 2, 'the program');
     const first = run.pid();
     process.kill(first, 'SIGKILL');
-    await until(() => ![0, first].includes(run.pid()), 'its next start');
+    await until(() => ![0, first].includes(run.pid()), 'a restart');
     expect(run.now()?.record).toMatchObject({
       deaths: 1,
       lastDeath: { lines: ['here I am'], why: expect.stringContaining('SIGKILL') },
     });
     // Until the program prints, only its wrapper shell may exist.
-    await until(() => said.output.match(/here I am/g)?.length === 2, 'its first words');
+    await until(() => said.output.match(/here I am/g)?.length === 2, 'its first output');
     const second = run.pid();
     for (const which of [0, 1, 0]) {
       const killed = run.now()?.keepers[which] ?? 0;
@@ -30,7 +30,7 @@ describe('a supervised program', () => {
         const keepers = run.now()?.keepers ?? [];
         return keepers.length === 2 && !keepers.includes(killed);
       };
-      await until(isMended, 'two keepers again');
+      await until(isMended, 'the killed process to be replaced');
     }
     expect(run.pid()).toBe(second);
     const again = run.doozer('-restart', 'web');
@@ -52,15 +52,15 @@ describe('a supervised program', () => {
     const pid = run.pid();
     for (const keeper of run.now()?.keepers ?? []) process.kill(keeper, 'SIGSTOP');
     for (const keeper of run.now()?.keepers ?? []) process.kill(keeper, 'SIGKILL');
-    await until(() => run.now()?.keepers.length === 0, 'the end of the keepers');
+    await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect(run.pid()).toBe(pid);
     const { said } = run.start(sleeper);
-    await until(() => run.now()?.keepers.length === 2, 'new keepers');
+    await until(() => run.now()?.keepers.length === 2, 'a new supervisor and watchdog');
     expect(run.pid()).toBe(pid);
     const other = run.start(sleeper);
     expect((await other.exit).code).toBe(2);
     expect(other.said.errors).toContain('web runs already on this machine');
-    await until(() => said.output.includes('watches over web now'), 'a word of it');
+    await until(() => said.output.includes('now supervises web'), 'the takeover message');
   });
 
   it('never runs twice, even with a cleared environment and all its supervisors killed', async () => {
@@ -71,13 +71,13 @@ describe('a supervised program', () => {
     const first = run.pid();
     const shell = processAt(first)?.parent ?? 0;
     for (const one of [...(run.now()?.keepers ?? []), shell]) process.kill(one, 'SIGKILL');
-    await until(() => run.now()?.keepers.length === 0, 'the end of the keepers');
+    await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect([isThere(first), run.pid()]).toEqual([true, first]);
     run.start(hidden);
-    await until(() => ![0, first].includes(run.pid()), 'another program');
+    await until(() => ![0, first].includes(run.pid()), 'a new program');
     expect(isThere(first)).toBe(false);
     for (const one of run.now()?.keepers ?? []) process.kill(one, 'SIGKILL');
-    await until(() => run.now()?.keepers.length === 0, 'the end of all keepers');
+    await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect(await order(run.folder, 'stop', { graceMs: 0, stopMs: 10_000 })).toBe(null);
     expect(run.now()).toMatchObject({ program: null, record: { state: 'ended' } });
   });
@@ -104,15 +104,15 @@ describe('a supervised program', () => {
     const { exit, said } = run.start(['sh', '-c', script, join(run.state, 'starts')]);
     expect((await exit).code).toBe(78);
     expect(said.output.match(/started again in 0/g)).toHaveLength(1);
-    expect(said.output).toContain('its configuration is wrong');
+    expect(said.output).toContain('its configuration is invalid');
     expect(run.now()).toMatchObject({ keepers: [], record: { deaths: 3, state: 'misconfigured' } });
   });
 
   it.each([
-    ['exit 3', 'it ended with status 3'],
-    ['exit 78', 'its configuration is wrong'],
-    ['exit 0', 'has to stay in the foreground'],
-    ['sleep 0.3; exit 4', 'it ended with status 4'],
+    ['exit 3', 'it exited with status 3'],
+    ['exit 78', 'its configuration is invalid'],
+    ['exit 0', 'must stay in the foreground'],
+    ['sleep 0.3; exit 4', 'it exited with status 4'],
   ])('fails -restart immediately if it dies again: %s', async (end, why) => {
     const run = aRun();
     const script = '[ -e "$0" ] || exec sleep 1000; eval "$1"';

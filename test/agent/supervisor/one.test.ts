@@ -38,18 +38,18 @@ describe('a program that one of several machines runs', () => {
     await until(() => instance('one') !== null && one.now()?.keepers.length === 2, 'the program');
     expect(instance('one')).toMatchObject({ address: '127.0.0.1:8080', single: true });
     start(other, program, '-one', ...service);
-    await until(() => other.now()?.record?.state === 'standby', 'the one that stands by');
+    await until(() => other.now()?.record?.state === 'standby', 'the standby');
     const pid = one.pid();
     const { token } = lockOf(one);
     const [keeper = 0] = one.now()?.keepers ?? [];
     process.kill(keeper, 'SIGKILL');
     const isMended = () => one.now()?.keepers.length === 2 && !one.now()?.keepers.includes(keeper);
-    await until(isMended, 'another keeper');
+    await until(isMended, 'a new supervisor');
     expect([one.pid(), lockOf(one).token, other.pid()]).toEqual([pid, token, 0]);
     destroy(one);
     const client = await connected({ addresses: [server.address] });
     await client.revoke(lockOf(one).lease);
-    await until(() => other.pid() > 0 && instance('one') !== null, 'the other');
+    await until(() => other.pid() > 0 && instance('one') !== null, 'the failover');
     expect(lockOf(other).token).toBeGreaterThan(token);
   });
 
@@ -61,10 +61,10 @@ describe('a program that one of several machines runs', () => {
     const client = await connected({ addresses: [server.address] });
     await client.lock('/run/shop/lock');
     const { said } = start(one, program, '-one');
-    const waits = () => said.output.split('waits for its turn').length - 1;
-    await until(() => waits() === 1 && one.now()?.keepers.length === 2, 'its next turn');
+    const waits = () => said.output.split('is on standby').length - 1;
+    await until(() => waits() === 1 && one.now()?.keepers.length === 2, 'the standby state');
     process.kill(one.now()?.keepers[0] ?? 0, 'SIGKILL');
-    await until(() => waits() === 2, 'another keeper');
+    await until(() => waits() === 2, 'a new supervisor');
     expect(one.now()?.record).toMatchObject({ deaths: 0, lastDeath: null });
   });
 
@@ -73,9 +73,9 @@ describe('a program that one of several machines runs', () => {
     const client = await connected({ addresses: [server.address] });
     const lock = await client.lock('/run/shop/lock');
     start(one, program, '-one', '-save', 'true', '-load', 'false');
-    await until(() => one.now()?.record?.state === 'standby', 'its wait');
+    await until(() => one.now()?.record?.state === 'standby', 'the standby state');
     await lock.release();
-    await until(() => one.now()?.kept.some(({ problem }) => problem) === true, 'its trouble');
+    await until(() => one.now()?.kept.some(({ problem }) => problem) === true, 'the load to fail');
     const { exit, said } = one.doozer('shop');
     expect((await exit).code).toBe(1);
     expect(said.output).toContain('DOES NOT RUN: it waits for its data');
@@ -88,10 +88,13 @@ describe('a program that one of several machines runs', () => {
     const pid = one.pid();
     const { path, token } = lockOf(one);
     server.node.die();
-    await until(() => !isThere(pid) && one.now()?.record?.state === 'standby', 'its end');
+    await until(
+      () => !isThere(pid) && one.now()?.record?.state === 'standby',
+      'the program to stop',
+    );
     expect((await one.doozer('shop').exit).code).toBe(1);
     server.node.mood = 'up';
-    await until(() => one.pid() > 0, 'its next start');
+    await until(() => one.pid() > 0, 'a restart');
     expect(lockOf(one)).toMatchObject({ path, token });
   });
 
@@ -105,7 +108,7 @@ describe('a program that one of several machines runs', () => {
     const client = await connected({ addresses: [server.address] });
     const { path, token } = lockOf(one);
     await client.delete(path, -1);
-    await until(() => starts() === 2, 'its next turn');
+    await until(() => starts() === 2, 'a restart');
     expect([isThere(pid), lockOf(one).token > token]).toEqual([false, true]);
     destroy(one);
   });
@@ -115,7 +118,7 @@ it('registers a program even if the cluster rejects it at first', async () => {
   const one = machine();
   cluster.secret = 'another';
   const { said } = start(one, program, ...service);
-  await until(() => said.output.includes('permission denied'), 'the refusal');
+  await until(() => said.output.includes('permission denied'), 'the rejection');
   cluster.secret = '';
   await until(() => instance('127-0-0-1-8080') !== null, 'the instance');
 });

@@ -17,7 +17,7 @@ it('reports why a program cannot start, whether Node throws or emits the error',
     const plan = { folder, mark: 'none', words: ['true'], cwd, env: {} };
     expect(await startProgram(plan, claim, output).ended).toEqual({
       status: null,
-      why: `cannot start: its folder ${cwd} is not there`,
+      why: `cannot start: its directory ${cwd} does not exist`,
     });
   }
   const words = ['x'.repeat(1_000_000)];

@@ -99,7 +99,7 @@ it('drops the oldest whole lines beyond the backlog limit, with a notice', () =>
   const { read, write } = setUp(12);
   write('stdout', 'one\ntwo\nthree\nfour\nfive\n');
   expect(read()).toBe(
-    'doozer: 14 bytes of stdout are missing here: not read in time\nfour\nfive\n',
+    'doozer: 14 bytes of stdout were dropped here because they were not read in time\nfour\nfive\n',
   );
 });
 

@@ -49,7 +49,7 @@ it('lets the program write without any supervisor, and prints that output later'
   await until(() => readFileSync(done, 'utf8') !== '', 'the end of the burst');
   await until(() => lastLines(run.folder).slice(-2).join() === '300000,last', 'the status');
   const { said } = run.start(program);
-  await until(() => said.output.includes('watches over') && said.errors !== '', 'the output');
+  await until(() => said.output.includes('now supervises') && said.errors !== '', 'the output');
   expect(withoutNotes(said.output) === numbers(300_000)).toBe(true);
   expect([said.errors, run.pid()]).toEqual(['last\n', before.pid]);
 });

@@ -30,7 +30,7 @@ it.runIf(canHideProc)('starts once, is recognised, taken over, restarted and sto
   winner?.child.kill('SIGKILL');
   await winner?.exit;
   const { child, exit, said } = start();
-  await until(() => `${said.output}${said.errors}`.includes('watches over web now'), 'a takeover');
+  await until(() => `${said.output}${said.errors}`.includes('now supervises web'), 'a takeover');
   const status = doozer('-json', 'web');
   expect((await status.exit).code).toBe(0);
   expect(JSON.parse(status.said.output)).toMatchObject({

@@ -97,6 +97,6 @@ export class Connections extends Agent {
 
   /** Destroys all connections, which fails their requests. */
   cut(): void {
-    for (const socket of this.#all) socket.destroy(new Error('its machine does not answer'));
+    for (const socket of this.#all) socket.destroy(new Error('the host is unreachable'));
   }
 }

@@ -39,7 +39,7 @@ export type Join = (answer: IncomingMessage, socket: Duplex, head: Buffer) => vo
 /** Idempotent methods (RFC 9110, 9.2.2). */
 const repeatable = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE']);
 
-const noHttp = `gave an answer that is no HTTP/1.1, or has a head of more than ${limits.proxyHeadBytesMax} bytes`;
+const noHttp = `sent a response that is not valid HTTP/1.1 or has more than ${limits.proxyHeadBytesMax} bytes of headers`;
 
 /** Proxies one request and its response, trying instances in turn until one accepts the request. */
 export class Exchange {
@@ -98,10 +98,7 @@ export class Exchange {
     this.#abort();
     if (response.headersSent || response.statusCode === 101) return this.#cut();
     response.shouldKeepAlive = false;
-    this.#refuse(
-      500,
-      'Internal error in the gateway. The service may have done what was asked for.',
-    );
+    this.#refuse(500, 'Internal error in the gateway. The service may have processed the request.');
   }
 
   #next(): void {
@@ -127,13 +124,13 @@ export class Exchange {
             this.#guarded(() => this.#next()),
           );
     this.#endWait = end;
-    if (end === null) this.#refuse(503, 'No instance of the service takes requests now.');
+    if (end === null) this.#refuse(503, 'No instance of the service is available.');
   }
 
   #ask(instance: ProxiedInstance): void {
     const { times, upgrade } = this.#parts;
     const upstream = this.#requestTo(instance);
-    if (upstream === null) return this.#refuse(400, 'The request cannot be passed on.');
+    if (upstream === null) return this.#refuse(400, 'The request cannot be forwarded.');
     this.#upstream = upstream;
     this.#instance = instance;
     this.#asked.add(instance);
@@ -158,7 +155,7 @@ export class Exchange {
     upstream.once('socket', (socket) => {
       if (!socket.connecting) return send();
       this.#timer = setTimeout(() => {
-        upstream.destroy(new Error('it takes no connection'));
+        upstream.destroy(new Error('the connection attempt timed out'));
       }, times.connectMs);
       socket.once('connect', send);
     });
@@ -232,8 +229,8 @@ export class Exchange {
     if (!this.#canRepeat() || !service.mayRepeat()) {
       // The prefix of the error codes of Node's HTTP parser.
       const isNoHttp = errorCodeOf(error).startsWith('HPE_');
-      const what = isNoHttp ? noHttp : 'gave no answer';
-      return this.#refuse(502, `The service ${what}. It may have done what was asked for.`);
+      const what = isNoHttp ? noHttp : 'did not respond';
+      return this.#refuse(502, `The service ${what}. It may have processed the request.`);
     }
     // A killed process closes its connections before its listening port, so the retry may reach it
     // again.
@@ -252,9 +249,9 @@ export class Exchange {
     const instance = this.#instance;
     this.#abort();
     if (instance !== null) {
-      service.failed(instance, false, `it gave no answer within ${times.answerMs} ms`);
+      service.failed(instance, false, `no response within ${times.answerMs} ms`);
     }
-    this.#refuse(504, 'The service gave no answer in time. It may have done what was asked for.');
+    this.#refuse(504, 'The service did not respond in time. It may have processed the request.');
   }
 
   /** Forwards an informational (1xx) response. */
@@ -300,7 +297,7 @@ export class Exchange {
       response.writeHead(status, answer.statusMessage ?? '', headers);
     } catch {
       this.#abort();
-      return this.#refuse(502, 'The answer of the service cannot be passed on.');
+      return this.#refuse(502, 'The response of the service cannot be forwarded.');
     }
     // Delay flushing the headers: the first body bytes usually arrive with them and can share one
     // write.
@@ -349,7 +346,7 @@ export class Exchange {
   #breakOff(): void {
     const { service } = this.#parts;
     if (this.#instance !== null) {
-      service.failed(this.#instance, false, 'it broke off an answer');
+      service.failed(this.#instance, false, 'the response was truncated');
     }
     this.#abort();
     this.#cut();

@@ -36,25 +36,25 @@ const wholeForm = /^https?:\/\/([^/?#]+)([/?#].*|)$/i;
 export function readHead(request: IncomingMessage): Head | Refusal {
   const { headers, httpVersion, method, rawHeaders, url = '' } = request;
   if (httpVersion !== '1.1' && httpVersion !== '1.0') {
-    return { status: 505, text: 'This gateway speaks HTTP/1.1 and HTTP/1.0.' };
+    return { status: 505, text: 'This gateway supports only HTTP/1.1 and HTTP/1.0.' };
   }
-  if (method === 'TRACE') return { status: 405, text: 'TRACE is not passed on.' };
+  if (method === 'TRACE') return { status: 405, text: 'TRACE is not supported.' };
   let hosts = 0;
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] ?? '';
     if (name.length === 4 && name.toLowerCase() === 'host') hosts++;
   }
-  if (hosts > 1) return bad('The request has more than one Host.');
-  if (hosts === 0 && httpVersion === '1.1') return bad('The request has no Host.');
+  if (hosts > 1) return bad('The request has more than one Host header.');
+  if (hosts === 0 && httpVersion === '1.1') return bad('The request has no Host header.');
   const coding = headers['transfer-encoding'];
   if (coding !== undefined && (coding.toLowerCase() !== 'chunked' || httpVersion === '1.0')) {
-    return bad('Of all transfer codings only "chunked" is taken, and only with HTTP/1.1.');
+    return bad('The only supported transfer coding is "chunked", which requires HTTP/1.1.');
   }
   const hops = headers['cdn-loop']?.toString();
   if (hops !== undefined && hops.split(hopName).length > limits.proxyHopsMax) {
     return {
       status: 508,
-      text: 'The request goes in circles: is a gateway registered as a service?',
+      text: 'Forwarding loop detected. Is a gateway registered as a service?',
     };
   }
   const length = Number(headers['content-length'] ?? 0);
@@ -74,15 +74,15 @@ function readTarget(
   // The host of an absolute-form target overrides the Host header (RFC 9112, 3.2.2).
   const [, named, rest] = (!url.startsWith('/') && wholeForm.exec(url)) || [];
   const authority = named ?? hostHeader;
-  if (!authorityForm.test(authority)) return bad('The host is no name or address.');
+  if (!authorityForm.test(authority)) return bad('The host is not a valid name or address.');
   const target = rest === undefined ? url : rest.startsWith('/') ? rest : `/${rest}`;
   const isWhole = target === '*' && isOptions;
   if ((!target.startsWith('/') && !isWhole) || target.includes('#')) {
-    return bad('The request target is no path.');
+    return bad('The request target is not a path.');
   }
   const path = routePath(isWhole ? '/' : target);
   if (path === null) {
-    return bad('The path has parts "." or "..", which clients have to resolve themselves.');
+    return bad('The path contains "." or ".." segments. Resolve them before sending the request.');
   }
   return { host: routeHost(authority) ?? '', path, target, authority, body };
 }

@@ -16,24 +16,24 @@ export function object(error: ParserError, socket: Duplex): void {
 
 function objectionTo({ code = '', rawPacket }: ParserError): Refusal {
   if (code === 'HPE_HEADER_OVERFLOW') {
-    const text = `The head of the request has more than ${limits.proxyHeadBytesMax} bytes.`;
+    const text = `The request headers exceed ${limits.proxyHeadBytesMax} bytes.`;
     return { status: 431, text };
   }
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT') {
-    return { status: 408, text: 'The head of the request took too long.' };
+    return { status: 408, text: 'Timed out waiting for the request headers.' };
   }
   const isOtherMethod = /^[A-Z]+ \S+ HTTP\/1\.[01]\r\n/.test(rawPacket?.toString('latin1') ?? '');
   if (code === 'HPE_INVALID_METHOD' && isOtherMethod) {
-    return { status: 501, text: 'The method is not known here.' };
+    return { status: 501, text: 'The request method is not supported.' };
   }
-  return { status: 400, text: 'The request is no valid HTTP/1.1.' };
+  return { status: 400, text: 'The request is not valid HTTP/1.1.' };
 }
 
 /**
  * HTTP/2 and gRPC clients get the error as HTTP/2 frames: SETTINGS, then GOAWAY with
  * HTTP_1_1_REQUIRED and this text.
  */
-const why = Buffer.from('doozer gateway: HTTP/2 and gRPC are not carried, only HTTP/1.1');
+const why = Buffer.from('doozer gateway: HTTP/2 and gRPC are not supported, only HTTP/1.1');
 const onlyHttp1 = Buffer.concat([
   Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]),
   Buffer.from([0, 0, 8 + why.length, 7, 0, 0, 0, 0, 0]),

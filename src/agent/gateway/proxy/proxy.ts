@@ -89,7 +89,7 @@ export class HttpProxy {
     const server = this.#server(certificates);
     await listenOn(server, address);
     server.on('error', ({ message }) => {
-      this.#parts.logger.error({ address, reason: message }, 'a connection could not be taken');
+      this.#parts.logger.error({ address, reason: message }, 'failed to accept a connection');
     });
     this.#servers.add(server);
     return addressOf(server);
@@ -179,7 +179,7 @@ export class HttpProxy {
     server.on('request', take);
     server.on('checkContinue', take);
     server.on('connect', (_request, socket) => {
-      hangUp(socket, { status: 405, text: 'CONNECT is not passed on.' });
+      hangUp(socket, { status: 405, text: 'CONNECT is not supported.' });
     });
     server.on('upgrade', (request, socket, head) => {
       const upgrade = () => this.#upgrade(server, request, socket, head);
@@ -303,7 +303,7 @@ export class HttpProxy {
 
 const internal = {
   status: 500,
-  text: 'Internal error in the gateway. The request was not passed on.',
+  text: 'Internal error in the gateway. The request was not forwarded.',
 };
-const notKnown = { status: 503, text: 'This gateway knows of no services yet.' };
-const noRoute = { status: 404, text: 'No route leads from this host and path to a service.' };
+const notKnown = { status: 503, text: 'This gateway has not loaded its service table yet.' };
+const noRoute = { status: 404, text: 'No route matches this host and path.' };

@@ -117,11 +117,11 @@ export class ProxiedService {
   /** Records the status of a response. */
   responded(instance: ProxiedInstance, status: number): void {
     instance.recordStatus(status);
-    if (status >= 502 && status <= 504) this.failed(instance, false, `it answered ${status}`);
+    if (status >= 502 && status <= 504) this.failed(instance, false, `status ${status}`);
     // If every instance returns 500, the cause is the request or a shared dependency, and ejecting
     // one does not help.
     else if (status === 500 && this.#hasHealthyPeer(instance))
-      this.#penalize(instance, false, 'it answered 500');
+      this.#penalize(instance, false, 'status 500');
     else instance.worked();
   }
 
@@ -147,7 +147,7 @@ export class ProxiedService {
     const { address } = instance.endpoint;
     this.#parts.logger.info(
       { service: this.name, instance: address, ms, why },
-      'an instance is left out for a while',
+      'instance temporarily ejected',
     );
   }
 }

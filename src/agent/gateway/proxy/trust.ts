@@ -8,7 +8,7 @@ export type AddressTest = (address: string) => boolean;
 export const trustIn = (proxies: readonly string[]): AddressTest =>
   inNetworks(
     proxies,
-    (text) => `Cannot trust "${text}": it is not an IP address, or a network as in 10.0.0.0/8`,
+    (text) => `Cannot trust "${text}": expected an IP address or a network such as 10.0.0.0/8`,
   );
 
 /**

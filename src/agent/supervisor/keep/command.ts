@@ -57,7 +57,7 @@ export async function runCommand(
     why = reason;
     void end(child.pid);
   };
-  const stopNow = stop('it was ended, since the program has to go on elsewhere, or to stop');
+  const stopNow = stop('it was killed because the program must stop or move to another machine');
   over.addEventListener('abort', stopNow, { once: true });
   const timer = setTimeout(stop(`it took longer than ${msMax / 60_000} minutes`), msMax);
   try {
@@ -66,7 +66,7 @@ export async function runCommand(
     await Promise.race([closed, sleep(lastWordsMs)]);
     const last = said.trim().split('\n').at(-1);
     const how = signal === null ? `status ${status}` : signal;
-    throw new Error(`${option} failed: ${why || `${last || 'it said nothing'} (${how})`}`);
+    throw new Error(`${option} failed: ${why || `${last || 'no error output'} (${how})`}`);
   } finally {
     clearTimeout(timer);
     over.removeEventListener('abort', stopNow);

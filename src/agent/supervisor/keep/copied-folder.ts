@@ -42,12 +42,12 @@ export class CopiedFolder implements Kept {
     const { root, store } = this.#place;
     mkdirSync(root, { recursive: true });
     if (contentsOf(root).length > 0 && !isCopy(root)) {
-      throw wrong(`"${root}" is not empty: -from needs a folder of its own`);
+      throw wrong(`"${root}" is not empty: -from needs a dedicated directory`);
     }
     const identity = await readIdentity(this.#place, null);
-    if (identity === null) throw wrong(`${store.name} holds no folder of a run`);
+    if (identity === null) throw wrong(`${store.name} is not the store of a kept directory`);
     const { save, started } = await newestState(store);
-    if (save === null) throw wrong(`${store.name} holds nothing yet`);
+    if (save === null) throw wrong(`${store.name} has no saves yet`);
     const { list, warning } = await selectSave(this.#place, save, answers);
     makeOwnFolder(root);
     await load(this.#place, list, emptied(newFolder(root)), signal);
@@ -59,7 +59,7 @@ export class CopiedFolder implements Kept {
     moveAll(newFolder(root), root);
     applyPermissions(root, permissions);
     writeMark(root, { ...mark, state: 'copy' });
-    return `"${root}" is a copy of what ${store.name} had at ${list.savedAt}${warning}${permissionsWarning(root, list)}`;
+    return `"${root}" is a copy of the save in ${store.name} from ${list.savedAt}${warning}${permissionsWarning(root, list)}`;
   }
 
   bears(): boolean {

@@ -29,9 +29,7 @@ export async function readIdentity(
   if (bytes === null) return null;
   const about = parseAbout(store, bytes);
   if (run !== null && about.run !== run) {
-    throw wrong(
-      `${store.name} holds a folder of "${about.run}"; "${run}" needs a store of its own`,
-    );
+    throw wrong(`${store.name} belongs to the run "${about.run}"; "${run}" needs a separate store`);
   }
   checkKey(store, about, sealing.keyFingerprint);
   return about;
@@ -55,7 +53,7 @@ export async function createIdentity(
 function checkKey(store: ObjectStore, about: About, keyFingerprint: string | null): void {
   if (about.keyFingerprint === keyFingerprint) return;
   const key = about.keyFingerprint === null ? 'without a key' : `with key ${about.keyFingerprint}`;
-  throw wrong(`${store.name} was begun ${key}: -backup-key has to be the same`);
+  throw wrong(`${store.name} was created ${key}; -backup-key must match`);
 }
 
 /**
@@ -77,7 +75,7 @@ export async function keptDataPrefixes(
 function parseAbout(store: ObjectStore, bytes: Uint8Array): About {
   const { format, id, keyFingerprint, replaces, run } = parseRecord(textOf(bytes)) ?? {};
   if (typeof format !== 'number') throw malformed(store, aboutName);
-  if (format !== 1) throw wrong(`a later release wrote ${store.name}`);
+  if (format !== 1) throw wrong(`${store.name} was written by a later release`);
   if (typeof id === 'string' && typeof run === 'string' && isTextOrNull(keyFingerprint)) {
     return { id, run, keyFingerprint, ...(typeof replaces === 'string' && { replaces }) };
   }

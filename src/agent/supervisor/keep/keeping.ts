@@ -43,7 +43,7 @@ const answerPollMs = 200;
 const againMs = 1000;
 const messageOf = (error: unknown): string => {
   if (errorCodeOf(error) === 'ENOSPC') {
-    return 'its disk is full: a save needs room for what changed, a load for all that is loaded';
+    return 'the disk is full: a save needs space for the changed files, and a load for all files';
   }
   return errorMessage(error);
 };
@@ -113,7 +113,7 @@ export class Keeping {
     for (const one of this.#ones) {
       if (!one.kept.resume()) {
         this.#tell(one, {
-          problem: `it runs without this folder: doozer run -restart ${this.#run.name}`,
+          problem: `the program is running without this directory; use: doozer run -restart ${this.#run.name}`,
         });
       }
     }
@@ -216,7 +216,7 @@ export class Keeping {
         const problem = messageOf(error);
         const isDone = orElse(error);
         const what = ones.map(({ view }) => `"${view.folder}"`).join(', ');
-        const next = isDone ? `it starts with ${what} as it is` : `it waits for ${what}`;
+        const next = isDone ? `starting with the local contents of ${what}` : `waiting for ${what}`;
         for (const one of ones) this.#tell(one, failureOf(error));
         if (problem !== logged || isDone) this.#report(`${problem}; ${next}`, ones[0]);
         logged = problem;
@@ -278,7 +278,7 @@ export class Keeping {
     this.#saving = null;
     for (const one of this.#ones) {
       const { folder, problem } = one.view;
-      if (problem !== null) note(`what changed last in "${folder}" was NOT SAVED: ${problem}`);
+      if (problem !== null) note(`the latest changes in "${folder}" were NOT SAVED: ${problem}`);
     }
   }
 

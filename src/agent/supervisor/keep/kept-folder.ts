@@ -95,7 +95,7 @@ export class KeptFolder implements Kept {
       this.#next = { mark: next, isStarted: false };
       if (isNewest) return null;
       return started === 0
-        ? `${store.name} was empty: "${root}" begins as it is`
+        ? `${store.name} was empty, so "${root}" starts with its current contents`
         : `"${root}" is now the newest save in ${store.name}`;
     }
     const selected = await selectSave(this.#place, from, answers);
@@ -108,7 +108,7 @@ export class KeptFolder implements Kept {
   }
 
   async start(note: string | null): Promise<void> {
-    assert(this.#next !== null, 'a folder is made ready before its program starts');
+    assert(this.#next !== null, 'a directory is prepared before its program starts');
     const { isStarted, mark } = this.#next;
     // Clear the claim first: the write may take effect even if no response arrives.
     this.#claim = null;
@@ -225,8 +225,8 @@ export class KeptFolder implements Kept {
     const { root, store } = this.#place;
     const mount = mountIn(root);
     if (mount !== null) {
-      const way = 'mount it elsewhere, and put a link there';
-      const message = `"${root}" is to be replaced, but "${mount}" is a disk of its own: ${way}`;
+      const way = 'mount it elsewhere and link to it';
+      const message = `cannot replace "${root}" because "${mount}" is a mount point: ${way}`;
       throw new ClusterError('ERR_BAD_ARGUMENT', message);
     }
     const folder = emptied(newFolder(root));
@@ -246,7 +246,7 @@ export class KeptFolder implements Kept {
     const isReplacing = contentsOf(root).length > 0;
     if (isReplacing) emptied(replacedFolder(root));
     changePlaces(root, { ...mark, state: 'leaving', permissions });
-    const aside = isReplacing ? `; what was there is in "${replacedFolder(root)}"` : '';
+    const aside = isReplacing ? `; its previous contents are in "${replacedFolder(root)}"` : '';
     return `"${root}" was loaded from ${store.name}${aside}${warning}${permissionsWarning(root, list)}`;
   }
 }

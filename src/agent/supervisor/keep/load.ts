@@ -23,7 +23,7 @@ export type Source = { readonly store: ObjectStore; readonly sealing: Sealing };
 export async function readObject({ sealing, store }: Source, name: string): Promise<Uint8Array> {
   const bytes = await store.read(name);
   if (bytes !== null) return sealing.unseal(name, bytes);
-  throw new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" is missing in ${store.name}`);
+  throw new ClusterError('ERR_BACKUP_CORRUPT', `"${name}" is missing from ${store.name}`);
 }
 
 export async function readList(source: Source, name: string): Promise<SaveList> {

@@ -58,7 +58,7 @@ export function checkListSize(root: string, found: readonly Found[]): void {
   const mib = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
   throw new ClusterError(
     'ERR_TOO_LARGE',
-    `the list of the ${found.length} files in "${root}" would take ${mib(total)}, and the limit is ${mib(limits.keptListBytesMax)}: use -exclude, or split the folder into several -keep options`,
+    `the list of the ${found.length} files in "${root}" would take ${mib(total)}, and the limit is ${mib(limits.keptListBytesMax)}: use -exclude, or split the directory into several -keep options`,
   );
 }
 
@@ -73,7 +73,10 @@ export function decodeList(name: string, bytes: Uint8Array): SaveList {
     throw corrupt('is not valid JSON');
   }
   if (list?.format !== 1) {
-    throw new ClusterError('ERR_STORE_REFUSED', `Cannot read "${name}": a later release wrote it`);
+    throw new ClusterError(
+      'ERR_STORE_REFUSED',
+      `Cannot read "${name}": it was written by a later release`,
+    );
   }
   const { entries, isConsistent, lastConsistent, root, savedAt } = list;
   if (typeof savedAt !== 'string' || !Array.isArray(entries) || !entries.every(isEntry)) {
@@ -85,7 +88,7 @@ export function decodeList(name: string, bytes: Uint8Array): SaveList {
   }
   const folders = new Set(entries.filter(({ kind }) => kind === 'folder').map(({ path }) => path));
   if (entries.some((entry) => escapes(entry, folders))) {
-    throw corrupt('names files outside its folder');
+    throw corrupt('names files outside its directory');
   }
   return { format: 1, savedAt, isConsistent: isConsistent === true, lastConsistent, root, entries };
 }

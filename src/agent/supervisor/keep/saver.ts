@@ -126,7 +126,7 @@ async function publish(
   });
   await turn();
   if (!(await store.claim(name, sealing.seal(name, body)))) {
-    const message = `another machine saves "${root}" in ${store.name}, too`;
+    const message = `another machine is also saving "${root}" in ${store.name}`;
     throw new ClusterError('ERR_SUPERSEDED', message);
   }
   await checkStore();

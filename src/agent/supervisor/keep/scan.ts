@@ -125,7 +125,7 @@ export async function scan(
     if (all.length > limits.keptFilesMax) {
       throw new ClusterError(
         'ERR_TOO_LARGE',
-        `"${root}" holds more than ${limits.keptFilesMax} files`,
+        `"${root}" contains more than ${limits.keptFilesMax} files`,
       );
     }
     if (all.length % filesPerTurn === 0) await turn();

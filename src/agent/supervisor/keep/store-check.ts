@@ -45,7 +45,7 @@ export async function inspectStore(place: Place, run: string, start: Start): Pro
   let identity = await readIdentity(place, run);
   const { save: from, started } = await newestState(store);
   if (from === null && isElsewhere && !(await isClaimed(store, started))) {
-    const way = `if it is to begin with what is here, type: doozer del /run/${run}/data -1`;
+    const way = `to start with the local data, run: doozer del /run/${run}/data -1`;
     throw new Error(`${store.name} is empty, though another machine ran ${run} last; ${way}`);
   }
   if (identity === null && from === null && expected !== null) {
@@ -113,7 +113,7 @@ export async function confirmStore(
   }
   if (await isReplaced(store, mark.holder)) {
     writeMark(root, { ...mark, state: 'left' });
-    const why = `another machine has gone on with the data of "${root}": what is done here is not saved any more`;
+    const why = `another machine has taken over the data of "${root}", so local changes are no longer saved`;
     throw new ClusterError('ERR_SUPERSEDED', why);
   }
   // The holder comes first: a store with an identity and no holder looks new to other machines.

@@ -51,7 +51,9 @@ export class LineReader {
     for (const stream of this.#order) {
       const skipped = this.#skipBacklog(stream);
       if (skipped > 0) {
-        return this.#noteChunk(`${skipped} bytes of ${stream} are missing here: not read in time`);
+        return this.#noteChunk(
+          `${skipped} bytes of ${stream} were dropped here because they were not read in time`,
+        );
       }
       const end = note?.after[stream] ?? this.#spools[stream].end;
       const bytes = this.#lines(stream, end, note === undefined);

@@ -56,55 +56,71 @@ const large = Buffer.alloc(4 * 1024 * 1024);
 const repeated = { answerMs: 50 };
 
 it.each<Row>([
-  ['one refuses', [closedPort, good], {}, '200 good'],
-  ['one refuses what may be done once only', [closedPort, good], { method: 'POST' }, '200 good'],
+  ['retries when an instance refuses the connection', [closedPort, good], {}, '200 good'],
   [
-    'one refuses what has a body, and the next one wants all of it',
+    'retries a POST when an instance refuses the connection',
+    [closedPort, good],
+    { method: 'POST' },
+    '200 good',
+  ],
+  [
+    'sends the whole body to the next instance after a refused connection',
     [closedPort, reading],
     { method: 'PUT', body: 'x' },
     '200 good',
     { answerMs: 5000 },
   ],
-  ['one accepts and stays silent', [() => rawInstance(() => {})], {}, '504', repeated],
   [
-    'it resets a connection that is used again',
+    'responds 504 when an instance accepts but never responds',
+    [() => rawInstance(() => {})],
+    {},
+    '504',
+    repeated,
+  ],
+  [
+    'retries when a pooled connection is reset',
     [() => perRequest((socket, nth) => (nth === 1 ? socket.write(ok) : reset(socket)))],
     {},
     '200 good',
   ],
   [
-    'it resets a connection that is used again, and the request may be done once only',
+    'sends a POST on a new connection, in case a pooled one would be reset',
     [() => perRequest((socket, nth) => (nth === 1 ? socket.write(ok) : reset(socket)))],
     { method: 'POST', body: 'once' },
     '200 good',
   ],
-  ['one resets what it got', [() => perRequest(reset), good], {}, '200 good'],
   [
-    'one resets what it got, with a body',
+    'retries when an instance resets after receiving the request',
+    [() => perRequest(reset), good],
+    {},
+    '200 good',
+  ],
+  [
+    'replays the body when an instance resets after receiving the request',
     [() => perRequest(reset), good],
     { method: 'PUT', body: 'x'.repeat(60_000) },
     '200 good',
   ],
   [
-    'it resets what may be done once only',
+    'does not retry a POST after a reset',
     [() => perRequest(reset)],
     { method: 'POST' },
-    '502 .* no answer',
+    '502 .* did not respond',
   ],
   [
-    'it dies in the middle of a counted answer',
+    'aborts a truncated response that has a Content-Length',
     [() => answering(ok.slice(0, -2), cut), good],
     { method: 'POST' },
     'broken|200 good',
   ],
   [
-    'it dies in the middle of an answer in chunks',
+    'aborts a truncated chunked response',
     [() => answering('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\ngood\r\n', cut)],
     {},
     'broken',
   ],
   [
-    'it answers before it has read the body, and closes',
+    'forwards an early response from an instance that then closes',
     [
       async () => {
         const answer = 'HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 2\r\n\r\nno';
@@ -115,26 +131,31 @@ it.each<Row>([
     '413 no',
   ],
   [
-    'it answers before it has read the body, and reads on',
+    'forwards an early response from an instance that keeps reading',
     [async () => (await instance((_, response) => response.writeHead(413).end('no'))).port],
     { method: 'PUT', body: large },
     '413 no',
   ],
-  ['it closes after each answer', [() => answering(ok, (socket) => socket.end())], {}, '200 good'],
   [
-    'one answers 503',
+    'handles an instance that closes after each response',
+    [() => answering(ok, (socket) => socket.end())],
+    {},
+    '200 good',
+  ],
+  [
+    'retries on another instance after a 503',
     [async () => (await instance((_, response) => response.writeHead(503).end())).port, good],
     {},
     '200 good',
   ],
   [
-    'one answers 503 to what may be done once only',
+    'forwards a 503 to a POST',
     [async () => (await instance((_, response) => response.writeHead(503).end('busy'))).port],
     { method: 'POST' },
     '503 busy',
   ],
   [
-    'one answers 503 and says when to come back',
+    'forwards a 503 that has Retry-After',
     [
       async () => {
         const later = { 'retry-after': '9' };
@@ -144,20 +165,25 @@ it.each<Row>([
     {},
     '503 busy',
   ],
-  ['it answers no HTTP', [() => answering('what?\r\n\r\n')], {}, '502 .* no HTTP'],
   [
-    'it answers with two lengths',
+    'responds 502 to a response that is not HTTP',
+    [() => answering('what?\r\n\r\n')],
+    {},
+    '502 .* no HTTP',
+  ],
+  [
+    'responds 502 to a response with two Content-Length headers',
     [() => answering(`${ok.slice(0, 15)}\r\nContent-Length: 5${ok.slice(15)}`)],
     {},
     '502',
   ],
   [
-    'it answers with a head beyond the bound',
+    'responds 502 to oversized response headers',
     [() => answering(`HTTP/1.1 200 OK\r\nX-A: ${'x'.repeat(limits.proxyHeadBytesMax)}\r\n\r\n`)],
     {},
-    '502 .* a head of more than 32768 bytes',
+    '502 .* more than 32768 bytes of headers',
   ],
-  ['nobody takes it', [closedPort], {}, '503', { waitMs: 100 }],
+  ['responds 503 when no instance is reachable', [closedPort], {}, '503', { waitMs: 100 }],
 ])('%s', async (_, instances, asked, expected, times) => {
   const { directory, port } = await proxied({ times: { leftOutMsMin: 1, ...times } });
   const ports = await Promise.all(instances.map((start) => start()));

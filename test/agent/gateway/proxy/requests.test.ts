@@ -27,29 +27,32 @@ const post = 'POST / HTTP/1.1\r\nHost: x\r\n';
 const chunked = `${post}Transfer-Encoding: chunked\r\n`;
 
 it.each([
-  ['two lengths', `${post}Content-Length: 1\r\nContent-Length: 1\r\n\r\nx`],
-  ['a list of lengths', `${post}Content-Length: 1, 1\r\n\r\nx`],
-  ['a length with a sign', `${post}Content-Length: +1\r\n\r\nx`],
-  ['chunks and a length', `${chunked}Content-Length: 1\r\n\r\n0\r\n\r\n`],
+  ['two Content-Length headers', `${post}Content-Length: 1\r\nContent-Length: 1\r\n\r\nx`],
+  ['a list in Content-Length', `${post}Content-Length: 1, 1\r\n\r\nx`],
+  ['a signed Content-Length', `${post}Content-Length: +1\r\n\r\nx`],
+  ['Transfer-Encoding followed by Content-Length', `${chunked}Content-Length: 1\r\n\r\n0\r\n\r\n`],
   [
-    'a length and chunks',
+    'Content-Length followed by Transfer-Encoding',
     `${post}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`,
   ],
-  ['a header on two lines', `${post}X-A: b\r\n c\r\n\r\n`],
-  ['a length on two lines', `${post}Content-Length:\r\n 1\r\n\r\nx`],
+  ['a folded header', `${post}X-A: b\r\n c\r\n\r\n`],
+  ['a folded Content-Length', `${post}Content-Length:\r\n 1\r\n\r\nx`],
   ['a bare CR', `${post}X-A: b\rX-B: c\r\n\r\n`],
   ['a bare LF', `${post}X-A: b\nX-B: c\r\n\r\n`],
-  ['LF alone at all ends', 'GET / HTTP/1.1\nHost: x\n\n'],
-  ['chunks that are not last', `${post}Transfer-Encoding: chunked, gzip\r\n\r\n0\r\n\r\n`],
-  ['another coding below the chunks', `${post}Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n`],
-  ['chunks twice', `${chunked}Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n`],
-  ['chunks with HTTP/1.0', chunked.replace('1.1', '1.0').concat('\r\n0\r\n\r\n')],
-  ['a blank before the colon', `${post}Content-Length : 1\r\n\r\nx`],
-  ['two hosts', `${post}Host: y\r\n\r\n`],
-  ['no host', 'GET / HTTP/1.1\r\n\r\n'],
-  ['a host that is none', 'GET / HTTP/1.1\r\nHost: a/b@c\r\n\r\n'],
+  ['LF-only line endings', 'GET / HTTP/1.1\nHost: x\n\n'],
+  [
+    'a coding list that does not end in chunked',
+    `${post}Transfer-Encoding: chunked, gzip\r\n\r\n0\r\n\r\n`,
+  ],
+  ['another coding before chunked', `${post}Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n`],
+  ['chunked encoding applied twice', `${chunked}Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n`],
+  ['chunked encoding in HTTP/1.0', chunked.replace('1.1', '1.0').concat('\r\n0\r\n\r\n')],
+  ['a space before the colon', `${post}Content-Length : 1\r\n\r\nx`],
+  ['two Host headers', `${post}Host: y\r\n\r\n`],
+  ['a missing Host header', 'GET / HTTP/1.1\r\n\r\n'],
+  ['an invalid host', 'GET / HTTP/1.1\r\nHost: a/b@c\r\n\r\n'],
   ['a fragment', 'GET /a#b HTTP/1.1\r\nHost: x\r\n\r\n'],
-  ['a path that goes up', 'GET /a/%2e%2E/b HTTP/1.1\r\nHost: x\r\n\r\n'],
+  ['a path with a dot segment', 'GET /a/%2e%2E/b HTTP/1.1\r\nHost: x\r\n\r\n'],
 ])('rejects %s', async (_, text) => {
   const { port, seen } = await withEcho();
   expect(await sendRaw(port, text)).toMatch(/^HTTP\/1.1 400 Bad Request\r\n.*\r\n\r\n[^\r\n]+\n$/s);
@@ -58,14 +61,14 @@ it.each([
 
 it.each([
   [
-    'a head beyond the bound',
+    'oversized headers',
     `GET / HTTP/1.1\r\nHost: x\r\nX-A: ${'x'.repeat(limits.proxyHeadBytesMax)}\r\n\r\n`,
     431,
   ],
   ['CONNECT', 'CONNECT x:80 HTTP/1.1\r\nHost: x\r\n\r\n', 405],
   ['TRACE', 'TRACE / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n', 405],
   ['an unknown method', 'FOO / HTTP/1.1\r\nHost: x\r\n\r\n', 501],
-  ['an older HTTP', 'GET /\r\n\r\n', 505],
+  ['HTTP/0.9', 'GET /\r\n\r\n', 505],
 ])('rejects %s', async (_, text, status) => {
   const { port, seen } = await withEcho();
   expect(await sendRaw(port, text)).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
@@ -80,27 +83,27 @@ it('responds 408 when the headers arrive too slowly', async () => {
 it('rejects HTTP/2 with a GOAWAY frame', async () => {
   const { port } = await withEcho();
   const told = await sendRaw(port, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0');
-  expect(told).toContain('HTTP/2 and gRPC are not carried');
+  expect(told).toContain('HTTP/2 and gRPC are not supported');
   expect(told.charCodeAt(12)).toBe(7);
 });
 
 it.each([
   [
-    'the whole URI',
+    'an absolute-form target',
     'GET http://a.example:80/x?y HTTP/1.1\r\nHost: b.example\r\n',
     '/x?y',
     'a.example:80',
   ],
   [
-    'upper case and a port',
+    'an upper-case host with a port',
     'GET /x HTTP/1.1\r\nHost: WEB.localhost:8080\r\n',
     '/x',
     'WEB.localhost:8080',
   ],
   ['HTTP/1.0 without a host', 'GET /x HTTP/1.0\r\n', '/x', expect.stringMatching(/^127.0.0.1:/)],
-  ['all of a server', 'OPTIONS * HTTP/1.1\r\nHost: x\r\n', '*', 'x'],
+  ['an asterisk-form target', 'OPTIONS * HTTP/1.1\r\nHost: x\r\n', '*', 'x'],
   [
-    'an offer of HTTP/2',
+    'a request that offers an HTTP/2 upgrade',
     'POST /x HTTP/1.1\r\nHost: x\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\nContent-Length: 4\r\n',
     '/x',
     'x',
@@ -188,7 +191,7 @@ it('trusts forwarding headers only from configured proxies', async () => {
     ...[true, true, false, false, false],
   ]);
   for (const text of ['10.0.0.0/33', 'proxy', '10.0.0.0/', '']) {
-    expect(() => trustIn([text])).toThrow('it is not an IP address, or a network');
+    expect(() => trustIn([text])).toThrow('expected an IP address or a network');
   }
 });
 
@@ -196,7 +199,7 @@ it('detects a forwarding loop', async () => {
   const { directory, port } = await proxied();
   directory.serve('web', [port]);
   const { body, status } = await ask(port, 'web.localhost');
-  expect([status, body]).toEqual([508, expect.stringContaining('is a gateway registered')]);
+  expect([status, body]).toEqual([508, expect.stringContaining('Is a gateway registered')]);
 });
 
 it('waits for the first table', async () => {

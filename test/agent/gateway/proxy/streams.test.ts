@@ -203,8 +203,8 @@ it('forwards trailers in both directions, except forbidden ones', async () => {
 });
 
 it.each([
-  ['wants the body', 200, 'abc'],
-  ['does not want it', 413, ''],
+  ['accepts the body', 200, 'abc'],
+  ['rejects the body', 413, ''],
 ])('forwards Expect: 100-continue to a service that %s', async (_, status, body) => {
   const { port, server } = await before((asked, response) => asked.pipe(response));
   server.on('checkContinue', (asked, response) => {

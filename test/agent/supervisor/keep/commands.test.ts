@@ -35,9 +35,9 @@ it('loads the data that another machine saved', async () => {
   begin(other);
   here.child.kill('SIGTERM');
   expect((await here.exit).code).toBe(0);
-  await until(() => other.pid() > 0, 'the program elsewhere');
+  await until(() => other.pid() > 0, 'the program on the other machine');
   const text = () => readFileSync(join(other.state, 'data'), 'utf8');
-  await until(() => text() === 'first more more ', 'its data');
+  await until(() => text() === 'first more more ', 'the loaded data');
 });
 
 it('skips -load on the machine that ran last, and reports why -save fails', async () => {

@@ -20,13 +20,16 @@ it('gives a program on another machine the data written before the stop', async 
   here.child.kill('SIGTERM');
   expect(await here.exit).toEqual({ code: 0, signal: null });
   const [there, copy] = [begin(second, '-keep'), begin(other, '-from')];
-  await until(() => second.pid() > 0 && other.pid() > 0, 'the program elsewhere, and one more');
-  await until(() => there.lines() === 'line\nline\n', 'its next line');
+  await until(
+    () => second.pid() > 0 && other.pid() > 0,
+    'the program and its copy on the other machines',
+  );
+  await until(() => there.lines() === 'line\nline\n', 'the second line');
   expect(copy.lines()).toContain('line\n');
 });
 
 it('rejects a store that belongs to another run', async () => {
   const { folder } = machines();
   await folder('here').start();
-  await expect(folder('there', 'other').start()).rejects.toThrow('holds a folder of "shop"');
+  await expect(folder('there', 'other').start()).rejects.toThrow('belongs to the run "shop"');
 });

@@ -24,7 +24,7 @@ test.each([
   ['characters that are dots in Latin-1', [entry('\u012e\u012e/x')]],
   ['a link below a link', [link('l'), link('l/x')]],
 ])('rejects a path that leaves the directory through %s', (_, entries) => {
-  expect(() => decode(entries)).toThrow('"save" names files outside its folder');
+  expect(() => decode(entries)).toThrow('"save" names files outside its directory');
 });
 
 test.each([

@@ -15,7 +15,7 @@ it('takes a point-in-time save while the program keeps writing', async () => {
   const { pid = 0 } = spawn('/bin/sh', ['-c', script], { cwd: root, stdio: 'ignore' });
   const program = processAt(pid);
   onTestFinished(() => program !== null && signalTo(program, 'SIGKILL'));
-  await until(() => existsSync(join(root, 'b')), 'its first files');
+  await until(() => existsSync(join(root, 'b')), 'the first files');
   for (let sound = 0; sound < 5; ) {
     const { isConsistent, name } = await kept.save(() => (program === null ? [] : [program]));
     // On a busy machine the copy may exceed the pause limit.
@@ -46,7 +46,7 @@ it('resumes the program if the supervisor is killed during the pause', async () 
   });
   onTestFinished(() => void keeper.kill('SIGKILL'));
   const isStill = () => / T /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
-  await until(isStill, 'its stop');
+  await until(isStill, 'the program to pause');
   keeper.kill('SIGKILL');
-  await until(() => !isStill(), 'its going on');
+  await until(() => !isStill(), 'the program to resume');
 });

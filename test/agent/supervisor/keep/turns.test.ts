@@ -105,7 +105,7 @@ describe('a directory that machines take turns with', () => {
       const plan = { places: [place], commands: null, beforeSave: null, cwd: root, env: {} };
       const keeping = new Keeping(run, { ...plan, lastStart });
       const noteBefore = cluster.note;
-      const say = (line: string) => line.includes('it waits') && stand();
+      const say = (line: string) => line.includes('waiting for') && stand();
       const isReady = await Promise.race([keeping.prepare(turn, say, signal), still]);
       sleepers.set(machine, () => {
         wake();
