@@ -9,7 +9,9 @@ it('suggests -admin if the admin address is in use', async () => {
   const { address } = await silentPort();
   const terminal = new FakeTerminal('', {});
   expect(await doozer(['gateway', '-admin', address], terminal)).toBe(2);
-  expect(terminal.errors).toContain(`"${address}": the address is in use; -admin takes another`);
+  expect(terminal.errors).toContain(
+    `"${address}": the address is in use; use -admin to choose another`,
+  );
 });
 
 it.each([

@@ -47,8 +47,8 @@ describe('doozer register', () => {
     await until(() => terminal.errors.includes('registered'), 'the registration');
     terminal.receive('SIGINT');
     expect(await ended).toBe(0);
-    expect(terminal.errors).toContain(`${address} leads nowhere from other machines`);
-    expect(terminal.errors).toContain(`web fails: ${address}: connection refused`);
+    expect(terminal.errors).toContain(`${address} is not reachable from other machines`);
+    expect(terminal.errors).toContain(`web is failing: ${address}: connection refused`);
     expect(cluster.events.map(({ body }) => String(Buffer.from(body))).join()).toContain('failing');
   });
 
@@ -63,8 +63,8 @@ describe('doozer register', () => {
     [['Web', '80'], 'no name of a service: it may contain only a-z, 0-9 and "-", as in "web"'],
     [['"web"', '80'], 'as in "web"'],
     [['-id', 'i_7', 'web', '80'], 'no name of an instance'],
-    [['web', 'http://10.0.0.5'], 'it is a URL, use 10.0.0.5:80'],
-    [['-check', 'ping', 'web', '80'], 'a check is tcp, http:/path, https:/path or none'],
+    [['web', 'http://10.0.0.5'], 'it is a URL; use 10.0.0.5:80'],
+    [['-check', 'ping', 'web', '80'], 'expected tcp, http:/path, https:/path or none'],
     [['-port', '9090', 'web', '80'], '-port wants NAME=VALUE, not "9090"'],
     [['-port', 'a=0', 'web', '80'], '"0" is no port: use 1 to 65535'],
     [['-length', '5ms', 'web', '80'], '-length 5 ms: must be from 1 s'],

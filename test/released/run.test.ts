@@ -21,14 +21,14 @@ it('adopts a program that 0.2.0 started, and prints its output', async () => {
   await old.exited;
 
   const current = sandbox.start('current', line);
-  await eventually(() => expect(current.output).toContain('watches over web now'));
+  await eventually(() => expect(current.output).toContain('now supervises web'));
   writeFileSync(sandbox.path('go'), '');
   await eventually(() => expect(current.output).toMatch(/^doozer: .*\nafter\n$/));
   expect((await status()).program.pid).toBe(program.pid);
   process.kill(program.pid, 'SIGKILL');
   await eventually(() => expect(current.output).toContain('is started\nbefore\nafter\n'));
   expect((await status()).record.lastDeath).toMatchObject({
-    why: 'ended with status 137, or was killed by SIGKILL',
+    why: 'exited with status 137, or was killed by SIGKILL',
     lines: ['before', 'after'],
   });
 });

@@ -96,12 +96,10 @@ test('reports a port that is in use, with advice', async () => {
     logger: noting([]),
   });
   open.push(other);
-  await expect(other.listen(address)).rejects.toThrow(
-    /another program has the address.*take another port/,
-  );
+  await expect(other.listen(address)).rejects.toThrow(/the address is in use.*use another port/);
   const socket = createSocket('udp4');
   open.push(socket);
   await new Promise<void>((bound) => socket.bind(0, '127.0.0.1', bound));
   const taken = `127.0.0.1:${socket.address().port}`;
-  await expect(other.listen(taken)).rejects.toThrow(/another program has the address/);
+  await expect(other.listen(taken)).rejects.toThrow(/the address is in use/);
 });

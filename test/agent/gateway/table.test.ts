@@ -26,13 +26,13 @@ test('logs invalid routes and does not route their host', () => {
     '/route/-': { '/': 'other' },
   });
   expect(table.route('shop.example', '/')).toBeNull();
-  expect(lines).toEqual([expect.stringMatching(/^error routes are not used .*shop\.example/)]);
+  expect(lines).toEqual([expect.stringMatching(/^error ignoring routes .*shop\.example/)]);
 });
 
 test('logs and ignores routes for a host in upper case', () => {
   const { lines, table } = tableOf({ '/route/Shop.Example': { '/': 'shop' } });
   expect(table.route('shop.example', '/')).toBeNull();
-  expect(lines).toEqual([expect.stringMatching(/^error routes are not used .*lower case/)]);
+  expect(lines).toEqual([expect.stringMatching(/^error ignoring routes .*lower case/)]);
 });
 
 test('is confirmed only after the current cluster has sent both services and routes', () => {

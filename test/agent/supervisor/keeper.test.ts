@@ -103,7 +103,7 @@ describe('a supervised program', () => {
     const script = 'echo start >>"$0"; [ $(wc -l <"$0") = 3 ] && exit 78; exit 3';
     const { exit, said } = run.start(['sh', '-c', script, join(run.state, 'starts')]);
     expect((await exit).code).toBe(78);
-    expect(said.output.match(/started again in 0/g)).toHaveLength(1);
+    expect(said.output.match(/restarting in 0/g)).toHaveLength(1);
     expect(said.output).toContain('its configuration is invalid');
     expect(run.now()).toMatchObject({ keepers: [], record: { deaths: 3, state: 'misconfigured' } });
   });

@@ -150,7 +150,7 @@ it('registers a program that runs on every machine, and drains it before stoppin
   writeFileSync(broken, '');
   const failing = elsewhere.doozer('-restart', '-stop-time', '1h', 'shop');
   expect((await failing.exit).code).toBe(2);
-  expect(failing.said.errors).toContain(`shop ${id} is not well after its restart: it ended with`);
+  expect(failing.said.errors).toContain(`shop ${id} is not well after its restart: it exited with`);
   expect((await one.doozer('-stop', 'shop').exit).code).toBe(0);
   expect(instance(id)).toBe(null);
   const states = cluster.events.map(({ body }) => Buffer.from(body).toString());

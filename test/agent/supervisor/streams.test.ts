@@ -23,7 +23,9 @@ it('prints both streams separately, also when the program opens them by name', a
     'echo 1; echo a >/dev/stderr; echo 2 >/dev/stdout; echo b >&2; printf 3; printf c >&2; exit 78';
   const { exit, said } = aRun().start(['sh', '-c', script]);
   await exit;
-  expect(said.output).toMatch(/^doozer: web is started\n1\n2\n3\ndoozer: web ended with status 78/);
+  expect(said.output).toMatch(
+    /^doozer: web is started\n1\n2\n3\ndoozer: web exited with status 78/,
+  );
   expect(said.errors).toBe('a\nb\nc\n');
 });
 
@@ -76,7 +78,9 @@ it('replaces a relay that was killed', async () => {
   await until(() => ![first, undefined].includes(relay()), 'the next relay');
   writeFileSync(go, '');
   await exit;
-  expect(said.output).toMatch(/^doozer: web is started\n1\n2\n3\ndoozer: web ended with status 78/);
+  expect(said.output).toMatch(
+    /^doozer: web is started\n1\n2\n3\ndoozer: web exited with status 78/,
+  );
 });
 
 it('does not block the program while nothing reads the output', async () => {
@@ -128,6 +132,6 @@ it.runIf(spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'none', tmpdir()]
       (error) => error,
     );
     expect(stdout.match(/^doozer: the disk of .* is full/gm)).toHaveLength(1);
-    expect(stdout).toMatch(/2\n3\ndoozer: web ended with status 78/);
+    expect(stdout).toMatch(/2\n3\ndoozer: web exited with status 78/);
   },
 );

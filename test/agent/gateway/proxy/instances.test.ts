@@ -169,7 +169,7 @@ it.each<Row>([
     'responds 502 to a response that is not HTTP',
     [() => answering('what?\r\n\r\n')],
     {},
-    '502 .* no HTTP',
+    '502 .* not valid HTTP',
   ],
   [
     'responds 502 to a response with two Content-Length headers',

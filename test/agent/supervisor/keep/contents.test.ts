@@ -37,8 +37,8 @@ it('moves read-only directories and ignores lost+found without root', async () =
   const built = (file: string) => new URL(`../../../../dist/src/${file}`, import.meta.url);
   const script = `
     import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
-    import { KeptFolder } from '${built('run/keep/kept-folder.js')}';
-    import { FolderStore } from '${built('store/folder.js')}';
+    import { KeptFolder } from '${built('agent/supervisor/keep/kept-folder.js')}';
+    import { FolderStore } from '${built('io/object-store/folder.js')}';
     if (process.getuid() === 0) process.setuid(65534);
     for (const path of ['store', 'a/docs/old', 'a/lost+found', 'b/lost+found']) mkdirSync(path, { recursive: true });
     writeFileSync('a/docs/old/file', '');
