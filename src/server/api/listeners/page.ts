@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import type { Alarm } from '../../../core/health/index.ts';
 
-/** What the page of one directory shows. */
+/** The data for the plain page of one directory. */
 export type PageFacts = {
   readonly clusterName: string;
   /** Ends in `/`. */
   readonly path: string;
   readonly names: readonly PageName[];
-  /** There are more names than the page lists. */
+  /** True if the list of names is truncated. */
   readonly cut: boolean;
   readonly node: string;
   readonly address: string;
@@ -16,7 +16,7 @@ export type PageFacts = {
   readonly leader: string | null;
   readonly revision: number;
   readonly members: readonly PageMember[];
-  /** What is the matter with this node. */
+  /** This node's active alarms. */
   readonly alarms: readonly Alarm[];
 };
 
@@ -38,7 +38,7 @@ td.n{text-align:right}code{font-size:.95em}p.age{color:#666}`;
 
 const styleHash = createHash('sha256').update(style).digest('base64');
 
-/** Sent with the page: nothing is loaded from anywhere, nothing runs, nobody frames it. */
+/** The headers of the plain page. They forbid external resources, scripts and framing. */
 export const pageHeaders = {
   'content-type': 'text/html; charset=utf-8',
   'content-security-policy': `default-src 'none'; style-src 'sha256-${styleHash}'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'`,
@@ -55,11 +55,14 @@ const entities: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-/** `text` as text in HTML, inside an attribute too. Every value that enters the page goes through here. */
+/**
+ * Escapes text for HTML content and attributes. Every value in the page must pass through this
+ * function.
+ */
 export const escapeHtml = (text: string): string =>
   text.replace(/[&<>"']/g, (letter) => entities[letter] ?? '');
 
-/** One directory as a page without scripts: plain HTML, whole, readable in a text browser. */
+/** Renders a directory as plain HTML without scripts, which also works in a text browser. */
 export function pageOf(facts: PageFacts): string {
   const title = `${facts.clusterName} ${facts.path} doozer viewer`;
   return `<!doctype html>
@@ -86,7 +89,7 @@ Leader: ${facts.leader === null ? 'none known' : `<code>${escapeHtml(facts.leade
 `;
 }
 
-/** The path with a link for each directory above. */
+/** Renders the path as breadcrumbs, with a link for each directory. */
 function trail(path: string): string {
   const names = path.split('/').filter((name) => name !== '');
   const links = names.map((name, i) => {

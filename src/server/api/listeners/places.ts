@@ -3,23 +3,29 @@ import { limits, plainAddress } from '../../../base/index.ts';
 import type { Alarms } from '../../../core/health/index.ts';
 
 export type PlacesParts = {
-  /** Files that this process may have open; `null`: as many as it likes. */
+  /** The process's open-file limit, or `null` if it is unlimited. */
   readonly openFilesMax?: number | null;
   readonly alarms?: Pick<Alarms, 'raise' | 'clear'>;
-  /** `limits.connectionsMax` unless given. */
+  /** Defaults to `limits.connectionsMax`. */
   readonly connectionsMax?: number;
-  /** Clients' connections from one address. Default: as many as there are places. */
+  /** The maximum number of client connections per address. Defaults to the limit of the node. */
   readonly perAddressMax?: number | undefined;
 };
 
-/** Whose places are all taken: the node's, or those that one address may have. */
+/** Which connection limit was reached: that of the node or that of one address. */
 export type Full = 'node' | 'address';
 
-/** Connections that are open. `others` take no client's place: peers, and who is in the reserve or on the way out. */
+/**
+ * Counts open connections. `others` do not count as clients: peers, connections in the reserve, and
+ * rejected connections that are closing.
+ */
 type Tally = {
   all: number;
   others: number;
-  /** Those in the reserve that are neither admitted clients nor peers, oldest first, by `endsOf`. */
+  /**
+   * Connections in the reserve that are neither admitted clients nor peers, oldest first, keyed by
+   * `connectionKey`.
+   */
   readonly evictable: Map<string, Evictable>;
 };
 
@@ -27,7 +33,10 @@ type Evictable = { readonly socket: Socket; readonly forget: () => void; isRefus
 
 const newTally = (): Tally => ({ all: 0, others: 0, evictable: new Map() });
 
-/** Identifies a connection: with TLS, the socket that is accepted is not the one that is served. */
+/**
+ * Identifies a connection by its endpoints, because with TLS the accepted socket and the served
+ * socket are different objects.
+ */
 const endsOf = ({ localAddress, localPort, remoteAddress, remotePort }: Socket): string =>
   `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
 
@@ -49,22 +58,25 @@ const addressAlarm = 'address-full';
 const addressOf = (socket: Socket): string => plainAddress(socket.remoteAddress ?? '');
 
 /**
- * How many connections a node takes, on all its ports together. Each is an open file, so the process' limit of those
- * counts: some are kept back for the data folder, for peers, and for whoever looks what is the matter.
+ * Limits the connections of a node across all its ports. Each connection uses a file descriptor, so
+ * some of the process's open-file limit is reserved for the data directory, peers and operators.
  */
 export class Places {
-  /** Connections of clients. */
+  /** The maximum number of client connections. */
   readonly clientsMax: number;
-  /** Those and the reserve: for peers, health questions, and whoever has not said yet what it is. */
+  /**
+   * `clientsMax` plus the reserve for peers, health checks and connections that have not identified
+   * themselves yet.
+   */
   readonly allMax: number;
   readonly perAddressMax: number;
-  /** Connections that were turned away. */
+  /** Counts rejected connections. */
   readonly refused: Record<Full, number> = { node: 0, address: 0 };
   readonly #parts: PlacesParts;
   readonly #here = newTally();
   readonly #byAddress = new Map<string, Tally>();
   #operators = 0;
-  /** Runs while the alarm of an address stands. */
+  /** Clears the `address-full` alarm. Set only while that alarm is active. */
   #addressAlarm: NodeJS.Timeout | null = null;
 
   constructor(parts: PlacesParts = {}) {
@@ -79,8 +91,9 @@ export class Places {
   }
 
   /**
-   * Counts a connection until it closes. False: there is no place for it, whoever it is. If the reserve is full, its
-   * oldest idle connection is closed instead, so that a peer still gets in and a client learns why it does not.
+   * Counts a new connection until it closes, or returns false if there is no capacity for any kind
+   * of connection. If the reserve is full, its oldest idle connection is evicted instead, so that
+   * peers can still connect and clients get an error message.
    */
   enter(socket: Socket): boolean {
     const address = addressOf(socket);
@@ -90,7 +103,7 @@ export class Places {
       this.refuse(socket, 'node');
       return false;
     }
-    // Peers may be there, too, and those who are on the way out.
+    // An address also gets a reserve, for its peers and for rejected connections that are closing.
     if (there.all >= this.perAddressMax + reserve && !this.#evictOldest(there, 'address')) {
       this.refuse(socket, 'address');
       return false;
@@ -106,7 +119,7 @@ export class Places {
     return true;
   }
 
-  /** This one takes no client's place: it is a peer's, say. */
+  /** Stops counting a connection as a client, for example because it belongs to a peer. */
   release(socket: Socket): void {
     this.#protect(socket);
     this.#countAsOther(socket);
@@ -121,7 +134,7 @@ export class Places {
     return true;
   }
 
-  /** This connection is not evicted from now on. */
+  /** Exempts a connection from eviction. */
   #protect(socket: Socket): void {
     if (this.#here.evictable.size === 0) return;
     this.#here.evictable.get(endsOf(socket))?.forget();
@@ -131,13 +144,13 @@ export class Places {
     const there = this.#byAddress.get(addressOf(socket));
     const tallies = there === undefined ? [this.#here] : [this.#here, there];
     for (const tally of tallies) tally.others += 1;
-    // Before it is counted out, or there would be one client too few for a moment.
+    // Run before `all` is decremented, or the client count would briefly be one too low.
     socket.prependOnceListener('close', () => {
       for (const tally of tallies) tally.others -= 1;
     });
   }
 
-  /** Whose places are taken, this connection included; `null`: there is one for it. */
+  /** Returns the limit that is exceeded when this connection is counted, or `null`. */
   fullFor(socket: Socket): Full | null {
     if (clientsIn(this.#here) > this.clientsMax) return 'node';
     const there = this.#byAddress.get(addressOf(socket));
@@ -145,8 +158,8 @@ export class Places {
   }
 
   /**
-   * Why this connection cannot stay as a client's; `null`: it can. When every place is taken a few more are there for
-   * clients on this very machine, so that `doozer status` still says what is the matter.
+   * Admits a connection as a client and returns `null`, or returns the reason to reject it. A few
+   * local clients may exceed the limit, so that `doozer status` still works on a full node.
    */
   refusal(socket: Socket): string | null {
     const full = this.fullFor(socket);
@@ -154,7 +167,7 @@ export class Places {
       this.#protect(socket);
       return null;
     }
-    // Or of many that come at once none could stay.
+    // Stop counting it now, or a burst of connections would all be rejected.
     this.#countAsOther(socket);
     const isLocal = socket.remoteAddress === socket.localAddress;
     if (isLocal && this.#operators < limits.connectionsOperators) {
@@ -172,7 +185,7 @@ export class Places {
     return `This node has ${this.perAddressMax} connections from ${addressOf(socket)} and takes no more from there`;
   }
 
-  /** Counts one that is turned away, and raises the alarm. */
+  /** Counts a rejected connection and raises the alarm. */
   refuse(socket: Socket, full: Full): void {
     this.refused[full] += 1;
     if (full === 'node') this.#tellFull();
@@ -193,7 +206,10 @@ export class Places {
     });
   }
 
-  /** Stands until nobody was turned away for a while, so that no client fills the log. */
+  /**
+   * The alarm stays active until no connection has been rejected for a while, so that a client
+   * cannot flood the log.
+   */
   #tellAddressFull(address: string): void {
     const { alarms } = this.#parts;
     if (alarms === undefined) return;

@@ -16,26 +16,34 @@ export type PortParts = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly errors: InternalErrors;
-  /** Takes a connection that speaks doozer, with the bytes that told; `null`: everybody speaks HTTP here. */
+  /**
+   * Takes over a legacy connection, with the bytes that were already read. If `null`, the port
+   * serves only HTTP.
+   */
   readonly doozer: ((socket: Socket, first: Buffer) => void) | null;
   readonly http: HttpServer;
   /** Shared by all ports of a node. */
   readonly places: Places;
-  /** `null`: plain TCP. Else nothing but TLS. */
+  /** `null` for plain TCP. Otherwise the port accepts only TLS. */
   readonly tls: ListenerTls | null;
-  /** What whoever serves a connection knows of it, if anybody does; `null`: here is the web view. */
+  /**
+   * Returns a connection's usage if a protocol handler owns it. The callback is `null` on the web
+   * view's port.
+   */
   readonly use: ((socket: Socket) => Use | null) | null;
 };
 
 /**
- * The first byte tells. A doozer frame begins with its length, 4 bytes, big-endian: "GET " read
- * as one (0x47455420) would announce 1.1 GiB, far beyond any frame, and so would every word that
- * begins with a capital letter. No frame that we take begins with one.
+ * Detects HTTP from the first byte. A legacy frame starts with its length as 4 big-endian bytes.
+ * "GET " (0x47455420) would mean 1.1 GiB, far above the frame limit, so no valid frame starts with
+ * a capital letter.
  */
 const speaksHttp = (first: number): boolean => first >= 0x41 && first <= 0x5a;
 assert(limits.frameBytesMax < 0x41_00_00_00, 'the length of a frame never begins with a letter');
 
-/** The first byte of a TLS handshake (RFC 8446, 5.1). Neither a letter nor a frame that we take begins so. */
+/**
+ * The first byte of a TLS handshake (RFC 8446, 5.1). No HTTP request or valid frame starts with it.
+ */
 const tlsHandshake = 0x16;
 
 const tlsOnly = '400 This node speaks TLS only, use https: or doozers:, or for a node -tlscert';
@@ -43,21 +51,30 @@ const tlsOnly = '400 This node speaks TLS only, use https: or doozers:, or for a
 const endsOf = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
   `${localAddress} ${remoteAddress} ${remotePort}`;
 
-/** `bytesWritten` also counts what waits to be sent, until the connection is closed: a counter must not fall. */
+/**
+ * `bytesWritten` includes queued bytes until the connection closes. They are subtracted, because a
+ * counter must never decrease.
+ */
 const sentOver = (socket: Socket): number => socket.bytesWritten - socket.writableLength;
 
-/** A TCP port, for 2011's doozer clients, ours, peers and browsers. Whatever connects is somebody's to close, and heard when it fails. */
+/**
+ * A TCP port that serves legacy clients, native clients, peers and browsers. Every accepted socket
+ * has an owner that closes it, and an error listener.
+ */
 export class Port {
   readonly #parts: PortParts;
   readonly #server: Server;
-  /** Does the handshakes; the other server listens. */
+  /** Performs the TLS handshakes. `#server` does the listening. */
   readonly #secure: TlsServer | null;
   readonly #forget: () => void;
-  /** With the time at which each came. */
+  /** The open sockets, each with the time at which it was accepted. */
   readonly #sockets = new Map<Socket, number>();
-  /** Those of them that have not said what they speak, or speak plain HTTP: nobody's to say good-bye to. */
+  /** Sockets that need no graceful shutdown: their protocol is not known yet, or is plain HTTP. */
   readonly #passing = new Set<Socket>();
-  /** What TLS handshakes run over that are not done, by both ends: Node does not tell which of them became which connection. */
+  /**
+   * The raw sockets of pending TLS handshakes. They are keyed by endpoints, because Node does not
+   * report which raw socket a TLS socket wraps.
+   */
   readonly #handshakes = new Map<string, Socket>();
   #address = '';
   #receivedBytes = 0;
@@ -79,29 +96,32 @@ export class Port {
     });
   }
 
-  /** @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT; see `listenOn`. */
+  /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT (see `listenOn`). */
   async listen(address: string): Promise<void> {
     await listenOn(this.#server, address);
     this.#server.on('error', ({ message }) => {
       this.#parts.logger.error({ error: message }, 'a connection could not be taken');
     });
     this.#address = addressOf(this.#server);
-    // From here on Node looks after requests that do not end.
+    // This event starts Node's checks for request timeouts.
     this.#parts.http.emit('listening');
   }
 
-  /** Resolved and numeric, with the port that was given for port 0. Stays after `close`. */
+  /**
+   * The resolved numeric address, with the assigned port if port 0 was requested. Still available
+   * after `close`.
+   */
   get address(): string {
     assert(this.#address !== '', 'a port has an address once it listens');
     return this.#address;
   }
 
-  /** Connections that count against the bound. */
+  /** The number of connections that count towards the limit. */
   get connections(): number {
     return this.#sockets.size;
   }
 
-  /** Clients' connections and what went over them, those that are gone too. */
+  /** Returns the client connection statistics. The byte counts include closed connections. */
   figures(): ConnectionCounts {
     let [receivedBytes, sentBytes] = [this.#receivedBytes, this.#sentBytes];
     for (const socket of this.#sockets.keys()) {
@@ -112,7 +132,7 @@ export class Port {
     return { connections: this.#sockets.size, receivedBytes, sentBytes, refused };
   }
 
-  /** Clients' connections, for operators who look. */
+  /** Lists the open client connections for `doozer clients`. */
   *open(): Iterable<OpenConnection> {
     const { clock, use } = this.#parts;
     const nowMs = clock.now();
@@ -136,13 +156,16 @@ export class Port {
     }
   }
 
-  /** This connection is a peer's: it takes no client's place, and is the transport's to close. */
+  /**
+   * Hands a peer connection over to the transport, which closes it. It no longer counts as a
+   * client.
+   */
   release(socket: Socket): void {
     this.#parts.places.release(socket);
     this.#forgetSocket(socket);
   }
 
-  /** What went over it stays counted. */
+  /** Stops tracking a socket, and adds its byte counts to the totals. */
   #forgetSocket(socket: Socket): void {
     this.#passing.delete(socket);
     if (!this.#sockets.delete(socket)) return;
@@ -150,12 +173,12 @@ export class Port {
     this.#sentBytes += sentOver(socket);
   }
 
-  /** This connection is a client's now, and whoever serves it closes it. */
+  /** Marks a connection as owned by a client protocol handler, which closes it. */
   settle(socket: Socket): void {
     this.#passing.delete(socket);
   }
 
-  /** Takes no more connections, and cuts those that nobody serves. */
+  /** Stops accepting connections and destroys those that no handler owns. */
   close(): void {
     if (this.#server.listening) this.#server.close();
     this.#parts.http.close();
@@ -180,7 +203,10 @@ export class Port {
     return secure;
   }
 
-  /** Sees who comes without TLS, so that they are told, as far as they can be, and do not wait. */
+  /**
+   * Checks the first byte before the handshake, so that a client without TLS fails immediately,
+   * with an explanation if it uses HTTP.
+   */
   #unwrap(secure: TlsServer, raw: Socket): void {
     const ends = endsOf(raw);
     this.#passing.add(raw);
@@ -204,7 +230,7 @@ export class Port {
       this.#handshakes.set(ends, raw);
       raw.pause();
       raw.unshift(first);
-      // Bounds the handshake by itself.
+      // The TLS server has its own handshake timeout.
       secure.emit('connection', raw);
     });
   }
@@ -213,9 +239,9 @@ export class Port {
     const { clock, places } = this.#parts;
     this.#sockets.set(socket, clock.now());
     this.#passing.add(socket);
-    // Nobody has to speak here for days; a machine that vanished is found by the kernel.
+    // A client may stay idle for days, so TCP keep-alive detects dead machines.
     socket.setKeepAlive(true, limits.keepAliveMs);
-    // Silence is a doozer client's right; only in the reserve does it have an end.
+    // Legacy clients may stay idle indefinitely, so only connections in the reserve have a timeout.
     const full = places.fullFor(socket);
     const patience =
       full &&
@@ -257,7 +283,7 @@ export class Port {
       else refuseDoozer(socket, first, refusal);
       return;
     }
-    // Paused, or the bytes put back would flow before the HTTP server listens for them.
+    // Pause first, or the unshifted bytes would flow before the HTTP server listens for them.
     socket.pause();
     socket.unshift(first);
     this.#parts.http.emit('connection', socket);

@@ -7,7 +7,10 @@ type Value = {
   readonly value: number;
 };
 
-/** A histogram that is kept elsewhere, and only told here. (A Histogram of the library counts by itself.) */
+/**
+ * Exports a histogram that is recorded elsewhere. The library's own Histogram can export only what
+ * it records itself.
+ */
 export class ScrapedHistogram extends Gauge {
   readonly #config: GaugeConfiguration<string>;
   readonly #view: () => HistogramView;

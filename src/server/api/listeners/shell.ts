@@ -2,8 +2,8 @@ import { assetsPath } from './assets.ts';
 import { escapeHtml } from './page.ts';
 
 /**
- * Sent with the live page: everything comes from this host, no script stands in the page, no text becomes
- * one, nobody frames it.
+ * The headers of the live page. They allow resources only from this host, and forbid inline
+ * scripts, turning strings into scripts, and framing.
  */
 export const shellHeaders = {
   'content-type': 'text/html; charset=utf-8',
@@ -24,7 +24,10 @@ export const shellHeaders = {
   'cache-control': 'no-store',
 } as const;
 
-/** The page before its scripts run; without them it leads to the plain one. */
+/**
+ * Renders the HTML that loads the web view's scripts. Without JavaScript it links to the plain
+ * page.
+ */
 export function shellOf(title: string, scripts: readonly string[]): string {
   const preloads = scripts
     .map((name) => `<link rel="modulepreload" href="${assetsPath}${escapeHtml(name)}">`)

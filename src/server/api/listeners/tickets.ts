@@ -6,12 +6,12 @@ import type { Rights } from '../rpc/index.ts';
 const ticketBytes = 16;
 
 /**
- * What a page shows when it opens its stream: not all browsers send a password with a WebSocket. Whoever was admitted
- * may have one; it is good once, and not for long.
+ * Short-lived, single-use tickets with which an authenticated page opens its stream. They are
+ * needed because some browsers send no credentials with a WebSocket request.
  */
 export class Tickets {
   readonly #clock: Clock;
-  /** Whose each is, and until when it is good, the oldest first. */
+  /** The permissions and expiry of each ticket, oldest first. */
   readonly #issued = new Map<string, { readonly rights: Rights; readonly untilMs: number }>();
 
   constructor(clock: Clock) {
@@ -30,7 +30,7 @@ export class Tickets {
     return ticket;
   }
 
-  /** Whose it is, once; `null`: it is not good. */
+  /** Consumes a ticket and returns its permissions, or `null` if it is unknown or expired. */
   redeem(ticket: string): Rights | null {
     const issued = this.#issued.get(ticket);
     this.#issued.delete(ticket);

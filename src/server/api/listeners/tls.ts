@@ -1,11 +1,11 @@
 import type { Certificates } from '../../../io/tls/index.ts';
 
-/** What a listener needs to speak TLS. */
+/** The TLS configuration of a listener. */
 export type ListenerTls = {
   readonly certificates: Certificates;
-  /** Clients too must show a certificate that the CA signed. Health questions are answered without. */
+  /** Clients must also present a certificate signed by the CA. Health checks are exempt. */
   readonly clientsCertified: boolean;
 };
 
-/** What is said to clients who need a certificate and have none. */
+/** The error for a client that has no certificate although one is required. */
 export const certificateWanted = 'This node wants a certificate of its clients (tlscert, tlskey)';

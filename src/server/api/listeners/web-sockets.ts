@@ -22,23 +22,25 @@ export type WebSocketsParts = {
   readonly tls: ListenerTls | null;
 };
 
-/** Where the page's stream is, and what the names of doozerd's begin with. */
+/**
+ * The path of the live page's stream, followed by the path prefix of the legacy doozerd streams.
+ */
 export const livePath = '/$live';
 const oldPath = '/$events/';
 
 const goingAway = 1001;
 const policy = 1008;
-/** The longest request names a path. */
+/** The largest request contains one path. */
 const requestBytesMax = limits.pathBytesMax + 1024;
 
-/** Streams for pages and for old dashboards. */
+/** The WebSocket streams of live pages and legacy dashboards. */
 export class WebSockets {
   readonly #parts: WebSocketsParts;
   readonly #open = new Set<WebSocket>();
   #old = 0;
   readonly #sockets = new WebSocketServer({
     noServer: true,
-    // What is sent to many pages is made once, and not packed for each.
+    // A message for many pages is encoded once, whereas compression would run once per page.
     perMessageDeflate: false,
     maxPayload: requestBytesMax,
     clientTracking: false,
@@ -52,7 +54,7 @@ export class WebSockets {
     return this.#open.size;
   }
 
-  /** Who takes an upgrade on `path`, if anybody does. */
+  /** Returns the upgrade handler for `path`, if there is one. */
   readonly upgradeOf = (path: string): Upgrade | undefined => {
     if (path === livePath) {
       return this.#admitted(0, (socket, rights) => this.#live(socket, rights));
@@ -66,7 +68,7 @@ export class WebSockets {
     );
   };
 
-  /** Ends them all. */
+  /** Closes all streams. */
   stop(): void {
     for (const socket of this.#open) {
       socket.close(goingAway, 'this node stops');
@@ -74,7 +76,10 @@ export class WebSockets {
     }
   }
 
-  /** `over`: how many more there would be than there may. `isValid` runs only for authorized clients. */
+  /**
+   * Creates an upgrade handler that checks limits and credentials. `excess` is the number of
+   * streams by which this one would exceed its limit. `isValid` runs only for authorised clients.
+   */
   #admitted(
     over: number,
     then: (socket: WebSocket, rights: Rights) => void,
@@ -101,7 +106,10 @@ export class WebSockets {
     };
   }
 
-  /** Calls `then` at once for whoever has a ticket or shows a secret, where the cluster has one. */
+  /**
+   * Authenticates a request by ticket or secret and calls `onAuthenticated` on success, or
+   * immediately if the cluster has no secret.
+   */
   #judge(request: IncomingMessage, socket: Duplex, then: (rights: Rights) => void): void {
     const { server, tickets, clock } = this.#parts;
     const query = new URLSearchParams((request.url ?? '').split('?', 2)[1] ?? '');
@@ -134,7 +142,10 @@ export class WebSockets {
     });
   }
 
-  /** What was shown with other rights is not to stay: the page asks anew. */
+  /**
+   * Closes the stream when its permissions change, so that the page reconnects and drops data that
+   * it may no longer read.
+   */
   #endWith(rights: Rights, webSocket: WebSocket, { headers, socket }: IncomingMessage): void {
     const end = () => webSocket.close(policy, 'its rights changed');
     const address = plainAddress(socket.remoteAddress ?? '');
@@ -173,7 +184,7 @@ const sinkOf = (webSocket: WebSocket): WebSink => ({
   unsentBytes: () => webSocket.bufferedAmount,
   close: (why) => {
     webSocket.close(policy, why);
-    // Whoever does not read does not say good-bye either.
+    // A client that does not read will not complete the closing handshake.
     if (webSocket.bufferedAmount > limits.webUnsentBytesMax) webSocket.terminate();
   },
 });

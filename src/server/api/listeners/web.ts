@@ -22,41 +22,41 @@ import { certificateWanted, type ListenerTls } from './tls.ts';
 import { WebSockets } from './web-sockets.ts';
 
 export type WebListenerParts = {
-  /** host:port; port 0 takes a free one. */
+  /** host:port. Port 0 selects a free port. */
   readonly address: string;
   readonly server: Server;
-  /** For /metrics, as at the node's own port. */
+  /** Served at /metrics, as on the node's main port. */
   readonly metrics: Metrics | null;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** What this node calls its own address. */
+  /** Returns the node's advertised address. */
   readonly nodeAddress: () => string;
-  /** How long it took to make a batch durable, for a chart. Absent: nobody measures it. */
+  /** The time taken to make a log batch durable, for a chart. Omitted if it is not measured. */
   readonly saveSeconds?: HistogramView | null;
-  /** The names of `-host`, under which a node without secrets may also be opened. */
+  /** The names given with `-host`, under which a node without secrets may also be accessed. */
   readonly hosts?: readonly string[];
-  /** Shared with the node's own port. */
+  /** Shared with the node's main port. */
   readonly places?: Places;
-  /** Absent: plain TCP. */
+  /** Defaults to plain TCP. */
   readonly tls?: ListenerTls | null;
 };
 
-/** Names one plain page lists. */
+/** The maximum number of names on a plain page. */
 const namesMax = 1000;
 
-/** Where the cluster is shown: no path of the tree holds a `$`. */
+/** The cluster page. It cannot collide with a tree path, which never contains `$`. */
 const clusterPath = '/$cluster';
-/** Where services are shown, and below it each of them. */
+/** The services page. Each service has a page under this path. */
 const servicesPath = '/$services';
-/** Where a page gets a ticket for its stream. */
+/** Issues the ticket for a page's stream. */
 const ticketPath = '/$ticket';
 
 /**
- * The web listener: a live, read-only view of the tree and the cluster, as this node knows them, and with `?plain` a
- * page without scripts for each directory. docs/operations/web-view.md tells what it shows.
+ * Serves the web view: a live, read-only view of the tree and the cluster as this node sees them.
+ * With `?plain`, each directory is a page without scripts. See docs/operations/web-view.md.
  *
- * Departs from doozerd: everything comes from this node, every name is text, and where a secret is set it
- * asks for one (RFC 7617, any user name), where doozerd hung.
+ * Unlike the original doozerd, it serves all resources itself and escapes every name. If a secret
+ * is set, it requests Basic authentication (RFC 7617, any user name), where doozerd hung.
  */
 export class WebListener {
   readonly #parts: WebListenerParts;
@@ -102,7 +102,7 @@ export class WebListener {
     this.#port = new Port({ clock, logger, errors, doozer: null, http, places, tls, use: null });
   }
 
-  /** @throws ERR_ADDRESS_IN_USE, ERR_BAD_ARGUMENT, both naming the address. */
+  /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
   async start(): Promise<void> {
     await this.#port.listen(this.#parts.address);
     this.#parts.server.ports.add(this.#port);
@@ -113,7 +113,7 @@ export class WebListener {
     return this.#port.address;
   }
 
-  /** Closes at once: a page can be asked for again. May be called twice. */
+  /** Closes immediately, since a page can simply be reloaded. Idempotent. */
   stop(): void {
     this.#live.stop();
     this.#sockets.stop();
@@ -136,7 +136,7 @@ export class WebListener {
       response.setHeader('allow', 'GET, HEAD');
       plain(response, 405, '');
     } else if (path.startsWith('/$events/')) {
-      // As doozerd: a stream is nothing to get.
+      // As in doozerd, a stream path requires a WebSocket upgrade.
       plain(response, 400, '');
     } else if (answer === null) {
       plain(response, 404, '');
@@ -147,7 +147,7 @@ export class WebListener {
     }
   }
 
-  /** What is at a path; `null`: nothing. */
+  /** Returns the handler for a path, or `null` if there is none. */
   #answerTo(path: string, wantsPlain: boolean): Answer | null {
     if (path.startsWith(assetsPath)) {
       const name = path.slice(assetsPath.length);
@@ -167,7 +167,7 @@ export class WebListener {
     plain(response, 200, text, 'application/json');
   }
 
-  /** Also while the state is condemned: the page says so. */
+  /** Served even if the state is condemned, because the page then shows a warning. */
   #shell(request: IncomingMessage, response: ServerResponse, path: string): void {
     const { clusterName } = this.#parts.server.node.status();
     const what = /^\/\$(cluster|services)/.exec(path)?.[1] ?? decoded(path);
@@ -232,7 +232,7 @@ function send(
   response.end(request.method === 'HEAD' ? undefined : html);
 }
 
-/** What the browser escaped; as it came, if that is not how one escapes. */
+/** Percent-decodes a path, or returns it unchanged if the encoding is invalid. */
 function decoded(path: string): string {
   try {
     return decodeURIComponent(path);
@@ -241,7 +241,7 @@ function decoded(path: string): string {
   }
 }
 
-/** What stands in a directory, one more than a page lists at most; of a file the file itself. */
+/** Lists a directory, up to one entry more than a page shows. For a file, lists only that file. */
 function* namesIn(view: View, text: string): Scan<PageName[]> {
   const path = text === '/' ? rootPath : parsePath(text.slice(0, -1));
   const names: PageName[] = [];

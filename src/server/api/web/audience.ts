@@ -21,7 +21,7 @@ import { encoded, type Viewer } from './viewer.ts';
 /** The cost of one file card, in steps of a scan. */
 const cardSteps = 16;
 
-/** The pages that may see the same: they share the work and the messages. */
+/** The pages that have the same read permissions. They share lists and encoded messages. */
 export class Audience {
   readonly node: ClientNode;
   readonly lists: Lists;
@@ -32,11 +32,11 @@ export class Audience {
   readonly #lane: Lane;
   #cancelWatch: Cancel | null = null;
   #cancelPass: Cancel | null = null;
-  /** When the pass in progress started; `null`: there is none. */
+  /** The start time of the running pass, or `null` if none is running. */
   #passSinceMs: number | null = null;
   #restsUntilMs = 0;
 
-  /** @param hurry  called when something changed. */
+  /** @param hurry Called when the tree changes. */
   constructor(
     node: ClientNode,
     openLists: { count: number },
@@ -51,10 +51,12 @@ export class Audience {
     this.#hurry = hurry;
   }
 
-  /** Starts a pass that looks up what changed, and queues messages for each page that has it open. */
+  /**
+   * Starts a pass that reads the changed entries and queues messages for the pages that show them.
+   */
   tell(nowMs: number): void {
     if (this.#passSinceMs !== null) {
-      // A pass that spans several calls is followed by a rest in proportion.
+      // A pass that spans several calls is followed by a pause proportional to its duration.
       this.#restsUntilMs = nowMs + (nowMs - this.#passSinceMs) * (limits.webTickShare - 1);
       return;
     }
@@ -109,7 +111,7 @@ export class Audience {
   }
 
   *#tellList(list: List): Scan<void> {
-    // The latest view, since the list has noted changes up to now.
+    // Use the latest view, because the list has recorded changes up to now.
     const view = this.node.view();
     const update = yield* list.update(view);
     if (update === null || !this.node.serves()) return;
@@ -135,14 +137,14 @@ export class Audience {
     }
   }
 
-  /** Those that have not seen anything newer than `view`. */
+  /** Yields the viewers that have not already seen a revision newer than `view`. */
   *#shown(view: View): Generator<Viewer, void> {
     for (const viewer of this.viewers) if (viewer.from <= view.revision) yield viewer;
   }
 
   #watch(): void {
     if (this.#cancelWatch !== null) return;
-    // Nothing was noted while nobody watched.
+    // Changes were not recorded while there was no watch.
     this.lists.forget();
     this.#changedFiles.clear();
     for (const viewer of this.viewers) viewer.owedFile = viewer.looksAt !== null;

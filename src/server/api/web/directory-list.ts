@@ -5,23 +5,23 @@ import { Rows } from './list.ts';
 import type { Changes, Listing, Row } from './messages.ts';
 
 /**
- * The first names of one directory, kept up to date for all pages that have it open. A change costs it one note;
- * the tree is asked once a name and update.
+ * The first names of a directory, kept up to date for all pages that have it open. A change is only
+ * recorded when it happens. Each update then reads each changed name once.
  */
 export class DirectoryList {
   readonly id: string;
   readonly path: Path;
   readonly #rows: Rows;
-  /** Names that changed since the last update, and when last. */
+  /** The names that changed since the last update, each with its latest revision. */
   readonly #changed = new Map<string, number>();
-  /** The newest change below a directory that stands here. */
+  /** The revision of the latest change under each listed subdirectory. */
   readonly #touched = new Map<string, number>();
-  /** More changed than is worth noting, or nothing was read yet. */
+  /** The list needs a full read, because it is new or too many names changed. */
   #unknown = true;
-  /** Something changed beyond the last row: only how much there is more. */
+  /** A name after the last row changed, which affects only the count of remaining names. */
   #moreChanged = false;
   #entries = 0;
-  /** The rows are incomplete, so they do not tell whether a name belongs to them. */
+  /** During an update the rows are incomplete, so they cannot show whether a name is in range. */
   #isUpdating = false;
 
   constructor(id: string, path: Path, pages: number) {
@@ -34,7 +34,7 @@ export class DirectoryList {
     return this.#unknown || this.#moreChanged || this.#changed.size > 0;
   }
 
-  /** Something at or below `name` changed. */
+  /** Records a change at or under `name`. */
   note(name: string, revision: number): void {
     if (this.#unknown) return;
     if (!this.#isUpdating && this.#isBeyond(name)) {
@@ -46,7 +46,7 @@ export class DirectoryList {
     }
   }
 
-  /** What was known is not to be relied on: the next update reads the directory. */
+  /** Invalidates the list, so that the next update reads the whole directory. */
   forget(): void {
     this.#unknown = true;
     this.#changed.clear();
@@ -77,7 +77,7 @@ export class DirectoryList {
     return isFirst ? this.listing(view.revision) : changes;
   }
 
-  /** All of it, as it was at the last update. */
+  /** Returns the full listing as of the last update. */
   listing(revision: number): Listing {
     return this.#rows.listing(this.id, revision, this.#more);
   }

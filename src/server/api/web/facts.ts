@@ -7,9 +7,12 @@ import type { NodeHandle, NodeStatus } from '../../node/index.ts';
 import type { ClusterFacts, MemberFacts, Now } from './messages.ts';
 import type { Scene } from './timeline.ts';
 
-/** Who was heard within this is there: without a leader voters ask each other more often. */
+/**
+ * A voter that was heard from within this time counts as reachable. Without a leader, voters
+ * contact each other more often than this.
+ */
 const heardLatelyMs = 3000;
-/** What a member says of itself is shown up to here. */
+/** The maximum displayed length of a member's self-reported host name and version. */
 const wordCharactersMax = 100;
 
 const rounded = (ms: number | null): number | null => (ms === null ? null : Math.round(ms));
@@ -37,7 +40,7 @@ export function nowOf(node: NodeHandle, status: NodeStatus): Now {
   };
 }
 
-/** What of `now` a page has to hear at once. */
+/** Returns true if the status changed in a way that pages must be sent immediately. */
 export const isNewsBeside = (a: Now, b: Now): boolean =>
   a.leader !== b.leader ||
   a.role !== b.role ||
@@ -45,7 +48,7 @@ export const isNewsBeside = (a: Now, b: Now): boolean =>
   a.serves !== b.serves ||
   a.term !== b.term;
 
-/** Since a member's last pulse, and for how long the next one is late. */
+/** Returns the time since a member's last heartbeat, and how overdue the next one is. */
 export type PulseOf = (id: NodeId) => { readonly sinceMs: number; readonly lateMs: number } | null;
 
 export function clusterFactsOf(
@@ -109,7 +112,10 @@ function memberOf(
   };
 }
 
-/** `applied` holds the revision it had; the file's own revision tells when that was. */
+/**
+ * Compares the revision stored in the member's `applied` file with the revision at which that file
+ * was written.
+ */
 function lagOf(view: View, { id }: MemberHealth): number | null {
   const file = fileAt(view, nodeFile(id, 'applied'));
   if (file === null) return null;

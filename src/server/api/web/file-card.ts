@@ -5,10 +5,13 @@ import { writtenByText } from '../../../protocol/native/index.ts';
 import type { ClientNode } from '../../node/index.ts';
 import type { FileCard, FilePast } from './messages.ts';
 
-/** Arguments that a function takes at once, safely. */
+/** A safe number of arguments for one function call. */
 const pieceBytes = 8192;
 
-/** A character for each byte: JSON holds it in about as much room as the bytes take. */
+/**
+ * Encodes each byte as one character, which takes about as much space in JSON as the bytes
+ * themselves.
+ */
 function charactersOf(bytes: Uint8Array): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += pieceBytes) {
@@ -17,7 +20,7 @@ function charactersOf(bytes: Uint8Array): string {
   return text;
 }
 
-/** What a page shows of one file. */
+/** Builds the details that a page shows for one file. */
 export function fileCardOf(view: View, path: Path): FileCard {
   const { revision } = view;
   const file = fileAt(view, path);
@@ -47,7 +50,7 @@ export function fileCardOf(view: View, path: Path): FileCard {
   };
 }
 
-/** What the node remembers of a file's newest changes. */
+/** Returns a file's most recent changes from the node's history. */
 export function filePastOf(node: ClientNode, path: Path): FilePast {
   const { revision } = node.view();
   const oldest = node.oldestRevision();

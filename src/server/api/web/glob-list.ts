@@ -5,21 +5,22 @@ import { Rows } from './list.ts';
 import type { Changes, Listing, More } from './messages.ts';
 
 /**
- * The first files that a glob matches, kept up to date. To find them all files may have to be looked at: that is
- * done in slices, each over the latest view, and what changes meanwhile is noted and corrected at the end.
+ * The first files that match a glob, kept up to date. Finding them may require scanning every file,
+ * so the scan runs in slices, each on the latest view. Changes during the scan are recorded and
+ * applied when it finishes.
  */
 export class GlobList {
   readonly id: string;
   readonly #glob: Glob;
   readonly #rows: Rows;
   readonly #changed = new Set<Path>();
-  /** Where the look through the files goes on; `null`: it has ended. */
+  /** The position from which the scan resumes, or `null` if it has finished. */
   #scan: { readonly after: Path | null } | null = null;
-  /** Nothing was read yet, or what was is not to be relied on. */
+  /** The list needs a full scan, because it is new or was invalidated. */
   #unknown = true;
-  /** There are matches after the last row, or may be. */
+  /** There may be more matches after the last row. */
   #more = false;
-  /** The pages have not heard how the look ended. */
+  /** The scan has finished, but the pages have not been notified yet. */
   #ended = false;
 
   constructor(id: string, glob: Glob, pages: number) {
@@ -44,7 +45,10 @@ export class GlobList {
     this.#scan = null;
   }
 
-  /** What pages have to hear of; `null`: nothing. Looks at up to `limits.webScanFiles` files. */
+  /**
+   * Returns the message for the pages, or `null` if nothing changed. Scans at most
+   * `limits.webScanFiles` files.
+   */
   *update(view: View): Scan<Changes | Listing | null> {
     if (this.#unknown) {
       this.#unknown = false;
@@ -96,7 +100,10 @@ export class GlobList {
     this.#ended = true;
   }
 
-  /** What was noted, once the look is over: then it is known how far the rows go. */
+  /**
+   * Applies the recorded changes. This waits for the scan to finish, because only then is the range
+   * of the rows known.
+   */
   *#settle(view: View): Scan<void> {
     if (this.#scan !== null) return;
     for (const path of this.#changed) {
@@ -106,7 +113,7 @@ export class GlobList {
     }
     this.#changed.clear();
     if (this.#rows.trim()) this.#more = true;
-    // Some went, and others may come up.
+    // Rows were deleted, so scan for further matches.
     if (this.#more && !this.#rows.full) this.#scan = { after: this.#rows.last as Path | null };
   }
 

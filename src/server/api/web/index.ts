@@ -1,3 +1,7 @@
+// The server side of the web view; the browser code is in `ui/`. `LiveView` streams the tree,
+// services and cluster status to pages, and `LegacyEventStream` serves the dashboards of the
+// original doozerd. The view is read-only, and each page sees only what its secret may read.
+// Updates are batched and bounded, so that open pages cannot stall the node.
 export type { LiveViewParts, WebStream } from './live-view.ts';
 export { LiveView } from './live-view.ts';
 export type { Row, WebMessage, WebRequest } from './messages.ts';

@@ -1,6 +1,6 @@
 import type { Changes, Listing, More, Row } from './messages.ts';
 
-/** Rows in their order, at most so many, and what became of them since the last message. */
+/** A sorted, bounded set of rows that tracks its changes since the last message. */
 export class Rows {
   readonly #compare: (a: string, b: string) => number;
   readonly #max: number;
@@ -28,7 +28,6 @@ export class Rows {
     return this.#max - this.#names.length;
   }
 
-  /** The last name, or `null`. */
   get last(): string | null {
     return this.#names.at(-1) ?? null;
   }
@@ -41,7 +40,7 @@ export class Rows {
     return this.#rows.get(name);
   }
 
-  /** Whether `name` would stand before the end of these rows. */
+  /** Returns true if `name` sorts at or before the last row. */
   isWithin(name: string): boolean {
     const { last } = this;
     return last !== null && this.#compare(name, last) <= 0;
@@ -56,13 +55,13 @@ export class Rows {
     this.#left.delete(name);
   }
 
-  /** It was deleted. */
+  /** Removes a row whose entry was deleted. */
   remove(name: string): void {
     if (!this.#drop(name)) return;
     this.#gone.add(name);
   }
 
-  /** Lets go of what is beyond the most rows there may be. True: there was something. */
+  /** Drops the rows above the limit, and returns whether there were any. */
   trim(): boolean {
     let any = false;
     while (this.#names.length > this.#max) {
@@ -80,7 +79,10 @@ export class Rows {
     this.#forget();
   }
 
-  /** What changed since the last time, or `null`. @param isNews  there is something to tell even if no row changed. */
+  /**
+   * Returns and resets the pending changes, or returns `null` if there are none.
+   * @param force Return a message even if no row changed.
+   */
   changes(list: string, revision: number, more: More, isNews = false): Changes | null {
     if (!isNews && this.#set.size + this.#gone.size + this.#left.size === 0) return null;
     const [set, gone, left] = [[...this.#set.values()], [...this.#gone], [...this.#left]];
@@ -88,7 +90,7 @@ export class Rows {
     return { kind: 'changes', list, revision, set, gone, left, more };
   }
 
-  /** All of it; whoever asked for changes has them with it. */
+  /** Returns all rows, including the pending changes. */
   listing(list: string, revision: number, more: More): Listing {
     return { kind: 'listing', list, revision, rows: this.all, more };
   }

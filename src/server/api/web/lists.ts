@@ -12,19 +12,19 @@ export type List = DirectoryList | GlobList | ServiceList;
 type Held = { readonly list: List; users: number };
 
 /**
- * The lists that are open in any page: two pages that show the same share one. Each change of the tree is noted
- * once, at the directories above it.
+ * The lists that are open in any page. Pages that show the same list share one instance, so each
+ * change to the tree is recorded once per list.
  */
 export class Lists {
-  /** By id and pages. */
+  /** Keyed by page count and list id. */
   readonly #held = new Map<string, Held>();
   readonly #byDirectory = new Map<Path, Set<DirectoryList>>();
   readonly #globs = new Set<GlobList>();
-  /** `null`: nobody looks at services. */
+  /** `null` while no page shows services. */
   #services: Services | null = null;
-  /** Files that changed and were not shown to the filters yet. */
+  /** Changed files that have not been matched against the globs yet. */
   #changed = new Set<Path>();
-  /** With those of pages that see something else. */
+  /** The number of open lists across all audiences. */
   readonly #open: { count: number };
   readonly #errors: InternalErrors;
 
@@ -37,7 +37,7 @@ export class Lists {
     return [...this.#held.values()].map(({ list }) => list);
   }
 
-  /** `null`: too many are open in all pages together. */
+  /** Returns `null` if the limit on open lists across all pages is reached. */
   open(name: ListName, pages: number): List | null {
     const key = `${pages} ${name.id}`;
     const held = this.#held.get(key);
@@ -66,7 +66,8 @@ export class Lists {
   }
 
   note(path: Path, revision: number): void {
-    // By open directory, not by ancestor: a path may have thousands of those.
+    // Iterate over the open directories rather than the ancestors, of which a path may have
+    // thousands.
     for (const [directory, lists] of this.#byDirectory) {
       if (!isBelow(path, directory)) continue;
       const from = directory === rootPath ? 1 : directory.length + 1;
@@ -83,7 +84,10 @@ export class Lists {
     }
   }
 
-  /** Shows filters and services what changed: that takes time, and is done before an update, not at each change. */
+  /**
+   * Passes the recorded changes to the glob and service lists. This is expensive, so it runs before
+   * an update rather than on every change.
+   */
   *settle(view: View, nowMs: number): Scan<void> {
     const changed = this.#changed;
     this.#changed = new Set();
@@ -96,7 +100,7 @@ export class Lists {
     }
   }
 
-  /** Changes were missed. */
+  /** Invalidates all lists after changes were missed. */
   forget(): void {
     this.#services?.forget();
     for (const { list } of this.#held.values()) list.forget();

@@ -18,32 +18,32 @@ export type LiveViewParts = {
   readonly health: () => NodeHealth;
   readonly address: () => string;
   readonly version: string;
-  /** How long it took to make a batch durable; `null`: nobody measures it. */
+  /** The time taken to make a log batch durable, or `null` if it is not measured. */
   readonly saveSeconds: HistogramView | null;
 };
 
-/** One page's end of the stream. */
+/** The server side of one page's stream. */
 export type WebStream = {
   readonly receive: (text: string) => void;
   readonly closed: () => void;
 };
 
-/** How things stand is told so often, and what the cluster view shows. */
+/** The intervals between status messages and between updates of the cluster view. */
 const nowMs = 250;
 const clusterMs = 500;
-/** A second of the charts; how often a node looks that nobody looks at. */
+/** The interval between chart samples, and between passes while no page is open. */
 const sampleMs = 1000;
 
 /**
- * What a node shows to its pages. Events only leave a note; twenty times a second at most one pass looks up what was
- * noted and tells each page that has it open.
+ * Streams the node's state to the open pages. An event only records what changed. At most twenty
+ * times per second, a pass reads the changed entries and sends them to the pages that show them.
  */
 export class LiveView {
   readonly #parts: LiveViewParts;
   readonly #viewers = new Set<Viewer>();
-  /** By the node as they may see it. */
+  /** Keyed by the permission-filtered node that the pages read from. */
   readonly #audiences = new Map<ClientNode, Audience>();
-  /** In all pages together. */
+  /** Counted across all pages. */
   readonly #openLists = { count: 0 };
   readonly #samples = new SampleRing();
   readonly #timeline: Timeline;
@@ -53,7 +53,7 @@ export class LiveView {
   #nowAtMs = 0;
   #clusterAtMs = 0;
   #sampleAtMs = 0;
-  /** No pass before this: the last one told something. */
+  /** The earliest time for the next pass, after a pass that sent messages. */
   #restsUntilMs = 0;
   #hurries = false;
   #stopped = false;
@@ -67,7 +67,7 @@ export class LiveView {
     this.#pass();
   }
 
-  /** Ends every stream. May be called twice. */
+  /** Closes all streams. Idempotent. */
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -75,7 +75,7 @@ export class LiveView {
     for (const viewer of this.#viewers) viewer.end('this node stops');
   }
 
-  /** @param node  as the page may see it. */
+  /** @param node The node, filtered by the page's permissions. */
   open(sink: WebSink, node: ClientNode = this.#parts.node): WebStream {
     let audience = this.#audiences.get(node);
     if (audience === undefined) {
@@ -105,7 +105,7 @@ export class LiveView {
     };
   }
 
-  /** Nobody is left who sees it so. */
+  /** Removes an audience whose last page has closed. */
   #leave(node: ClientNode): void {
     this.#audiences.get(node)?.unwatch();
     this.#audiences.delete(node);
@@ -128,7 +128,7 @@ export class LiveView {
     const { lineage, revision } = status;
     const own = lineage === null ? '' : `${lineage.clusterId}.${lineage.epoch}.${lineage.epochId}`;
     viewer.greeted = true;
-    // Another cluster's revisions say nothing here.
+    // Revisions from another cluster are meaningless here.
     viewer.from = cluster === own ? (from ?? 0) : 0;
     viewer.send({
       kind: 'welcome',
@@ -200,11 +200,11 @@ export class LiveView {
     const { clock, node } = this.#parts;
     const beganMs = clock.now();
     this.#hurries = false;
-    // Before it is sent more: who reads slowly would else never be seen with room.
+    // Check before sending more, or a slow reader's buffer would always appear full.
     for (const viewer of this.#viewers) viewer.check(beganMs);
     const status = node.status();
     this.#tellNow(nowOf(node, status), beganMs);
-    // A condemned state is shown to nobody.
+    // A condemned state is never shown.
     if (node.serves()) {
       this.#parts.errors.guard(
         'web',
@@ -222,7 +222,7 @@ export class LiveView {
     this.#plan(this.#viewers.size === 0 ? sampleMs : restMs - tookMs);
   }
 
-  /** What changes after a quiet while is told at once. */
+  /** Runs a pass immediately for the first change after an idle period. */
   #hurry(): void {
     if (this.#hurries || this.#parts.clock.now() < this.#restsUntilMs) return;
     this.#hurries = true;
@@ -239,7 +239,7 @@ export class LiveView {
     for (const viewer of this.#viewers) if (viewer.greeted && viewer.room) viewer.send(message);
   }
 
-  /** What the cluster view shows: its facts, what happened, the charts. */
+  /** Updates the cluster view: its status, timeline and charts. */
   #notice(status: NodeStatus, atMs: number): void {
     const { node, health, saveSeconds } = this.#parts;
     const isDue = atMs - this.#clusterAtMs >= clusterMs || this.#clusterAtMs === 0;

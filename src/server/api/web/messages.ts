@@ -1,4 +1,4 @@
-// What a page and its node say to each other: JSON, one object a message.
+// The JSON messages between a page and its node.
 import { limits } from '../../../base/index.ts';
 import {
   compileGlob,
@@ -14,67 +14,70 @@ import {
   servicesFolder,
 } from '../../../core/services/index.ts';
 
-/** What a page asks. Checked by `readRequest`. */
+/** A request from a page. `parseWebRequest` validates it. */
 export type WebRequest =
-  /** First. What the page has shown so far, to go on from there; `null`: nothing. */
+  /**
+   * The first request. It gives the revision and cluster from which to resume, or `null` for a new
+   * page.
+   */
   | { readonly kind: 'hello'; readonly from: number | null; readonly cluster: string | null }
-  /** Show this list, its first `pages` times `limits.webRows` rows, from now on. */
+  /** Subscribes to the first `pages * limits.webRows` rows of a list. */
   | { readonly kind: 'open'; readonly list: ListName; readonly pages: number }
   | { readonly kind: 'close'; readonly list: ListName }
-  /** Show this file from now on; `null`: none. */
+  /** Subscribes to a file, or unsubscribes if `path` is `null`. */
   | { readonly kind: 'look'; readonly path: Path | null }
   | { readonly kind: 'cluster'; readonly on: boolean };
 
 /**
- * The names in a directory, the files that match a glob, all services or the instances of one. `id` is `d`, `g` or `s`
- * and the path or glob of it.
+ * Identifies a list: the names in a directory, the files that match a glob, all services, or the
+ * instances of one service. `id` is `d`, `g` or `s` followed by the path or glob.
  */
 export type ListName =
   | { readonly kind: 'directory'; readonly id: string; readonly path: Path }
   | { readonly kind: 'glob'; readonly id: string; readonly glob: Glob }
-  /** `service`: its instances; `null`: all services. */
+  /** Lists the instances of `service`, or all services if it is `null`. */
   | { readonly kind: 'services'; readonly id: string; readonly service: string | null };
 
-/** One line of a list. `name` is a path in the list of a glob. */
+/** One row of a list. In a glob list, `name` is a full path. */
 export type Row =
   | {
       readonly name: string;
       readonly revision: number;
       readonly bytes: number;
-      /** 0: none. */
+      /** 0 if the file has no lease. */
       readonly lease: number;
-      /** In the list of a service. */
+      /** Set only in the instance list of a service. */
       readonly instance?: InstanceHealth;
     }
   | {
       readonly name: string;
-      /** How many names stand in it. */
+      /** The number of entries in the directory. */
       readonly entries: number;
-      /** The newest change below it since somebody looks; 0: none. */
+      /** The revision of the latest change under the directory since the list was opened, or 0. */
       readonly touched: number;
-      /** In the list of services. */
+      /** Set only in the list of services. */
       readonly service?: ServiceHealth;
     };
 
 export type InstanceHealth = {
   readonly state: ListedState;
-  /** Its address, version and tags. */
+  /** The instance's address, version and tags. */
   readonly about: string;
-  /** Why it is so, if that is known. */
+  /** The reason for the state, if known. */
   readonly why: string;
   readonly weight: number;
-  /** By the clock of who wrote it, in ms since 1970; `null`: not known. */
+  /** Unix time in milliseconds by the writer's clock, or `null` if unknown. */
   readonly sinceMs: number | null;
 };
 
 export type ServiceHealth = {
-  /** What those say to which requests go; `null`: there are none. */
+  /** The state of the instances that receive requests, or `null` if there are none. */
   readonly state: InstanceState | null;
   /** How many instances are in each state. */
   readonly states: Readonly<Partial<Record<ListedState, number>>>;
 };
 
-/** What a node tells its pages. */
+/** A message from the node to a page. */
 export type WebMessage =
   | Welcome
   | Now
@@ -85,23 +88,28 @@ export type WebMessage =
   | ClusterFacts
   | TimelineTold
   | Samples
-  /** What was asked for is beyond a bound, or no request. `list`: that is not opened; `null`: none. */
+  /**
+   * The request was invalid or exceeded a limit. `list` names the list that was not opened, if any.
+   */
   | { readonly kind: 'refused'; readonly why: string; readonly list: string | null };
 
 export type Welcome = {
   readonly kind: 'welcome';
   readonly clusterName: string;
-  /** Tells two clusters of one name apart; `''`: not known yet. */
+  /** Distinguishes clusters that have the same name. Empty if not known yet. */
   readonly cluster: string;
   readonly node: string;
   readonly address: string;
   readonly version: string;
   readonly revision: number;
-  /** By the node's clock, in ms since 1970; `null`: not known. */
+  /** The node's Unix time in milliseconds, or `null` if unknown. */
   readonly clockMs: number | null;
 };
 
-/** How things stand; sent four times a second, and at once when it is another leader, role or life. */
+/**
+ * The node's status. Sent four times per second, and immediately when the leader, role or lifecycle
+ * state changes.
+ */
 export type Now = {
   readonly kind: 'now';
   readonly revision: number;
@@ -109,18 +117,20 @@ export type Now = {
   readonly term: number;
   readonly role: string;
   readonly life: string;
-  /** `null`: this node knows of none. */
+  /** `null` if this node knows no leader. */
   readonly leader: string | null;
-  /** `false`: a majority condemned this node's state; nothing of it is shown. */
+  /** False if a majority has condemned this node's state, which is then not shown. */
   readonly serves: boolean;
   /** See `NodeHandle.ageMs`. */
   readonly ageMs: number | null;
-  /** Voters that this node heard lately, itself among them, and how many there are. */
+  /** The number of voters that this node heard from recently, including itself. */
   readonly heard: number;
   readonly voters: number;
 };
 
-/** A list as it stands at `revision`; what the page has of it and is not here, is gone or further on. */
+/**
+ * A full list at `revision`. Any other row that the page has was deleted or is now out of range.
+ */
 export type Listing = {
   readonly kind: 'listing';
   readonly list: string;
@@ -129,34 +139,37 @@ export type Listing = {
   readonly more: More;
 };
 
-/** What became of a list since its last message. */
+/** The changes to a list since its previous message. */
 export type Changes = {
   readonly kind: 'changes';
   readonly list: string;
   readonly revision: number;
   readonly set: readonly Row[];
-  /** Deleted. */
+  /** Names that were deleted. */
   readonly gone: readonly string[];
-  /** Still there, but beyond the rows that are sent. */
+  /** Names that still exist, but are now out of range. */
   readonly left: readonly string[];
   readonly more: More;
 };
 
-/** Rows of a list that are not sent: how many; `many`: some; `looking`: the files are being looked through. */
+/** The number of rows that were not sent: `many` if it is unknown, or `looking` during a scan. */
 export type More = number | 'many' | 'looking';
 
-/** A file, or that there is none. */
+/** The details of a file. `file` is `null` if it does not exist. */
 export type FileCard = {
   readonly kind: 'file';
   readonly path: string;
   readonly revision: number;
   readonly file: null | {
-    /** The first `limits.webBodyBytesMax` bytes, a character each, its code the byte. */
+    /** The first `limits.webBodyBytesMax` bytes, encoded as one character per byte. */
     readonly body: string;
     readonly bytes: number;
     readonly created: number;
     readonly changed: number;
-    /** Who wrote it last, and when, in words; `null`: the cluster itself, or it is not known. */
+    /**
+     * The last writer and the time, formatted for display. `null` if unknown or written by the
+     * cluster itself.
+     */
     readonly by: string | null;
     readonly lease: null | {
       readonly id: number;
@@ -167,7 +180,7 @@ export type FileCard = {
   };
 };
 
-/** The last changes of a file that the node remembers, the newest first. */
+/** The most recent changes to a file in the node's history, latest first. */
 export type FilePast = {
   readonly kind: 'past';
   readonly path: string;
@@ -176,13 +189,16 @@ export type FilePast = {
     readonly revision: number;
     readonly bytes: number;
   }[];
-  /** The oldest revision that was looked at. */
+  /** The oldest revision that was searched. */
   readonly since: number;
 };
 
 export type ClusterFacts = {
   readonly kind: 'cluster';
-  /** Whether writes take effect, and how many more voters may be lost; `null`: this node does not lead. */
+  /**
+   * Whether writes succeed, and how many more voters can fail. `null` unless this node is the
+   * leader.
+   */
   readonly judgement: { readonly writes: boolean; readonly failureTolerance: number } | null;
   readonly members: readonly MemberFacts[];
   readonly emptySlots: readonly string[];
@@ -197,8 +213,8 @@ export type ClusterFacts = {
   readonly dataBytes: number | null;
   readonly memory: { readonly usedBytes: number; readonly quotaBytes: number } | null;
   /**
-   * How old the newest copy in the backup is, and for how long something has been missing in it; `null`: no copies are made
-   * beside this node.
+   * The age of the latest change in the backup, and how long the backup has been missing changes.
+   * `null` if this node writes no backup.
    */
   readonly backup: { readonly ageMs: number; readonly behindMs: number } | null;
 };
@@ -210,13 +226,25 @@ export type MemberFacts = {
   readonly version: string | null;
   readonly part: 'leader' | 'voter' | 'spare' | 'parked';
   readonly slot: string | null;
-  /** Entries it lacks of what is decided, as the leader knows; `null`: this node does not lead. */
+  /**
+   * The number of committed entries that the member is missing. `null` unless this node is the
+   * leader.
+   */
   readonly lagEntries: number | null;
-  /** Revisions it lacked when it last said so in `/ctl/node/ID/applied`; `null`: it does not say. */
+  /**
+   * The member's lag in revisions when it last wrote `/ctl/node/ID/applied`, or `null` if it has
+   * not.
+   */
   readonly lagRevisions: number | null;
-  /** Since this node heard of it; `null`: not known. Followers hear their leader only. */
+  /**
+   * The time since this node heard from the member, or `null` if unknown. Followers hear only from
+   * the leader.
+   */
   readonly silentMs: number | null;
-  /** Since it last wrote that file, and for how long it should have written it anew; `null`: not known. */
+  /**
+   * The time since the member last wrote `applied`, and (below) how overdue its next write is.
+   * `null` if unknown.
+   */
   readonly pulseMs: number | null;
   readonly pulseLateMs: number | null;
 };
@@ -228,27 +256,30 @@ export type TimelineEntry = {
   readonly agoMs: number;
 };
 
-/** Everything that is remembered, the newest last. */
+/** All retained timeline entries, oldest first. */
 export type TimelineTold = {
   readonly kind: 'timeline';
   readonly entries: readonly TimelineEntry[];
-  /** For how long this node has been looking. */
+  /** How long this node has been recording the timeline. */
   readonly sinceMs: number;
 };
 
-/** What one second brought. Times are `null` when there was nothing to time. */
+/** The measurements of one second. A latency is `null` if there was nothing to measure. */
 export type Sample = {
-  /** Revisions, in the whole cluster. */
+  /** Revisions per second in the whole cluster. */
   readonly writes: number;
-  /** From a command of this node's clients to its being applied here: mean, and a bound of 99 in 100. */
+  /**
+   * The time from receiving a client command to applying it on this node: the mean, and an upper
+   * bound on the 99th percentile.
+   */
   readonly commitMs: number | null;
   readonly commitP99Ms: number | null;
-  /** To make a batch of this node's log durable. */
+  /** The time to make a batch of this node's log durable. */
   readonly saveMs: number | null;
   readonly saveP99Ms: number | null;
 };
 
-/** `all`: instead of what the page has; else one more. */
+/** If `all` is true, the samples replace those on the page. Otherwise they are appended. */
 export type Samples = {
   readonly kind: 'samples';
   readonly all: boolean;
@@ -257,7 +288,7 @@ export type Samples = {
 
 const listPattern = /^[dgs]\//;
 
-/** What a page calls a list, or `null` when it is none: no path, no glob, too long. */
+/** Parses a list id. Returns `null` if it is too long or has an invalid path or glob. */
 export function listNamed(id: string): ListName | null {
   if (!listPattern.test(id) || id.length > limits.pathBytesMax) return null;
   const text = id.slice(1);
@@ -272,7 +303,7 @@ export function listNamed(id: string): ListName | null {
   return parentOf(path) === servicesFolder ? { kind: 'services', id, service: nameOf(path) } : null;
 }
 
-/** A request as a page sent it, or `null` when it is none. */
+/** Parses a request from a page. Returns `null` if it is invalid. */
 export function readRequest(text: string): WebRequest | null {
   const said = parsed(text);
   if (said === null) return null;

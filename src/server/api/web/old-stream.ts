@@ -17,24 +17,30 @@ export type OldStreamParts = {
   readonly clock: Clock;
   readonly errors: InternalErrors;
   readonly sink: WebSink;
-  /** What follows `/$events`: a directory with its slash, as in doozerd. See `oldGlob`. */
+  /**
+   * The path after `/$events`: a directory with a trailing slash, as in doozerd. See
+   * `compileLegacyGlob`.
+   */
   readonly directory: string;
 };
 
-/** A dashboard that has not read what it was sent is looked at again after this. */
+/** The retry delay while a dashboard's send buffer is full. */
 const againMs = 50;
 
-/** What a stream of `directory` matches, or `null` when that is no glob. */
+/** Returns the glob for a stream of `directory`, or `null` if it is invalid. */
 export const oldGlob = (directory: string): Glob | null => compileGlob(`${directory}**`);
 
 /**
- * doozerd's stream of events: the files that are there, then each change, a JSON object a frame. What its
- * dashboards rely on is kept (docs/reference/compatibility.md tells what is not). One that does not read is cut off: it
- * connects again and begins anew.
+ * The event stream of the original doozerd: the existing files and then each change, as one JSON
+ * object per frame. It preserves the behaviour that dashboards rely on;
+ * docs/reference/compatibility.md lists the differences. A dashboard that stops reading is
+ * disconnected and must start again.
  */
 export class OldStream {
   readonly #parts: OldStreamParts;
-  /** What paths are told without: the directory, but for its last slash. */
+  /**
+   * The length of the prefix that is stripped from paths: the directory without its trailing slash.
+   */
   readonly #cut: number;
   #cancel: Cancel | null = null;
   #timer: Timer | null = null;
@@ -79,7 +85,7 @@ export class OldStream {
     this.#guard(goOn);
   }
 
-  /** Nothing more is sent. May be called twice. */
+  /** Stops sending. Idempotent. */
   stop(): void {
     this.#over = true;
     this.#timer?.cancel();

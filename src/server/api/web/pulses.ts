@@ -5,20 +5,21 @@ import { fileAt, type View } from '../../../core/tree/index.ts';
 type Heard = {
   readonly revision: Revision;
   readonly atMs: number;
-  /** Since when something is committed that it has not spoken of; `null`: there is nothing. */
+  /** Since when the member has had a committed change to report, or `null` if it is up to date. */
   readonly owesSinceMs: number | null;
-  /** How long it took to do so the time before; `null`: not known. */
+  /** How long the member took to report the previous change, or `null` if unknown. */
   readonly usualMs: number | null;
 };
 
 /**
- * When each member last said how far it is, in `/ctl/node/ID/applied`: all that a follower knows of other
- * followers. Who has nothing new to say is silent. By this node's own clock, as often as it looks.
+ * Tracks when each member last reported its progress in `/ctl/node/ID/applied`, which is all that a
+ * follower knows about other followers. A member with nothing new to report does not write. Times
+ * come from this node's clock and are only as precise as the polling interval.
  */
 export class Pulses {
   #heard = new Map<NodeId, Heard>();
 
-  /** @param workRevision  the newest that is more than such a word. */
+  /** @param workRevision The latest revision that is not itself a progress report. */
   look(view: View, workRevision: Revision, ids: readonly NodeId[], nowMs: number): void {
     const next = new Map<NodeId, Heard>();
     for (const id of ids) {
@@ -39,7 +40,10 @@ export class Pulses {
     this.#heard = next;
   }
 
-  /** Since its last word was seen, and for how long the next one is late; `null`: not known. */
+  /**
+   * Returns the time since the member's last report and how overdue the next one is, or `null` if
+   * unknown.
+   */
   of(id: NodeId, nowMs: number): { readonly sinceMs: number; readonly lateMs: number } | null {
     const heard = this.#heard.get(id);
     if (heard === undefined) return null;

@@ -1,11 +1,11 @@
 import { type HistogramView, limits } from '../../../base/index.ts';
 import type { Sample } from './messages.ts';
 
-/** What a sample is the difference of. Counts only grow. */
+/** Monotonic counters. A sample is the difference between two readings. */
 export type Meters = {
   readonly revision: number;
   readonly commitSeconds: HistogramView;
-  /** `null`: nobody measures it. */
+  /** `null` if it is not measured. */
   readonly saveSeconds: HistogramView | null;
 };
 
@@ -16,7 +16,7 @@ const kept = (view: HistogramView | null): Kept =>
     ? { counts: [], sum: 0, count: 0 }
     : { counts: [...view.counts], sum: view.sum, count: view.count };
 
-/** The last two minutes, second by second. */
+/** One sample per second for the last two minutes. */
 export class SampleRing {
   readonly #samples: Sample[] = [];
   #revision: number | null = null;
@@ -28,7 +28,7 @@ export class SampleRing {
     return this.#samples;
   }
 
-  /** One more, of the time since the last call; `null`: it was the first. */
+  /** Adds a sample for the time since the previous call. Returns `null` on the first call. */
   take({ revision, commitSeconds, saveSeconds }: Meters, nowMs: number): Sample | null {
     const [before, commit, save] = [this.#revision, this.#commit, this.#save];
     const seconds = Math.max(0.001, (nowMs - this.#atMs) / 1000);
@@ -58,7 +58,10 @@ const nothing: Spread = { meanMs: null, p99Ms: null };
 
 const toHundredths = (ms: number): number => Math.round(ms * 100) / 100;
 
-/** What a histogram gained. 99 in 100 were no greater than `p99Ms`, the upper bound of their row. */
+/**
+ * Summarises the observations added to a histogram. `p99Ms` is the upper bound of the bucket that
+ * contains the 99th percentile.
+ */
 function between(now: HistogramView, before: Kept): Spread {
   const count = now.count - before.count;
   if (count <= 0) return nothing;

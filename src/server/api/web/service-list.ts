@@ -4,15 +4,18 @@ import { Rows } from './list.ts';
 import type { Changes, Listing, More } from './messages.ts';
 import type { Services } from './services.ts';
 
-/** The first services, or the first instances of one, kept up to date for all pages that have them open. */
+/**
+ * The first services, or the first instances of one service, kept up to date for all pages that
+ * show them.
+ */
 export class ServiceList {
   readonly id: string;
-  /** `null`: all services. */
+  /** `null` for the list of all services. */
   readonly #service: string | null;
   readonly #services: Services;
   readonly #max: number;
   readonly #rows: Rows;
-  /** Of `#services`, when these rows were made; `null`: they are not to be relied on. */
+  /** The version of `#services` from which the rows were built, or `null` if they are invalid. */
   #version: number | null = null;
   #count = 0;
 
@@ -32,7 +35,7 @@ export class ServiceList {
     this.#version = null;
   }
 
-  /** What pages have to hear of; `null`: nothing. */
+  /** Returns the message for the pages, or `null` if nothing changed. */
   *update(view: View): Scan<Changes | Listing | null> {
     const isFirst = this.#version === null;
     this.#version = this.#services.versionOf(this.#service);
@@ -58,7 +61,7 @@ export class ServiceList {
     return isFirst ? this.listing(view.revision) : changes;
   }
 
-  /** All of it, as it was at the last update. */
+  /** Returns the full listing as of the last update. */
   listing(revision: number): Listing {
     return this.#rows.listing(this.id, revision, this.#more);
   }

@@ -1,4 +1,4 @@
-# promtool test rules: what fires in each case, and nothing else does.
+# Input for `promtool test rules`. Each case lists exactly the alerts that must fire.
 rule_files: [../../docs/grafana/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-// Who is connected to a node, as its operators see it.
+// Listing and closing a node's client connections as an operator.
 import { get } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../../src/client/connect/index.ts';
@@ -10,7 +10,7 @@ import { Served, type ServedOptions, until } from './support/served.ts';
 type Question = Extract<NativeRequest, { readonly kind: 'connections' | 'disconnect' }>;
 const all: Question = { kind: 'connections', tag: 1 };
 
-/** What a client is answered that shows `secret`, and has no connection of its own. */
+/** Sends a request as a client that has `secret` but no socket, and returns the reply. */
 function ask({ server }: Served, question: Question, secret = 'w'): NativeReply | undefined {
   const replies: NativeReply[] = [];
   const sink = { answer: (reply: NativeReply) => void replies.push(reply), room: () => true };
@@ -42,7 +42,7 @@ async function native(served: Served, program: string) {
 const open = (options: ServedOptions = {}) =>
   Served.open({ secrets: { rw: 'w', ro: 'r' }, ...options });
 
-test('a node tells who is connected, by which protocol and program, and what each does', async () => {
+test('lists connections with their protocol, program and activity', async () => {
   const served = await open();
   await served.dial('127.0.0.2');
   await doozer(served, '127.0.0.3', ['SELF', { tag: 1 }], ['WAIT', { tag: 2, path: '/a', rev: 9 }]);
@@ -83,7 +83,7 @@ test('a node tells who is connected, by which protocol and program, and what eac
   await watch.return();
 });
 
-test('signs of life are no requests', async () => {
+test('does not count pings as requests', async () => {
   const { server } = await open();
   const hello = { version: 10, clusterName: null, secret: 'w', client: 'test' };
   const sink = { answer: () => {}, room: () => true };
@@ -93,7 +93,7 @@ test('signs of life are no requests', async () => {
   session?.close();
 });
 
-test('what a client does not read is told', async () => {
+test('reports the bytes that a client has not read', async () => {
   const served = await open({ secrets: { rw: '', ro: '' } });
   served.node.set('/big', 'x'.repeat(500_000));
   const client = await doozer(served, '127.0.0.2');
@@ -104,7 +104,7 @@ test('what a client does not read is told', async () => {
   });
 });
 
-test('only operators may look or close', async () => {
+test('only operators may list or close connections', async () => {
   const served = await open();
   const client = await doozer(served, '127.0.0.2', ['SELF', { tag: 1 }]);
   await client.got(1);
@@ -117,7 +117,7 @@ test('only operators may look or close', async () => {
   expect(listed(served)).toHaveLength(1);
 });
 
-test('one connection is closed, or all from an address', async () => {
+test('closes one connection, or all connections from an address', async () => {
   const served = await open();
   const dial = () => doozer(served, '127.0.0.2', ['SELF', { tag: 1 }]);
   const [first, second, third] = [await dial(), await dial(), await dial()];

@@ -9,7 +9,7 @@ import { Served, until } from './support/served.ts';
 const frame = (verb: Parameters<typeof request>[0], asked: Asked): Uint8Array =>
   encodeDoozerRequest(request(verb, asked));
 
-test('requests may be cut at every byte', async () => {
+test('parses requests that are split at any byte', async () => {
   const served = await Served.open();
   const bytes = Buffer.concat([
     frame('SET', { tag: 1, path: '/a', value: 'x', rev: -1 }),
@@ -19,7 +19,7 @@ test('requests may be cut at every byte', async () => {
   for (let cut = 1; cut < bytes.length; cut++) {
     const client = await served.dial();
     client.write(bytes.subarray(0, cut));
-    // The first piece has surely been read alone: another connection was answered meanwhile.
+    // A round trip on another connection ensures that the first chunk was read separately.
     const other = await served.dial();
     other.write(frame('SELF', {}));
     await other.got(1);
@@ -47,7 +47,7 @@ test('responses of one event loop iteration share a write', async () => {
   expect(client.chunks.length).toBeLessThan(count / 4);
 });
 
-test('1,000 pipelined requests of all kinds are each answered once', async () => {
+test('responds exactly once to each of 1,000 pipelined requests of all kinds', async () => {
   const served = await Served.open();
   const client = await served.dial();
   const kinds = [
@@ -64,7 +64,7 @@ test('1,000 pipelined requests of all kinds are each answered once', async () =>
   expect(client.answers.filter((answer) => answer.includes('OTHER'))).toEqual([]);
 });
 
-test('random bytes never do more than close their own connection', async () => {
+test('random bytes at worst close their own connection', async () => {
   const served = await Served.open();
   let seed = 7;
   for (let round = 0; round < 200; round++) {
@@ -74,7 +74,7 @@ test('random bytes never do more than close their own connection', async () => {
       seed = (Math.imul(seed, 1_103_515_245) + 12_345) >>> 0;
       bytes[i] = seed >>> 16;
     }
-    // A true length, so that the body is looked at.
+    // A valid length, so that the body is parsed.
     bytes.writeInt32BE(60, 0);
     client.write(bytes);
     client.write(frame('SELF', { tag: 1 }));
@@ -83,7 +83,7 @@ test('random bytes never do more than close their own connection', async () => {
   }
 });
 
-test('a connection that goes takes its WAITs with it, and one that says nothing may stay', async () => {
+test('cancels the WAITs of a closed connection, and keeps an idle connection open', async () => {
   const served = await Served.open();
   const silent = await served.dial();
   const client = await served.dial();
@@ -96,7 +96,7 @@ test('a connection that goes takes its WAITs with it, and one that says nothing 
   await silent.got(1);
 });
 
-test('a client that closes its own side once it has asked gets its answers, and no WAIT holds the end up', async () => {
+test('responds to a client that half-closes, and then closes without waiting for its WAITs', async () => {
   const served = await Served.open();
   const client = await served.dial();
   served.node.holdsReads = true;
@@ -105,7 +105,7 @@ test('a client that closes its own side once it has asked gets its answers, and 
   client.write(frame('GET', { tag: 3, path: '/none' }));
   client.socket.end();
   await until(() => served.node.heldReads.length === 2);
-  // That it has closed its side was surely read: another connection was answered meanwhile.
+  // A round trip on another connection ensures that the server has seen the half-close.
   const other = await served.dial();
   other.write(frame('SELF', {}));
   await other.got(1);
@@ -115,7 +115,7 @@ test('a client that closes its own side once it has asked gets its answers, and 
   expect(served.node.watches.size).toBe(0);
 });
 
-test('a half-closed connection ends once its WAIT has searched the history in vain', async () => {
+test('closes a half-closed connection once its WAIT finds no match in the history', async () => {
   const served = await Served.open({ limits: { scanSliceSteps: 20 } });
   for (let i = 0; i < 16 * limits.catchUpRevisions; i++) served.node.set('/busy', '');
   const client = await served.dial();
@@ -125,7 +125,7 @@ test('a half-closed connection ends once its WAIT has searched the history in va
   expect(served.node.watches.size).toBe(0);
 });
 
-test('with enough requests in flight a connection is not read, until answers leave', async () => {
+test('stops reading from a connection at the in-flight limit, until responses are sent', async () => {
   const served = await Served.open({ limits: { requestsPerConnectionMax: 10 } });
   const client = await served.dial();
   served.node.holdsReads = true;
@@ -148,7 +148,7 @@ test('with enough requests in flight a connection is not read, until answers lea
   expect(tags).toEqual(Array.from({ length: count }, (_, tag) => tag));
 });
 
-test('a client that asks for much and reads late gets everything, and memory stays bounded', async () => {
+test('sends all responses to a client that reads late, with bounded memory', async () => {
   const unsentBytesMax = 256 * 1024;
   const served = await Served.open({ unsentBytesMax });
   const size = 100_000;
@@ -163,7 +163,8 @@ test('a client that asks for much and reads late gets everything, and memory sta
     read(waiter);
   };
   for (let tag = 0; tag < count; tag++) client.write(frame('GET', { tag, path: '/big' }));
-  // 30 MB are asked for in about 4 KiB of requests; a quarter MiB waits as bytes.
+  // About 4 KiB of requests produce 30 MB of responses, of which only 256 KiB are buffered as
+  // bytes.
   await until(() => taken > 0);
   client.socket.resume();
   await client.got(count);
@@ -171,7 +172,7 @@ test('a client that asks for much and reads late gets everything, and memory sta
   expect(client.bytes.length).toBeGreaterThan(count * size);
 });
 
-test('a client that never reads its events is closed, before they fill the memory', async () => {
+test('closes a client that never reads its events, before they exhaust memory', async () => {
   const served = await Served.open({ unsentBytesMax: 64 * 1024 });
   const client = await served.dial();
   client.socket.pause();
@@ -180,7 +181,7 @@ test('a client that never reads its events is closed, before they fill the memor
     client.write(frame('WAIT', { tag, path: '/a', rev: tag }));
   }
   await until(() => served.node.watches.size === count);
-  // Up to 100 MB of events, far beyond what the kernel's buffers swallow.
+  // Up to 100 MB of events, far more than the kernel can buffer.
   for (let i = 0; i < count && served.listener.connections > 0; i++) {
     served.node.set('/a', 'x'.repeat(50_000));
     await new Promise((resolve) => setImmediate(resolve));
@@ -192,7 +193,7 @@ test('a client that never reads its events is closed, before they fill the memor
   expect(client.responses.length).toBeLessThan(count);
 });
 
-test('stop() lets requests in flight be answered, takes no more, and gives up WAITs', async () => {
+test('stop() completes in-flight requests, accepts no new ones and cancels WAITs', async () => {
   const served = await Served.open();
   const client = await served.dial();
   served.node.holdsReads = true;
@@ -210,7 +211,7 @@ test('stop() lets requests in flight be answered, takes no more, and gives up WA
   await served.listener.stop();
 });
 
-test('connections beyond the bound are told so and closed; those within it go on', async () => {
+test('rejects connections over the limit with a reason, and keeps existing ones', async () => {
   const alarms = new Alarms();
   const served = await Served.open({ places: new Places({ connectionsMax: 2, alarms }) });
   const [first, second] = [await served.dial(), await served.dial()];
@@ -223,7 +224,7 @@ test('connections beyond the bound are told so and closed; those within it go on
   await third.until(() => third.closed);
   expect(third.answers).toEqual(['tag=1 OTHER "This node has 2 connections and takes no more"']);
   expect(alarms.standing).toMatchObject([{ name: 'connections-full' }]);
-  // Whoever looks what is the matter on the node's own machine is let in.
+  // An operator on the node's own machine is still admitted.
   const operator = await served.dial();
   operator.write(frame('SELF', { tag: 1 }));
   expect(await operator.got(1)).not.toEqual(third.answers);

@@ -1,4 +1,4 @@
-// Clients that are wrong, slow or greedy: they hurt nobody but themselves, and leave nothing behind.
+// Malformed, slow and greedy clients must not affect other clients or leak resources.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -10,7 +10,7 @@ import {
 import { request } from '../rpc/support/doozer.ts';
 import { Served, until } from './support/served.ts';
 
-/** Nobody is here, nothing waits, and whoever comes is answered. */
+/** Checks that no connections or waits remain, and that a new client is served. */
 async function unharmed(served: Served): Promise<void> {
   await until(() => served.listener.connections === 0);
   expect(served.node.watches.size).toBe(0);
@@ -22,7 +22,7 @@ async function unharmed(served: Served): Promise<void> {
   await until(() => served.listener.connections === 0);
 }
 
-/** fast-check prints the seed of what it finds; give it here to see it again. */
+/** To reproduce a failure, use the seed that fast-check prints. */
 const seed = 2011;
 const optional = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: null });
 const somePath = fc.constantFrom(
@@ -39,7 +39,7 @@ const somePath = fc.constantFrom(
   '//',
 );
 const someRev = fc.oneof(fc.constantFrom(-3, -2, -1, 0, 1, 2, 1_000_000), fc.maxSafeInteger());
-/** Decodes, whatever it asks for. Tags are given later. */
+/** Requests that decode, but may be meaningless. Tags are assigned later. */
 const wellFormed: fc.Arbitrary<DoozerRequest> = fc.record({
   tag: fc.constant(null),
   verb: optional(fc.oneof(fc.constantFrom(...Object.values(doozerVerbs)), fc.integer())),
@@ -51,8 +51,8 @@ const wellFormed: fc.Arbitrary<DoozerRequest> = fc.record({
 const mayWait = ({ verb, rev }: DoozerRequest): boolean =>
   verb === doozerVerbs.WAIT || rev !== null;
 
-describe('requests at random', () => {
-  test('each that is well formed is answered exactly once, or waits', async () => {
+describe('random requests', () => {
+  test('each well-formed request gets exactly one response, or waits', async () => {
     const served = await Served.open();
     const requests = fc.array(wellFormed, { minLength: 1, maxLength: 40 });
     await fc.assert(
@@ -76,9 +76,9 @@ describe('requests at random', () => {
     await unharmed(served);
   });
 
-  test('what is nearly a request is answered, or closes its own connection', async () => {
+  test('a corrupted request gets a response or closes only its own connection', async () => {
     const served = await Served.open();
-    /** A true length in front of a body that was hurt, or a frame that was. */
+    /** A corrupted frame, with or without a correct length prefix. */
     const hurt = fc
       .tuple(
         wellFormed,
@@ -105,8 +105,8 @@ describe('requests at random', () => {
   });
 });
 
-describe('a frame that does not end', () => {
-  test('closes its connection in time; silence between frames never does', async () => {
+describe('an incomplete frame', () => {
+  test('times out and closes its connection, but idle time between frames does not', async () => {
     const served = await Served.open({ unfinishedMs: 50 });
     const silent = await served.dial();
     silent.write(encodeDoozerRequest(request('SELF', { tag: 1 })));
@@ -121,7 +121,7 @@ describe('a frame that does not end', () => {
     clearInterval(drip);
     expect(slow.bytes.length).toBe(0);
     expect(sent).toBeLessThan(frame.length);
-    // Asked by another connection, so that a turn has passed in which the silent one could have ended.
+    // The idle connection has outlasted the same timeout.
     expect(silent.closed).toBe(false);
     silent.write(encodeDoozerRequest(request('SELF', { tag: 2 })));
     expect(await silent.got(2)).toHaveLength(2);
@@ -129,7 +129,7 @@ describe('a frame that does not end', () => {
     await unharmed(served);
   });
 
-  test('is let be while it moves from frame to frame, however often it stands half way', async () => {
+  test('does not time out while frames keep completing, even if one is always incomplete', async () => {
     const served = await Served.open({ unfinishedMs: 60 });
     const client = await served.dial();
     const frame = encodeDoozerRequest(request('SELF', { tag: 1 }));
@@ -145,7 +145,7 @@ describe('a frame that does not end', () => {
     await unharmed(served);
   });
 
-  test('ends when all of its kind hold too much, and those that are small go on', async () => {
+  test('is dropped when incomplete frames exceed their total budget, while small ones continue', async () => {
     const served = await Served.open({ unfinishedBytesMax: 100_000 });
     const small = await served.dial();
     const frame = encodeDoozerRequest(request('SELF', { tag: 1 }));
@@ -160,7 +160,7 @@ describe('a frame that does not end', () => {
     expect(await small.got(1)).toHaveLength(1);
     for (const client of [small, ...greedy]) client.socket.destroy();
     await unharmed(served);
-    // Nothing of what went is counted any more.
+    // The closed connections no longer count towards the budget.
     const next = await served.dial();
     const whole = encodeDoozerRequest(
       request('SET', { tag: 3, path: '/a', value: 'x'.repeat(90_000), rev: 0 }),

@@ -16,7 +16,7 @@ afterEach(() => vi.restoreAllMocks());
 
 const meters = { links: () => null, saveSeconds: new Histogram(secondsBounds), ofProcess: false };
 
-test('a route responds 500 before its write is proposed, and the metric counts it', async () => {
+test('a route that throws before proposing its write responds with 500 and counts the error', async () => {
   const served = await Served.open({ rethrows: false, meters });
   vi.spyOn(Conditions.prototype, 'judge').mockImplementationOnce(boom);
   const { json } = await ask(served, 'PUT /v1/tree/a', { headers: { 'if-none-match': '*' } });
@@ -28,7 +28,7 @@ test('a route responds 500 before its write is proposed, and the metric counts i
   expect((await ask(served, 'PUT /v1/tree/a')).status).toBe(201);
 });
 
-test('a route reports an unknown outcome once its write is proposed', async () => {
+test('a route that throws after proposing its write reports an unknown outcome', async () => {
   const served = await Served.open({ rethrows: false });
   served.node.found(authorsVersion);
   // The second call follows the grant of the lease.
@@ -38,14 +38,14 @@ test('a route reports an unknown outcome once its write is proposed', async () =
   expect(json).toMatchObject({ status: 504, code: 'ERR_OUTCOME_UNKNOWN', effect: 'unknown' });
 });
 
-test.each(['/metrics', '/readyz'])('%s responds 500', async (path) => {
+test.each(['/metrics', '/readyz'])('%s responds with 500 after an exception', async (path) => {
   const served = await Served.open({ rethrows: false, meters });
   vi.spyOn(served.node, 'status').mockImplementationOnce(boom);
   expect((await ask(served, `GET ${path}`)).status).toBe(500);
   expect((await ask(served, `GET ${path}`)).status).toBe(200);
 });
 
-test('a page responds 500', async () => {
+test('a page responds with 500 after an exception', async () => {
   const { served, at } = await openWeb({ rethrows: false });
   const spy = vi.spyOn(served.node, 'status').mockImplementation(boom);
   expect((await fetch(`${at}/?plain`)).status).toBe(500);
@@ -53,7 +53,7 @@ test('a page responds 500', async () => {
   expect((await fetch(`${at}/?plain`)).status).toBe(200);
 });
 
-test('a list of the web view fails, and the other lists of the page continue', async () => {
+test('an exception in one list of the web view does not affect the other lists', async () => {
   const { served, at } = await openWeb({ rethrows: false });
   vi.spyOn(ServiceList.prototype, 'update').mockImplementation(boom);
   const page = new StreamClient(`${at}/$live`);
@@ -67,7 +67,7 @@ test('a list of the web view fails, and the other lists of the page continue', a
   expect(served.server.errors.counts).toEqual([['web', 1]]);
 });
 
-test('an event stream closes, and the write that it was sending succeeds', async () => {
+test('an exception closes an event stream without failing the write that it was sending', async () => {
   const { served, at } = await openWeb({ rethrows: false });
   const stream = new StreamClient(`${at}/$events/`);
   await vi.waitFor(() => expect(served.node.watches.size).toBe(1), 10_000);

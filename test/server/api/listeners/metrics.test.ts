@@ -1,4 +1,4 @@
-// What Prometheus reads: the page, its table in the docs, and whoever queries it.
+// The /metrics endpoint, its table in the docs, and the dashboard and alerts that query it.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -35,17 +35,17 @@ const page = async (of: Served, headers: { [name: string]: string } = {}) => {
   };
 };
 
-/** Names in a page, without what a histogram adds to its own. */
+/** Returns the metric names in a scrape, without histogram suffixes. */
 const namesIn = (text: string) =>
   [...text.matchAll(/^# TYPE (\w+) /gm)].map(([, name]) => name ?? '');
 
-/** Names that a query mentions. */
+/** Returns the metric names that a query uses. */
 const namesAsked = (query: string) =>
   [...query.matchAll(/\b((?:doozer(?!_gateway_|_proxy_)|nodejs|process)_\w+)/g)].map(([, name]) =>
     (name ?? '').replace(/_(?:bucket|sum|count)$/, ''),
   );
 
-test('a scrape tells what was done since the last one, by verb, and what stands now', async () => {
+test('a scrape reports request counts by verb and the current gauges', async () => {
   const of = await open();
   const before = await page(of);
   expect(before).toMatchObject({
@@ -71,18 +71,18 @@ test('a scrape tells what was done since the last one, by verb, and what stands 
   expect(text).toContain('\ndoozer_log_save_seconds_bucket{le="+Inf"} 2\n');
   expect(text).toContain('\ndoozer_log_save_seconds_count 2\n');
   expect(text).toMatch(/\ndoozer_received_bytes_total [1-9]/);
-  // Not known here, so not told: there is no process to speak of.
+  // Omitted, because the fake node has no host to report it.
   expect(text).not.toMatch(/\ndoozer_disk_free_bytes /);
 });
 
-test('what was sent does not fall when a client leaves that did not read', async () => {
+test('the sent-bytes counter does not decrease when a client disconnects without reading', async () => {
   const of = await open();
   of.node.set('/big', 'x'.repeat(1_000_000));
   const client = await of.dial();
   client.socket.pause();
   const number = async (name: string) =>
     Number((await page(of)).text.split(`\n${name} `)[1]?.split('\n')[0]);
-  // Each answer in a write of its own: all but the first wait in the socket.
+  // Each response is a separate write, so all but the first are queued in the socket.
   for (let tag = 1; tag <= 8; tag++) {
     client.write(encodeDoozerRequest(request('GET', { tag, path: '/big' })));
     while ((await number('doozer_requests_total{protocol="doozer",verb="GET"}')) < tag);
@@ -94,7 +94,7 @@ test('what was sent does not fall when a client leaves that did not read', async
   expect(await number('doozer_sent_bytes_total')).toBeGreaterThanOrEqual(before);
 });
 
-test('an alarm is a metric for as long as it stands', async () => {
+test('exports an alarm while it is active', async () => {
   const alarms = new Alarms();
   const backup = { newestMs: 4000, behindMs: 500, provedMs: null };
   const of = await open({
@@ -123,7 +123,7 @@ test('an alarm is a metric for as long as it stands', async () => {
   expect((await page(of)).text).not.toContain('disk-full');
 });
 
-test('in a cluster with secrets only who shows one sees numbers', async () => {
+test('requires a secret for /metrics if the cluster has one', async () => {
   const of = await open({ secrets: { rw: 'w', ro: 'r' } });
   expect((await page(of)).status).toBe(401);
   expect((await page(of, { authorization: 'Bearer x' })).status).toBe(401);
@@ -132,7 +132,7 @@ test('in a cluster with secrets only who shows one sees numbers', async () => {
   expect((await page(of, { authorization: `Basic ${basic}` })).status).toBe(200);
 });
 
-test('/readyz says why not, in its body', async () => {
+test('/readyz gives the reason in its body when the node is not ready', async () => {
   const of = await open();
   const ask = async () => {
     const response = await fetch(`http://${of.listener.address()}/readyz`);
@@ -149,7 +149,7 @@ test('/readyz says why not, in its body', async () => {
   expect(await ask()).toBe('503 condemned\n');
 });
 
-test('docs/operations/metrics.md lists every metric as the node describes it, and no other', async () => {
+test('docs/operations/metrics.md lists exactly the exported metrics, with their help texts', async () => {
   const of = await open();
   const own = namesIn((await page(of)).text).filter((name) => name.startsWith('doozer_'));
   const rows = read('docs/operations/metrics.md')
@@ -163,7 +163,7 @@ test.each([
   'docs/operations/grafana/doozer.json',
   'docs/operations/grafana/alerts.yml',
   'docs/operations/metrics.md',
-])('%s asks for nothing that does not exist', async (path) => {
+])('%s uses only metrics that exist', async (path) => {
   const known = new Set(namesIn((await page(await open())).text));
   const asked = namesAsked(read(path));
   expect(asked.length).toBeGreaterThan(5);

@@ -16,11 +16,11 @@ import {
 import { describe, request, set } from '../rpc/support/native.ts';
 import { Served, until } from './support/served.ts';
 
-/** A native client that keeps what it is told. */
+/** A native client that records its replies. */
 class Client {
   readonly socket: WebSocket;
   readonly replies: NativeReply[] = [];
-  /** How many messages the replies came in. */
+  /** The number of WebSocket messages in which the replies arrived. */
   messages = 0;
   hello: ServerHello | null = null;
   closing: string | null = null;
@@ -65,7 +65,7 @@ class Client {
 
 const get = (tag: number, path: string) => request('get', { tag, path });
 
-test('hello first, then requests and replies', async () => {
+test('exchanges hellos, then requests and replies', async () => {
   const served = await Served.open();
   const client = await Client.greet(served);
   expect(client.hello).toMatchObject({
@@ -88,7 +88,7 @@ test('hello first, then requests and replies', async () => {
   expect(Math.min(...messageCounts)).toBe(1);
 });
 
-test('a client of each version is sent the fields that it knows', async () => {
+test("sends only the fields of the client's protocol version", async () => {
   const host = {
     alarms: new Alarms(),
     disk: () => ({ freeBytes: null, dataBytes: null }),
@@ -112,7 +112,7 @@ test('a client of each version is sent the fields that it knows', async () => {
   }
 });
 
-test('a hello that is refused is answered with the reason, and the connection closed', async () => {
+test('rejects a hello with the reason and closes the connection', async () => {
   const served = await Served.open({ secrets: { rw: 'w', ro: '' } });
   const stranger = await Client.greet(served, { clusterName: 'prod' });
   expect(stranger.hello).toMatchObject({ kind: 'refused', code: 'ERR_WRONG_CLUSTER' });
@@ -123,7 +123,7 @@ test('a hello that is refused is answered with the reason, and the connection cl
   await until(() => served.listener.connections === 0);
 });
 
-test('garbage, text, and requests before the hello close the connection and nothing else', async () => {
+test('garbage, text messages and requests before the hello close only their own connection', async () => {
   const served = await Served.open();
   const sent: readonly (readonly [Buffer | string, string])[] = [
     [Buffer.from('garbage'), '1002'],
@@ -147,7 +147,7 @@ test('garbage, text, and requests before the hello close the connection and noth
   expect(await fine.got(1)).toEqual(['1 pong']);
 });
 
-test('a message beyond a frame closes the connection', async () => {
+test('closes the connection if a message exceeds the frame limit', async () => {
   const served = await Served.open();
   const client = await Client.greet(served);
   client.socket.send(Buffer.alloc(8 * 1024 * 1024 + 1));
@@ -155,7 +155,7 @@ test('a message beyond a frame closes the connection', async () => {
   expect(client.closing).toMatch(/^1009/);
 });
 
-test('a watch streams events over the connection, and goes with its connection', async () => {
+test('streams the events of a watch, and cancels it when the connection closes', async () => {
   const served = await Served.open();
   const client = await Client.greet(served);
   client.ask(request('watch', { glob: '/**', credits: 1000 }));
@@ -171,19 +171,19 @@ test('a watch streams events over the connection, and goes with its connection',
   await until(() => served.node.watches.size === 0);
 });
 
-test('a client that reads slowly gets every event of a watch from history, without gap or repeat', async () => {
+test('a slow reader receives every event from the history, without gaps or duplicates', async () => {
   const served = await Served.open({ unsentBytesMax: 64 * 1024 });
   const client = await Client.greet(served);
   client.ask(request('watch', { glob: '/a', credits: 1_000_000 }));
   await until(() => served.node.watches.size === 1);
   client.socket.pause();
-  // Until the kernel's buffers on both sides are full too, however large they are.
+  // Write until the kernel buffers on both sides are full, whatever their size.
   let count = 0;
   for (; served.node.watches.size > 0; count++) {
     served.node.set('/a', 'x'.repeat(50_000));
     await new Promise((resolve) => setImmediate(resolve));
   }
-  // From here on the watch is kept as a number.
+  // From here on, the server stores only the position of the paused watch.
   for (let i = 0; i < 20; i++, count++) served.node.set('/a', 'later');
   client.socket.resume();
   const revisions = () =>
@@ -195,7 +195,7 @@ test('a client that reads slowly gets every event of a watch from history, witho
   await until(() => served.node.watches.size === 1);
 });
 
-test('more requests than may be in flight wait in the kernel, and are all answered', async () => {
+test('applies backpressure above the in-flight limit, and responds to every request', async () => {
   const served = await Served.open({ limits: { requestsPerConnectionMax: 8 } });
   const client = await Client.greet(served);
   served.node.holdsReads = true;
@@ -213,7 +213,7 @@ test('more requests than may be in flight wait in the kernel, and are all answer
   );
 });
 
-test('stop() answers what is in flight and says good-bye', async () => {
+test('stop() completes in-flight requests and notifies the client', async () => {
   const served = await Served.open();
   const client = await Client.greet(served);
   served.node.holdsReads = true;
@@ -225,14 +225,14 @@ test('stop() answers what is in flight and says good-bye', async () => {
   await until(() => client.closing !== null);
   expect(client.replies.map(describe)).toEqual([
     '1 value @0 rev=0 ""',
-    // Under no request's tag: the rest was not taken.
+    // Tag 0 belongs to no request. It means that the remaining requests were not accepted.
     '0 ERR_STOPPED',
   ]);
   expect(client.closing).toBe('1001 the node is shutting down');
   expect(served.node.watches.size).toBe(0);
 });
 
-test('stop() takes no request any more, and a client may be sure of that', async () => {
+test('stop() accepts no new requests, and confirms this to the client', async () => {
   const served = await Served.open();
   const client = await Client.greet(served);
   const stopped = served.listener.stop();
@@ -243,7 +243,7 @@ test('stop() takes no request any more, and a client may be sure of that', async
   expect(served.node.proposed).toEqual([]);
 });
 
-test('stop() promises nothing about a request that it gave up', async () => {
+test('stop() does not report an outcome for a write that it abandoned', async () => {
   const served = await Served.open();
   const client = await Client.greet(served);
   served.node.holdsWrites = true;
@@ -254,7 +254,7 @@ test('stop() promises nothing about a request that it gave up', async () => {
   expect(client.replies).toEqual([]);
 });
 
-test('a large message is decoded request by request, and oversized lists are refused by their length', async () => {
+test('decodes a large message one request at a time, and rejects oversized lists by their length', async () => {
   const served = await Served.open();
   served.node.found(2);
   const client = await Client.greet(served);

@@ -1,4 +1,4 @@
-// The parts of the page that only compute, as browsers get them.
+// The pure modules of the web view, loaded as a browser receives them.
 import { expect, test } from 'vitest';
 import { nodeId, prng } from '../../../../src/base/index.ts';
 import {
@@ -21,33 +21,33 @@ import {
 } from '../../../../src/core/paths/index.ts';
 import { newModel } from '../web/support/shown.ts';
 
-/** A module of the page. */
+/** Imports a module of the web view. */
 const part = (name: string) =>
   import(new URL(`../../../../src/server/api/web/ui/${name}.js`, import.meta.url).href);
 
-test('bytes are shown as text only where they are text that can be read', async () => {
+test('shows bytes as text only if they are printable UTF-8', async () => {
   const { textOf, bytesOf } = await part('format');
   const bytes = (text: string) => new TextEncoder().encode(text);
   expect(textOf(bytes('h\u00e9llo\n'), false)).toBe('h\u00e9llo\n');
   expect(textOf(bytes('a\u0000b'), false)).toBeNull();
   expect(textOf(new Uint8Array([0xff, 0x41]), false)).toBeNull();
-  // A body that is cut may end within a character; a whole one may not.
+  // A truncated body may end in mid-character, but a complete one may not.
   expect(textOf(bytes('h\u00e9').subarray(0, 2), true)).toBe('h');
   expect(textOf(bytes('h\u00e9').subarray(0, 2), false)).toBeNull();
   expect([...bytesOf('\u0000\u00ffA')]).toEqual([0, 255, 65]);
 });
 
-test('JSON is set out, and what is none is not', async () => {
+test('pretty-prints valid JSON and returns null for anything else', async () => {
   const { jsonOf } = await part('format');
   expect(jsonOf('{"a":[1]}')).toBe('{\n  "a": [\n    1\n  ]\n}');
   for (const none of ['{', 'hello', '', null]) expect(jsonOf(none)).toBeNull();
   const value = { a: ['x, "{y}": \\', [], { b: {} }, -1.5e-7, true], c: null };
   expect(jsonOf(` ${JSON.stringify(value, null, 3)}\n`)).toBe(JSON.stringify(value, null, 2));
-  // Every digit counts.
+  // Large integers keep all their digits.
   expect(jsonOf('{"id":9007199254740993}')).toBe('{\n  "id": 9007199254740993\n}');
 });
 
-test('bytes, sizes, times and numbers read as people write them', async () => {
+test('formats bytes, sizes, durations and numbers for display', async () => {
   const { hexOf, size, span, grouped } = await part('format');
   const line = '000010  41                                               A';
   expect(hexOf(new Uint8Array(17).fill(65)).split('\n')[1]).toBe(line);
@@ -62,7 +62,7 @@ test('bytes, sizes, times and numbers read as people write them', async () => {
   expect([999, 1000, 1234567].map(grouped)).toEqual(['999', '1\u202f000', '1\u202f234\u202f567']);
 });
 
-test('whatever a filter lets through, the node takes for a glob', async () => {
+test('every glob that the filter produces is valid on the server', async () => {
   const { globOf, isPath } = await part('paths');
   expect(globOf('web')).toBe('/**web**');
   expect(globOf('/svc/*')).toBe('/svc/*');
@@ -81,7 +81,7 @@ test('whatever a filter lets through, the node takes for a glob', async () => {
   }
 });
 
-test('every path has an address that leads back to it', async () => {
+test('a path round-trips through its URL', async () => {
   const { urlOf, placeOf } = await part('paths');
   for (const path of ['/', '/a', '/a/b@c:d+e=f~g,h_i', '/ctl/cal/0']) {
     expect(placeOf(new URL(urlOf(path), 'http://x'))).toMatchObject({ view: 'tree', path });
@@ -93,7 +93,7 @@ test('every path has an address that leads back to it', async () => {
   });
 });
 
-test('the page sorts paths as the tree does', async () => {
+test('the page sorts paths in the same order as the tree', async () => {
   const page = await part('model');
   const random = prng(3);
   const letters = '/ab-.0A_~';
@@ -107,7 +107,7 @@ test('the page sorts paths as the tree does', async () => {
   }
 });
 
-test('everything that the cluster keeps under /ctl is explained', async () => {
+test('every system file under /ctl has an explanation', async () => {
   const { explained } = await part('words');
   const id = nodeId('AAAABBBBCCCCDDDD');
   const own = nodeFileNames.map((name) => nodeFile(id, name));
@@ -124,7 +124,7 @@ test('everything that the cluster keeps under /ctl is explained', async () => {
   expect(explained('/svc')).toBeNull();
 });
 
-test('what is wrong is said in the order of what matters', async () => {
+test('the banner shows the most important warning', async () => {
   const { bannerOf } = await part('warnings');
   const now = {
     serves: true,
@@ -172,7 +172,7 @@ test('what is wrong is said in the order of what matters', async () => {
   });
 });
 
-test('another cluster at the same address begins the page anew, a node that is behind does not', async () => {
+test('resets the page for a different cluster at the same address, but not for a lagging node', async () => {
   const model = await newModel();
   const welcome = {
     kind: 'welcome',

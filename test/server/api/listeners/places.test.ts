@@ -24,14 +24,14 @@ function from(remoteAddress: string): Socket {
   return socket as unknown as Socket;
 }
 
-/** Connections that come one after the other, and why each may not stay. */
+/** Opens a connection from each address in turn, and returns each rejection reason. */
 const enter = (places: Places, ...addresses: string[]) =>
   addresses.map((address) => {
     const socket = from(address);
     return places.enter(socket) ? places.refusal(socket) : 'closed';
   });
 
-test('an address has its own bound, however it is written, and others do not feel it', () => {
+test('limits each address separately, whatever its notation', () => {
   const places = new Places({ perAddressMax: 2 });
   const why = 'This node has 2 connections from 10.0.0.7 and takes no more from there';
   expect(enter(places, '10.0.0.7', '::ffff:10.0.0.7', '10.0.0.7', '10.0.0.8')).toEqual([
@@ -43,7 +43,7 @@ test('an address has its own bound, however it is written, and others do not fee
   expect(places.refused).toEqual({ node: 0, address: 1 });
 });
 
-test('peers do not count, and what has closed makes room', () => {
+test('does not count peers or closed connections', () => {
   const places = new Places({ perAddressMax: 1 });
   const [peer, client] = [from('10.0.0.7'), from('10.0.0.7')];
   places.enter(peer);
@@ -55,7 +55,7 @@ test('peers do not count, and what has closed makes room', () => {
   expect(enter(places, '10.0.0.7', '10.0.0.7')).toEqual([null, expect.any(String)]);
 });
 
-test('of many that come at once as many stay as may', () => {
+test('admits exactly the limit from a burst of connections', () => {
   const places = new Places({ perAddressMax: 2 });
   const sockets = Array.from({ length: 5 }, () => from('10.0.0.7'));
   for (const socket of sockets) places.enter(socket);
@@ -73,7 +73,7 @@ test('a full reserve evicts its oldest idle connection, but no client or peer', 
   expect(places.refused.node).toBe(2);
 });
 
-test('a reserve that is full of peers takes no connection', () => {
+test('rejects connections when the reserve is full of peers', () => {
   const places = new Places({ connectionsMax: 1 });
   for (let i = 0; i < places.allMax; i++) {
     const socket = from('10.0.0.7');
@@ -93,7 +93,7 @@ test('a client gets the reason while idle connections fill the reserve', async (
   expect(client.bytes.toString()).toContain('takes no more');
 });
 
-test('beyond the reserve of an address its refused connections make room for new ones', () => {
+test('evicts the rejected connections of an address when its reserve is full', () => {
   const places = new Places({ perAddressMax: 1 });
   const all = enter(places, ...Array<string>(limits.connectionsReserve + 2).fill('10.0.0.7'));
   expect(all.at(-1)).toContain('from 10.0.0.7');
@@ -101,7 +101,7 @@ test('beyond the reserve of an address its refused connections make room for new
   expect(enter(places, '10.0.0.8')).toEqual([null]);
 });
 
-test('the alarm is told once, and stands until nobody was turned away for a minute', () => {
+test('raises the alarm once, and clears it after a minute without rejections', () => {
   vi.useFakeTimers();
   try {
     const told: string[] = [];
@@ -119,7 +119,7 @@ test('the alarm is told once, and stands until nobody was turned away for a minu
   }
 });
 
-test('whoever is silent beyond the bound is closed in time', async () => {
+test('closes an idle connection above the limit after a timeout', async () => {
   let later = () => {};
   const clock = {
     ...realClock,

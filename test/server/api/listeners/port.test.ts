@@ -15,7 +15,7 @@ import { openWeb } from './support/web.ts';
 
 const self = encodeDoozerRequest(request('SELF', { tag: 1 }));
 
-test('one port tells doozer from HTTP by the first byte, however slowly it comes', async () => {
+test('distinguishes the legacy protocol from HTTP by the first byte, however slowly data arrives', async () => {
   const served = await Served.open();
   const doozer = await served.dial();
   for (const byte of self) {
@@ -38,7 +38,7 @@ test('one port tells doozer from HTTP by the first byte, however slowly it comes
   expect(text).toMatch(/^HTTP\/1\.1 200 OK\r\n[\s\S]*live\n$/);
 });
 
-test('health: live always, ready only with a leader', async () => {
+test('/livez always succeeds, and /readyz only with a leader', async () => {
   const served = await Served.open();
   const at = `http://${served.listener.address()}`;
   const status = async (path: string) => (await fetch(at + path)).status;
@@ -49,12 +49,12 @@ test('health: live always, ready only with a leader', async () => {
   expect(await status('/readyz')).toBe(503);
   expect(await status('/')).toBe(404);
   expect(await status('/client')).toBe(404);
-  // A body that nobody wants does not harm the connection.
+  // An unexpected body does not break the connection.
   const post = await fetch(`${at}/x`, { method: 'POST', body: 'x'.repeat(1_000_000) });
   expect(post.status).toBe(404);
 });
 
-test('an upgrade on /peer is handed over whole, and takes no place among the clients', async () => {
+test('hands over an upgrade on /peer, and does not count it as a client', async () => {
   const peers = new WebSocketServer({ noServer: true });
   const served = await Served.open({
     peers: (incoming, socket, head) => {
@@ -70,13 +70,13 @@ test('an upgrade on /peer is handed over whole, and takes no place among the cli
   const echo = await new Promise<Buffer>((resolve) => link.once('message', resolve));
   expect(echo.length).toBe(300_000);
   expect(served.listener.connections).toBe(0);
-  // The listener stop without cutting the link: it is the transport's.
+  // Stopping the listener leaves the link open, because the transport owns it.
   await served.listener.stop();
   expect(link.readyState).toBe(WebSocket.OPEN);
   link.terminate();
 });
 
-test('an upgrade anywhere else is refused, and so is what only looks like HTTP', async () => {
+test('rejects upgrades on other paths and malformed HTTP', async () => {
   const served = await Served.open();
   const link = new WebSocket(`ws://${served.listener.address()}/elsewhere`);
   const error = await new Promise<Error>((resolve) => link.once('error', resolve));
@@ -92,7 +92,7 @@ test('an upgrade anywhere else is refused, and so is what only looks like HTTP',
   expect(text).toMatch(/^HTTP\/1\.1 400 /);
 });
 
-test('a refused upgrade is over soon, also when the client never closes its end', async () => {
+test('destroys a rejected upgrade after a timeout if the client never closes it', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   try {
     const served = await Served.open();
@@ -110,7 +110,7 @@ test('a refused upgrade is over soon, also when the client never closes its end'
   }
 });
 
-test('whoever offers another protocol than HTTP/1.1 is answered in this one', async () => {
+test('responds over HTTP/1.1 to a request that offers another protocol', async () => {
   const served = await Served.open();
   const web = await openWeb();
   for (const url of [
@@ -125,7 +125,7 @@ test('whoever offers another protocol than HTTP/1.1 is answered in this one', as
   }
 });
 
-test('a page in a browser cannot open a WebSocket here, whatever path it asks for', async () => {
+test('rejects WebSockets from browser pages on every path', async () => {
   const served = await Served.open();
   for (const path of ['client', 'peer']) {
     const link = new WebSocket(`ws://${served.listener.address()}/${path}`, {
@@ -136,7 +136,7 @@ test('a page in a browser cannot open a WebSocket here, whatever path it asks fo
   }
 });
 
-test('stop() does not wait for connections that say nothing, or that wait for another page', async () => {
+test('stop() does not wait for idle or keep-alive connections', async () => {
   const served = await Served.open();
   const silent = await served.dial();
   const browser = await served.dial();
@@ -150,7 +150,7 @@ test('stop() does not wait for connections that say nothing, or that wait for an
   await browser.until(() => browser.closed);
 });
 
-test('a peer is let in when clients fill every place', async () => {
+test('admits a peer when the client limit is reached', async () => {
   let peers = 0;
   const served = await Served.open({
     places: new Places({ connectionsMax: 1 }),
@@ -179,13 +179,13 @@ test.each([
   [1024, 576, 832],
   [256, 64, 128],
 ])(
-  'of %s open files %i are for clients, and %i for all connections',
+  'an open-file limit of %s allows %i clients and %i connections in total',
   (openFilesMax, clientsMax, allMax) => {
     expect(new Places({ openFilesMax })).toMatchObject({ clientsMax, allMax });
   },
 );
 
-test('address() is numeric and resolved, also for a name and for port 0', async () => {
+test('address() is numeric and resolved, even for a host name or port 0', async () => {
   const served = await Served.open();
   expect(served.listener.address()).toMatch(/^127\.0\.0\.1:[1-9][0-9]*$/);
   const server = createNetServer();
@@ -196,7 +196,7 @@ test('address() is numeric and resolved, also for a name and for port 0', async 
   server.close();
 });
 
-test('addresses are read as Go reads them', () => {
+test('parses addresses like Go', () => {
   expect(parseHostPort('127.0.0.1:8046')).toEqual({ host: '127.0.0.1', port: 8046 });
   expect(parseHostPort(':8046')).toEqual({ host: '', port: 8046 });
   expect(parseHostPort('[::1]:80')).toEqual({ host: '::1', port: 80 });
@@ -216,7 +216,7 @@ test('addresses are read as Go reads them', () => {
   }
 });
 
-test('a port that cannot be had says which and why', async () => {
+test('a listen error names the address and the reason', async () => {
   const taken = await Served.open();
   const code = async (address: string) => {
     const server = createServer();

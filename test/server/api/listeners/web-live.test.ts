@@ -1,4 +1,4 @@
-// What a browser and an old dashboard meet at the web port before any page runs.
+// The web port as browsers and legacy dashboards see it, without running any page scripts.
 import { connect } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import { expect, test, vi } from 'vitest';
@@ -17,7 +17,7 @@ const ticketFrom = async (at: string, headers: Record<string, string> = {}): Pro
   return ((await response.json()) as { ticket: string }).ticket;
 };
 
-test('who breaks off while a wrong secret waits for its answer harms nobody', async () => {
+test('survives a client that resets its connection during the delay after a wrong secret', async () => {
   const { served, web } = await openWeb({ secrets: { rw: 'secret', ro: '' } });
   const judged = new Promise<void>((resolve) => {
     const judge = served.server.judge.bind(served.server);
@@ -31,16 +31,16 @@ test('who breaks off while a wrong secret waits for its answer harms nobody', as
   const client = connect({ host, port: Number(port) });
   client.write(upgradeTo('/$live', 'websocket', 'authorization: Bearer wrong\r\n'));
   const socket = await accepted;
-  // Not with `once` of node:events, which listens for the error as well.
+  // `once` from node:events would also listen for the error.
   const closed = new Promise((resolve) => socket.once('close', resolve));
   await judged;
-  // An error that nobody listens for would end the process.
+  // An unhandled socket error would crash the process.
   client.resetAndDestroy();
   await closed;
   expect(socket.errored).toMatchObject({ code: 'ECONNRESET' });
 });
 
-test('the page and its files come from this node alone, and a script in a path stays text', async () => {
+test('loads all resources from this node, and escapes scripts in the path', async () => {
   const { at } = await openWeb();
   for (const place of ['/', '/svc/web/', '/$cluster', "/%3Cscript%3Ealert(1)%3C/script%3E'%22/"]) {
     const response = await fetch(at + place);
@@ -60,7 +60,7 @@ test('the page and its files come from this node alone, and a script in a path s
   expect((await fetch(`${at}/$web/none.js`)).status).toBe(404);
 });
 
-test('all of the page is less than 60 KB over the wire, and is not sent again', async () => {
+test('the whole page is under 60 KB compressed, and its assets are cacheable', async () => {
   const { at } = await openWeb();
   const assets = new Assets();
   let bytes = (await (await fetch(`${at}/`)).text()).length;
@@ -78,7 +78,7 @@ test('all of the page is less than 60 KB over the wire, and is not sent again', 
   expect(await packed.text()).toBe(assets.get('main.js')?.text.toString('utf8'));
 });
 
-test('a page of this host may open a stream, a page of any other may not', async () => {
+test('only same-origin pages may open a stream', async () => {
   const { at } = await openWeb();
   const ticket = await ticketFrom(at);
   const own = new StreamClient(`${at}/$live?ticket=${ticket}`, { origin: at });
@@ -91,7 +91,7 @@ test('a page of this host may open a stream, a page of any other may not', async
   expect(await new StreamClient(`${at}/$other`).outcome()).toBe(404);
 });
 
-test('where a secret is set a stream needs a ticket or the secret, and a ticket is good once', async () => {
+test('with a secret set, a stream requires the secret or a single-use ticket', async () => {
   const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   expect((await fetch(`${at}/$ticket`)).status).toBe(401);
   expect((await fetch(`${at}/$web/main.js`)).status).toBe(401);
@@ -105,7 +105,7 @@ test('where a secret is set a stream needs a ticket or the secret, and a ticket 
   expect(served.node.watches.size).toBeGreaterThan(0);
 });
 
-test('each page shows what its secret may read, until its rights change', async () => {
+test('shows each page only what its secret may read, and closes it when the permissions change', async () => {
   const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const { node } = served;
   node.found(3);
@@ -144,7 +144,7 @@ test('each page shows what its secret may read, until its rights change', async 
   expect(all?.closed).toBe(false);
 });
 
-test('of the services a page shows those that its secret may read', async () => {
+test('shows only the services that the secret may read', async () => {
   const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const { node } = served;
   node.found(3);
@@ -167,7 +167,7 @@ test('of the services a page shows those that its secret may read', async () => 
   expect(JSON.stringify(lists)).not.toMatch(/"name":"(a|api|zoo)"/);
 });
 
-test('a ticket is void after ten seconds, and the oldest when there are too many', async () => {
+test('expires tickets after ten seconds, and evicts the oldest at the limit', async () => {
   const clock = new FakeClock();
   const tickets = new Tickets(clock);
   const rights = new Served().server.anonymous;
@@ -179,7 +179,7 @@ test('a ticket is void after ten seconds, and the oldest when there are too many
   expect(tickets.redeem(late)).toBeNull();
 });
 
-test('a stream tells what is open and follows it; it only reads', async () => {
+test('a stream sends open lists and their changes, and is read-only', async () => {
   const { served, at } = await openWeb();
   served.node.set('/a', '1');
   const page = new StreamClient(`${at}/$live`);
@@ -197,7 +197,7 @@ test('a stream tells what is open and follows it; it only reads', async () => {
   await until(() => served.node.watches.size === 0);
 });
 
-test('a node that stops ends its streams', async () => {
+test('closes all streams when the node stops', async () => {
   const { at, web } = await openWeb();
   const [page, old] = [new StreamClient(`${at}/$live`), new StreamClient(`${at}/$events/`)];
   await Promise.all([page.outcome(), old.outcome()]);
@@ -205,7 +205,7 @@ test('a node that stops ends its streams', async () => {
   await Promise.all([page, old].map((client) => client.until(() => client.closed)));
 });
 
-test("an old dashboard is told the files, then each change, in doozerd's frames", async () => {
+test("sends a legacy dashboard the files and then each change, in doozerd's frame format", async () => {
   const { served, at } = await openWeb();
   served.node.set('/svc/web/1', 'up');
   served.node.set('/other', 'x');
@@ -233,7 +233,7 @@ test("an old dashboard is told the files, then each change, in doozerd's frames"
   await until(() => served.node.watches.size === 0);
 });
 
-test('an old dashboard of everything is told NOPs too; one of nothing that can be is refused', async () => {
+test('sends NOPs to a legacy dashboard of the root, and rejects an invalid directory', async () => {
   const { served, at } = await openWeb();
   const dashboard = new StreamClient(`${at}/$events/`);
   await dashboard.outcome();
@@ -245,7 +245,7 @@ test('an old dashboard of everything is told NOPs too; one of nothing that can b
   expect((await fetch(`${at}/$events/`)).status).toBe(400);
 });
 
-test('beyond so many streams a node takes no more, and of old dashboards fewer', async () => {
+test('limits the number of streams, with a lower limit for legacy dashboards', async () => {
   const { at } = await openWeb();
   const old = Array.from(
     { length: limits.webOldViewsMax },

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { escapeHtml } from '../../../../src/server/api/listeners/page.ts';
 import { basic, openWeb } from './support/web.ts';
 
-test('without scripts a path that ends in a slash is a page: title, names, cluster, node, members, revision', async () => {
+test('the plain page shows the title, names, cluster, node, members and revision', async () => {
   const { served, at } = await openWeb();
   served.node.set('/svc/web/1', 'up');
   served.node.set('/top', 'x');
@@ -20,11 +20,11 @@ test('without scripts a path that ends in a slash is a page: title, names, clust
   expect(below).toContain('<a href="/svc/?plain">svc</a>/<a href="/svc/web/?plain">web</a>/');
   const file = await (await fetch(`${at}/svc/web/1/?plain`)).text();
   expect(file).toContain('<td>1</td><td class="n">2 bytes</td>');
-  // Also for what does not exist, as in doozerd.
+  // As in doozerd, a missing directory also has a page.
   expect(await (await fetch(`${at}/none/?plain`)).text()).toContain('Nothing here.');
 });
 
-test('the plain page loads nothing and runs nothing', async () => {
+test('the plain page has no external resources or scripts', async () => {
   const { at } = await openWeb();
   const response = await fetch(`${at}/?plain`);
   const html = await response.text();
@@ -34,7 +34,7 @@ test('the plain page loads nothing and runs nothing', async () => {
   expect(html).not.toMatch(/<script|<img|<link|src=|https?:|@import|url\(/i);
 });
 
-test('whatever stands in a path or a name is shown as text', async () => {
+test('escapes paths and names', async () => {
   const { at } = await openWeb();
   const html = await (await fetch(`${at}/%3Cscript%3Ealert(1)%3C/script%3E'%22/?plain`)).text();
   expect(html).not.toContain('<script');
@@ -45,7 +45,7 @@ test('whatever stands in a path or a name is shown as text', async () => {
   );
 });
 
-test('a long directory is cut at 1,000 names, and says so', async () => {
+test('truncates a directory at 1,000 names and says so', async () => {
   const { served, at } = await openWeb();
   for (let i = 0; i < 1001; i++) served.node.set(`/n/${i}`, '');
   const html = await (await fetch(`${at}/n/?plain`)).text();
@@ -53,7 +53,7 @@ test('a long directory is cut at 1,000 names, and says so', async () => {
   expect(html).toContain('Only the first 1000 names are listed.');
 });
 
-test('other paths are 404 and empty, other methods refused, health answers', async () => {
+test('responds with 404 to other paths and 405 to other methods, and serves health checks', async () => {
   const { served, at } = await openWeb();
   const missing = await fetch(`${at}/a`);
   expect([missing.status, await missing.text()]).toEqual([404, '']);
@@ -66,7 +66,7 @@ test('other paths are 404 and empty, other methods refused, health answers', asy
   expect((await fetch(`${at}/readyz`)).status).toBe(503);
 });
 
-test('where a secret is set the page asks for one, and shows itself to whoever has one', async () => {
+test('requires authentication if a secret is set, and accepts either secret', async () => {
   for (const secrets of [
     { rw: 'w:1', ro: '' },
     { rw: 'w:1', ro: 'r' },
@@ -91,12 +91,12 @@ test('where a secret is set the page asks for one, and shows itself to whoever h
   }
 });
 
-test('guesses at once from one address are not even looked at, beyond a few', async () => {
+test('limits concurrent failed authentication attempts from one address', async () => {
   const { at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const headers = basic('guess');
   const asked = Array.from({ length: 12 }, () => fetch(`${at}/`, { headers }));
   const statuses = (await Promise.all(asked)).map(({ status }) => status);
-  // On a slow machine the first is answered before the last one comes.
+  // On a slow machine, the first request may complete before the last one arrives.
   expect(statuses.filter((status) => status === 401).length).toBeGreaterThanOrEqual(8);
   expect(new Set(statuses)).toEqual(new Set([401, 429]));
 });

@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 
-/** The server's end of the next connection that anybody in this process takes. */
+/** Resolves with the server side of the next connection that this process accepts. */
 export const nextAccepted = (): Promise<Socket> =>
   new Promise((resolve) => {
     const channel = 'net.server.socket';
@@ -12,6 +12,6 @@ export const nextAccepted = (): Promise<Socket> =>
     subscribe(channel, heard);
   });
 
-/** A request that asks to go on in another protocol. */
+/** Formats an HTTP upgrade request. */
 export const upgradeTo = (path: string, protocol: string, headers = ''): string =>
   `GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: Upgrade\r\nupgrade: ${protocol}\r\n${headers}\r\n`;

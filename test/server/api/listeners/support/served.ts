@@ -45,7 +45,7 @@ export type ServedOptions = Partial<
     readonly clock?: Clock;
   };
 
-/** A fake node behind real listener on a free port of loopback. */
+/** A fake node behind a real listener on a free loopback port. */
 export class Served {
   readonly node = new FakeNode();
   readonly server: Server;
@@ -85,7 +85,7 @@ export class Served {
     });
   }
 
-  /** It stops when the test ends. */
+  /** Starts the listener, and stops it when the test ends. */
   static async open(options: ServedOptions = {}): Promise<Served> {
     const served = new Served(options);
     await served.listener.start();
@@ -97,7 +97,7 @@ export class Served {
     return Number(this.listener.address().split(':').at(-1));
   }
 
-  /** `from`: another address than the node's own makes a client of another machine. */
+  /** Connects a legacy client. A `from` address other than the node's simulates a remote client. */
   async dial(from = '127.0.0.1'): Promise<Client> {
     const socket = connect({
       port: this.port,
@@ -113,7 +113,7 @@ export class Served {
   }
 }
 
-/** A doozer client that shows what arrives, and in which pieces. */
+/** A legacy client that records its responses and the chunks in which they arrive. */
 export class Client {
   readonly socket: Socket;
   readonly chunks: Buffer[] = [];
@@ -160,14 +160,14 @@ export class Client {
     }
   }
 
-  /** The first `count` answers, once they are there. */
+  /** Waits for at least `count` responses, or for the connection to close, and returns them. */
   async got(count: number): Promise<string[]> {
     await this.until((client) => client.responses.length >= count || client.closed);
     return this.answers;
   }
 }
 
-/** Resolves once `reached` holds; looks at every turn of the loop. */
+/** Polls `reached` on every event loop iteration until it is true. */
 export async function until(reached: () => boolean): Promise<void> {
   while (!reached()) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -4,7 +4,7 @@ import { WebListener } from '../../../../../src/server/api/listeners/index.ts';
 import { silentLogger } from '../../rpc/support/silent.ts';
 import { realClock, Served, type ServedOptions } from './served.ts';
 
-/** A web listener on a free port before a fake node, until the test ends. */
+/** Starts a web listener for a fake node on a free port, and stops it when the test ends. */
 export async function openWeb(
   options: ServedOptions = {},
 ): Promise<{ served: Served; web: WebListener; at: string }> {
@@ -28,11 +28,11 @@ export const basic = (password: string): { authorization: string } => ({
 
 type Frame = Record<string, unknown>;
 
-/** One end of a stream, and what came through it. */
+/** A WebSocket client that records the frames it receives. */
 export class StreamClient {
   readonly frames: Frame[] = [];
   readonly socket: WebSocket;
-  /** The status with which the upgrade was refused. */
+  /** The HTTP status if the upgrade was rejected. */
   refused: number | null = null;
   closed = false;
   #changed: () => void = () => {};
@@ -42,7 +42,7 @@ export class StreamClient {
     onTestFinished(() => this.socket.terminate());
     this.socket.on('message', (data: Buffer, isBinary) => {
       if (isBinary) throw new Error('a frame is binary');
-      // Pages get lists of messages, old dashboards one event a frame.
+      // Pages receive arrays of messages, and legacy dashboards one event per frame.
       const said = JSON.parse(data.toString('utf8')) as Frame | Frame[];
       this.frames.push(...(Array.isArray(said) ? said : [said]));
       this.#changed();
@@ -68,7 +68,7 @@ export class StreamClient {
     }
   }
 
-  /** Open, or why not. */
+  /** Resolves with `open`, or with the status of the rejection. */
   async outcome(): Promise<number | 'open'> {
     await this.until(() => this.refused !== null || this.socket.readyState === WebSocket.OPEN);
     return this.refused ?? 'open';
@@ -78,7 +78,7 @@ export class StreamClient {
     this.socket.send(JSON.stringify(request));
   }
 
-  /** The first frame for which it holds. */
+  /** Waits for the first frame that matches. */
   async got(holds: (frame: Frame) => boolean): Promise<Frame | undefined> {
     await this.until(() => this.closed || this.frames.some(holds));
     return this.frames.find(holds);
