@@ -43,4 +43,4 @@ export class Complaint extends Error {
 
 /** Formats a usage error with a pointer to the help. */
 export const withHelp = (program: string, reason: string): string =>
-  `${program}: ${reason}${reason.endsWith('?') ? '' : ';'} "${program} -h" explains`;
+  `${program}: ${reason} (see "${program} -h")`;

@@ -19,18 +19,19 @@ export function flagTableOf(verbs: readonly Verb[]): readonly Flag[] {
 }
 
 export const doozerNotes = `
-Options may stand before and after the command, but not after its first argument, except those of access, backup and run.
-The exit status is 0 on success, 1 when a revision did not match, 127 for a wrong command line, else 2.
-status ends with 1 when somebody should look, with 2 when nobody leads.
-elect and lock end with that of their program, 123 when they had to end it.
-run NAME ends with 1 when somebody should look.
+Options may come before or after the command, but not after its first argument, except for access, backup and run.
+
+The exit status is 0 on success, 1 on a revision mismatch, 127 for an invalid command line, and 2 for other errors.
+status exits with 1 if the cluster needs attention, and with 2 if it cannot commit writes.
+elect and lock exit with the status of their program, or with 123 if they had to terminate it.
+run NAME exits with 1 if the run needs attention.
 
 Environment:
   DOOZER_URI       the cluster to use; -a takes precedence
-  DOOZER_BOOT_URI  the cluster where names are looked up; -b takes precedence
-  DOOZER_TLSCA     for "doozers:": the file of the CA that signs the nodes' certificates; "tlsca=" takes precedence
-  DOOZER_TLSCERT, DOOZER_TLSKEY
-                   the files of a certificate to show, and its key; "tlscert=", "tlskey=" take precedence
+  DOOZER_BOOT_URI  the boot cluster, in which cluster names are looked up; -b takes precedence
+  DOOZER_TLSCA     for "doozers:", the CA file that verifies the nodes' certificates; "tlsca=" takes precedence
+  DOOZER_TLSCERT   the client certificate file; "tlscert=" takes precedence
+  DOOZER_TLSKEY    the key file of the client certificate; "tlskey=" takes precedence
 `;
 
 /** The maximum width of a command's arguments in the command list. */
@@ -51,9 +52,7 @@ export function doozerProgram(verbs: readonly Verb[]): Command {
   };
   const program = new Command('doozer')
     .usage('[options] COMMAND [options] [args]')
-    .description(
-      'Reads and writes a doozer cluster. "doozer help COMMAND" has the options of each.',
-    )
+    .description('Reads and writes a doozer cluster. Run "doozer help COMMAND" for details.')
     .helpOption(false)
     .helpCommand(false)
     .configureHelp({ subcommandTerm: (command) => termOf(command.name()) });

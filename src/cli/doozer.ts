@@ -78,8 +78,8 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   }
   if (verb === undefined || command === undefined) {
     const near = othersWords[name] ?? nearest(name, verbNames);
-    const hint = near === null ? ';' : `; did you mean "${near}"?`;
-    const line = `doozer: unknown command "${name}"${hint} "doozer -h" lists them`;
+    const hint = near === null ? '' : `; did you mean "${near}"?`;
+    const line = `doozer: unknown command "${name}"${hint} (see "doozer -h")`;
     throw new Complaint(line, status.usage);
   }
   const after = readFlags(words, verb);
@@ -91,7 +91,7 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   if (!(await takesArguments(command, after.rest))) {
     const use = `doozer ${name} [options] ${argumentsOf(verb)}`.trimEnd();
     const isLate = after.rest.some((word) => /^--?[a-z]/i.test(word));
-    const hint = isLate ? '; options stand before the first argument' : '';
+    const hint = isLate ? '; options must come before the first argument' : '';
     throw new Complaint(`doozer: wrong number of arguments; use: ${use}${hint}`, status.usage);
   }
   return withClient(`doozer ${name}`, flags, terminal, async (context) => {

@@ -71,15 +71,15 @@ const pathOf = (error: ClusterError): string | null =>
 
 /** Advice that is appended to messages that do not say what to do. */
 const advice: Partial<Record<ErrorCode, string>> = {
-  ERR_COMPACTED: "the nodes' -hist says how far back one can look",
-  ERR_IS_DIRECTORY: '"doozer find" lists what is in it',
-  ERR_NO_LEADER: '"doozer status" tells who is missing',
-  ERR_NOT_DIRECTORY: 'nothing can be below a file',
-  ERR_OUTCOME_UNKNOWN: 'look whether it was done before you repeat it',
-  ERR_REV_MISMATCH: 'read it again, and use the revision it has now',
+  ERR_COMPACTED: "the nodes' -hist option sets how much history is retained",
+  ERR_IS_DIRECTORY: '"doozer find" lists its contents',
+  ERR_NO_LEADER: '"doozer status" shows which members are down',
+  ERR_NOT_DIRECTORY: 'a file cannot contain other files',
+  ERR_OUTCOME_UNKNOWN: 'check whether it took effect before you retry',
+  ERR_REV_MISMATCH: 'read it again and retry with its current revision',
   // Writes time out when the cluster has no majority.
-  ERR_TIMEOUT: '"doozer status" tells whether writes are committed',
-  ERR_UNREACHABLE: '-a or DOOZER_URI says where the cluster is',
+  ERR_TIMEOUT: '"doozer status" shows whether writes are being committed',
+  ERR_UNREACHABLE: "set the cluster's address with -a or DOOZER_URI",
 };
 
 /**
@@ -115,17 +115,17 @@ function sentenceOf({ code, message: given }: ClusterError): string {
   // Remove the bare code, which ends the message when the node gave no details.
   const message = given.replace(
     new RegExp(`: ${code}$`),
-    code === 'ERR_COMPACTED' ? ': it is forgotten' : '',
+    code === 'ERR_COMPACTED' ? ': it has been compacted' : '',
   );
   if (code === 'ERR_ACCESS_DENIED') {
     const reason = refusalIn(message);
     return reason === 'permission denied'
-      ? `${reason}: -a or DOOZER_URI needs the secret, as "&sk=SECRET"`
+      ? `${reason}: add the secret to -a or DOOZER_URI as "&sk=SECRET"`
       : reason;
   }
   const mismatch = parseRevisionMismatch(message);
   if (mismatch?.guard === 0 && mismatch.current > 0) {
-    return `"${mismatch.path}" is there already, written at revision ${mismatch.current}`;
+    return `"${mismatch.path}" already exists, written at revision ${mismatch.current}`;
   }
   const next = advice[code];
   // A message that ends with a question already contains a suggestion.

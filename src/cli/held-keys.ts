@@ -8,5 +8,7 @@ export function heldLines(spaces: readonly string[]): string[] {
   if (spaces.length === 0) return [];
   const more = spaces.length > namesMax ? ` and ${spaces.length - namesMax} more` : '';
   const names = `${spaces.slice(0, namesMax).join(', ')}${more}`;
-  return [`none of ${names} until you say where they begin: doozer keys -begin N SPACE`];
+  return [
+    `none are issued from ${names} until you set a starting point: doozer keys -begin N SPACE`,
+  ];
 }

@@ -75,9 +75,9 @@ async function endBeforeLease(running: Running, held: Held): Promise<void> {
   const { child, graceMs, note, program } = running;
   const leftMs = held.isLost ? 0 : Math.min(graceMs, held.lease.leftMs());
   const why = held.isLost
-    ? `is lost: ${reasonOf(held)}`
-    : `ends in ${durationText(Math.round(leftMs))}, since the cluster does not answer`;
-  note(`${why}; ending "${program}"`);
+    ? `was lost: ${reasonOf(held)}`
+    : `expires in ${durationText(Math.round(leftMs))} because the cluster does not respond`;
+  note(`${why}; terminating "${program}"`);
   // Listing processes takes time, which must not postpone SIGKILL.
   const isGone = await withTimeout(leftMs * graceUsed, held.lost, (signal) => {
     child.signal('SIGTERM');
@@ -99,7 +99,7 @@ async function kill({ child, note }: Running, cancelled: AbortSignal): Promise<b
 }
 
 const reasonOf = ({ lost }: Held): string =>
-  lost.reason instanceof Error ? lost.reason.message : 'it was let go';
+  lost.reason instanceof Error ? lost.reason.message : 'it was released';
 
 /**
  * Resolves with `null` when the hold is lost or less than `graceMs` of its lease remains. Never

@@ -38,17 +38,16 @@ when all of them have exited, and kills them after -grace. After SIGHUP or SIGQU
 itself exits. If the program exits without a signal, doozer releases at once and leaves its descendants running.
 The program runs in its own session: it has no controlling terminal, though its input may be one.
 
-When the cluster was out of reach for so long that less than -grace of the lease is left, the program gets
-SIGTERM, and SIGKILL before the lease is over: then somebody else may have it. When it is lost before, because
-somebody deleted its file or revoked its lease, both come at once. When doozer itself is killed, a small shell beside
-it ends the program in the same way.
+If the cluster is unreachable until less than -grace of the lease is left, the program gets SIGTERM, and then SIGKILL
+before the lease expires and another process can take over. If the file is deleted or the lease is revoked, the program
+gets both signals at once. If doozer itself is killed, a small helper shell terminates the program in the same way.
 
-A process that stands still cannot be ended in time by anybody. What the program writes must be guarded by
-the token: in the cluster by a transaction, as above; elsewhere by refusing tokens below the highest seen.
+Timely termination cannot be guaranteed if a process is paused, so guard the program's writes with the token. In the
+cluster, use a transaction, as above. In other systems, reject any token that is lower than the highest one seen.
 
-The exit status is the program's, 128 and the signal's number if it died of one, 127 if there is no such
-program, 126 if it cannot be run, 123 if it was ended because the hold was lost or about to be, 2 if doozer
-failed before. With -t, status 2 when that time has passed before the program could begin.`;
+The exit status is the program's, or 128 plus the signal number if it was killed. It is 127 if the program does not
+exist, 126 if it cannot be run, 123 if it was terminated because the lease was lost or about to expire, and 2 if doozer
+failed or -t expired before the program started.`;
 
 /** Returns an absolute path unchanged, and resolves a bare name against the directory `home`. */
 export const folderOf = (name: string, home: string): string =>
@@ -81,7 +80,7 @@ function commandAfter(verb: string, [separator, ...command]: readonly string[]):
   const use = `doozer ${verb} NAME -- PROGRAM`;
   const line = `doozer: ${verb} needs "--" and a program after the name, as in: ${use}`;
   const isOption = /^--?[a-z]/i.test(separator ?? '');
-  throw new Complaint(isOption ? `${line}; options stand before the name` : line, status.usage);
+  throw new Complaint(isOption ? `${line}; options must come before the name` : line, status.usage);
 }
 
 /**
@@ -149,7 +148,7 @@ async function taken<H extends Held>(
   } catch (error) {
     if (deadline?.aborted !== true) throw error;
     throw new Complaint(
-      `Error: ${name} timeout: not had within ${durationText(timeoutMs)}: others have it, or the cluster does not answer`,
+      `Error: ${name} timeout: not acquired within ${durationText(timeoutMs)}; another process holds it, or the cluster does not respond`,
     );
   }
 }
@@ -162,12 +161,12 @@ async function release<H extends Held>(
   held: H,
 ): Promise<void> {
   const done = new AbortController();
-  const late = sleep(releaseMs, 'no answer', { signal: done.signal }).catch(() => null);
+  const late = sleep(releaseMs, 'no response', { signal: done.signal }).catch(() => null);
   const released = plan.release(held).then(() => null, errorMessage);
   const why = await Promise.race([released, late]);
   done.abort();
   if (why === null) return;
   note(
-    `doozer: ${plan.name} could not be let go (${why}); it ends within ${durationText(lengthMs)}`,
+    `doozer: ${plan.name} could not be released (${why}); it will expire within ${durationText(lengthMs)}`,
   );
 }

@@ -40,11 +40,11 @@ const pairs = (flag: string, given: readonly string[]): (readonly [string, strin
   given.map((text) => {
     const [, name, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
     if (name !== undefined && value !== undefined) return [name, value];
-    throw new TypeError(`-${flag} wants NAME=VALUE, not ${JSON.stringify(shown(text))}`);
+    throw new TypeError(`-${flag} expects NAME=VALUE, not ${JSON.stringify(shown(text))}`);
   });
 
 function portIn(text: string): number {
   const port = /^[0-9]{1,5}$/.test(text) ? Number(text) : 0;
   if (port > 0 && port <= 65_535) return port;
-  throw new TypeError(`${JSON.stringify(shown(text))} is no port: use 1 to 65535`);
+  throw new TypeError(`invalid port ${JSON.stringify(shown(text))}: expected 1 to 65535`);
 }

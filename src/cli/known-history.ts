@@ -51,6 +51,6 @@ export async function revisionAt(
   if (isKnown) return last;
   throw new ClusterError(
     'ERR_COMPACTED',
-    `Cannot tell what was there at that time: changes before revision ${from} are forgotten; "-at ${last}" shows the oldest state that is known`,
+    `Cannot read the state at that time: changes before revision ${from} have been compacted; "-at ${last}" shows the oldest available state`,
   );
 }

@@ -21,23 +21,25 @@ export function revisionArgument(text: string): number {
   const revision = parseRevision(text);
   if (revision !== null) return revision;
   if (/^--?[a-z]/i.test(text)) {
-    throw new Complaint(`Error: "${text}" is no revision; options stand before the first argument`);
+    throw new Complaint(
+      `Error: invalid revision "${text}"; options must come before the first argument`,
+    );
   }
   throw new Complaint(
-    `Error: invalid revision "${text}": a whole number is wanted, such as 41, 0 or -1`,
+    `Error: invalid revision "${text}": expected an integer, such as 41, 0 or -1`,
   );
 }
 
-const duration = { parse: parseDuration, wanted: 'a duration is wanted, such as 300ms or 1m30s' };
-const whole = { parse: parseWhole, wanted: 'a whole number is wanted, such as 1000' };
+const duration = { parse: parseDuration, wanted: 'expected a duration, such as 300ms or 1m30s' };
+const whole = { parse: parseWhole, wanted: 'expected a whole number, such as 1000' };
 
 /** The parser and error hint of each numeric flag. */
 const numbers = {
-  r: { parse: parseRevision, wanted: 'a whole number is wanted' },
+  r: { parse: parseRevision, wanted: 'expected an integer' },
   t: duration,
   length: duration,
   grace: duration,
-  lease: { parse: parseLease, wanted: 'a number above 0 is wanted' },
+  lease: { parse: parseLease, wanted: 'expected a positive integer' },
   n: whole,
   start: whole,
   skip: whole,

@@ -14,7 +14,8 @@ const missing = (text: string): string =>
 /** Checks that a path argument starts with a slash. @throws ERR_BAD_PATH with a suggestion. */
 export function pathArgument(text: string): string {
   if (text.startsWith('/')) return text;
-  const line = text === '' ? 'The path is empty' : `"${shown(text)}" is no path: ${missing(text)}`;
+  const line =
+    text === '' ? 'The path is empty' : `Invalid path "${shown(text)}": ${missing(text)}`;
   throw new ClusterError('ERR_BAD_PATH', line);
 }
 
@@ -31,7 +32,7 @@ export const slashHint = (text: string): string =>
 /** Warns about a path or glob without a leading slash, which is accepted for compatibility. */
 export function noteSlash({ note }: Pick<VerbContext, 'note'>, text: string): void {
   const hint = slashHint(text);
-  if (hint !== '') note(`doozer: "${shown(text)}" names no file${hint}`);
+  if (hint !== '') note(`doozer: "${shown(text)}" cannot match a file${hint}`);
 }
 
 /**
@@ -43,5 +44,5 @@ export function notePath(context: Pick<VerbContext, 'note'>, text: string): void
   if (parsePath(text) !== null) return;
   const near = nearest(text);
   const hint = parsePath(near) === null ? pathForm : `did you mean "${shown(near)}"?`;
-  context.note(`doozer: ${JSON.stringify(shown(text))} names no file; ${hint}`);
+  context.note(`doozer: ${JSON.stringify(shown(text))} cannot match a file; ${hint}`);
 }

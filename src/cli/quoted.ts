@@ -50,7 +50,7 @@ export function unquote(line: string, start: number): Unquoted {
     if (at > plainFrom) length += bytes.write(line.slice(plainFrom, at), length);
     const escaped = /^(?:x([0-9a-fA-F]{2})|([nrt"\\]))/.exec(line.slice(at + 1, at + 4));
     if (escaped === null) {
-      const reason = 'after a backslash there may be n, r, t, a quote, a backslash, or xNN';
+      const reason = 'a backslash must be followed by n, r, t, a quote, a backslash, or xNN';
       return { kind: 'wrong', at, reason };
     }
     const [text, hex, name = ''] = escaped;

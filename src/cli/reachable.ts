@@ -14,8 +14,7 @@ type Plan = {
 };
 
 /** Help text for `wait` and `watch`. */
-export const goesOnHelp = `While none can be reached it waits for one, says so on
-standard error after some seconds, and again when one answers.`;
+export const goesOnHelp = `If no node is reachable, it keeps retrying, and reports the outage after a few seconds and the recovery on standard error.`;
 
 /**
  * Reports when the cluster becomes unreachable and when it recovers, until `signal` aborts. A watch
@@ -33,12 +32,10 @@ export async function noteWhetherReachable(plan: Plan, signal: AbortSignal): Pro
     );
     if (signal.aborted || (why !== null) === isAway) continue;
     isAway = why !== null;
-    if (!isAway) note('doozer: a node answers again');
+    if (!isAway) note('doozer: reconnected to the cluster');
     else {
       const reason = why instanceof ClusterError ? why.message : String(why);
-      note(
-        `doozer: no node has answered for ${durationText(pauseMs)} (${reason}); waiting for one`,
-      );
+      note(`doozer: no node has responded for ${durationText(pauseMs)} (${reason}); retrying`);
     }
   }
 }

@@ -25,21 +25,21 @@ export function recordJson({ body, by, kind, path, revision }: Event): Json {
 }
 
 /** Help text for the commands that print a file's writer. */
-export const byHelp = `"by": {"name": NAME, "address": ADDRESS, "time": TIME} follows where it is known who wrote it, and when.`;
+export const byHelp = `"by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the writer is known.`;
 
 /** Help text for `wait` and `watch`. */
-export const globAndRecordHelp = `In <glob>, ? stands for one character other than a slash, * for any number of such characters, also
-none, and ** for any number of characters, slashes too. Everything else stands for itself.
+export const globAndRecordHelp = `In <glob>, ? matches one character other than a slash, * matches zero or more such characters, and ** matches zero or
+more characters including slashes. Every other character matches itself.
 
-A record is
+A record has the form
 
   PATH REV WORD LEN
   BODY
 
-where WORD is set or del, or nothing for a nop, and LEN is the length of BODY in bytes. BODY may hold
-line feeds: go by LEN. With -json it is a line:
+where WORD is set, del, or empty for a nop, and LEN is the length of BODY in bytes. BODY may contain newlines, so use LEN
+to find its end. With -json, a record is one line:
 
   {"path": PATH, "revision": REV, "event": "set", "body": TEXT}
 
-where "event" is set, del or nop, only a set has a body, and a body that is no UTF-8 is in "bodyBase64".
+where "event" is set, del or nop. Only a set has a body, and a body that is not UTF-8 is in "bodyBase64".
 ${byHelp}`;

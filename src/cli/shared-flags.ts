@@ -15,17 +15,17 @@ export const globalFlags: readonly Flag[] = [
   {
     name: 'b',
     value: 'uri',
-    text: 'the cluster in which the "cn" of -a is looked up',
+    text: 'the boot cluster, in which the "cn" of -a is looked up',
   },
   {
     name: 'json',
     value: null,
-    text: 'print JSON, one value a line, also of what went wrong',
+    text: 'print results and errors as JSON, one value per line',
   },
   {
     name: 'h',
     value: null,
-    text: 'print help: this, or that of the command before it',
+    text: 'print this help or, after a command, the help of that command',
   },
   { name: 'v', value: null, text: 'print the version' },
 ];
@@ -40,77 +40,77 @@ export const revisionFlag: Flag = {
 export const timeoutFlag: Flag = {
   name: 't',
   value: 'duration',
-  text: 'give up waiting after this time, such as 300ms or 1m30s (default 0, never; 15s for changes of members)',
+  text: 'give up waiting after this time, such as 300ms or 1m30s (default 0, no limit; 15s for membership changes)',
   validate: numberValidator('t'),
 };
 
 export const lengthFlag: Flag = {
   name: 'length',
   value: 'duration',
-  text: 'how long it lasts without a keep-alive (default 15s; register, and run without -one: 10s)',
+  text: 'how long the lease lasts without a keep-alive (default 15s; 10s for register, and for run without -one)',
   validate: numberValidator('length'),
 };
 
 export const graceFlag: Flag = {
   name: 'grace',
   value: 'duration',
-  text: 'time for the program to end by itself (default a third of -length; run: 10s)',
+  text: 'how long the program has to exit before it is killed (default a third of -length; run: 10s)',
   validate: numberValidator('grace'),
 };
 
 export const leaseFlag: Flag = {
   name: 'lease',
   value: 'id',
-  text: 'the lease with whose end the file is deleted',
+  text: 'attach the file to this lease, so that it is deleted when the lease ends',
   validate: numberValidator('lease'),
 };
 
 export const atFlag: Flag = {
   name: 'at',
   value: 'when',
-  text: 'a time, such as "2026-12-01 10:00", or a revision (default the newest state)',
+  text: 'a time, such as "2026-12-01 10:00", or a revision (default the latest state)',
 };
 
 export const backupKeyFlag: Flag = {
   name: 'backup-key',
   value: 'file',
-  text: 'the key that encrypts the backup; run: what -keep stores',
+  text: 'the key that encrypts the backup or, for run, the store of -keep',
 };
 
 export const startFlag: Flag = {
   name: 'start',
   value: 'value',
-  text: 'the first key of a new space of the form short (default 1); run: how long the program may take to start (default 5m)',
+  text: 'the first key of a new short key space (default 1); run: how long the program may take to start (default 5m)',
 };
 
 export const checkFlag: Flag = {
   name: 'check',
   value: 'check',
-  text: 'how to check whether it can take requests: tcp, http:/path, https:/path or none (default tcp)',
+  text: 'the readiness check: tcp, http:/path, https:/path or none (default tcp)',
 };
 
 export const advertiseFlag: Flag = {
   name: 'advertise',
   value: 'host',
-  text: 'where others reach it, HOST or HOST:PORT (default the address)',
+  text: 'the address at which clients reach the instance, HOST or HOST:PORT (default its own address)',
 };
 
 export const idFlag: Flag = {
   name: 'id',
   value: 'name',
-  text: 'its name among the instances of the service (default made of the address)',
+  text: 'the id of the instance within its service (default derived from the address)',
 };
 
 export const tagFlag: Flag = {
   name: 'tag',
   value: 'tag',
-  text: 'a label of instances, such as blue (register, run: may be repeated)',
+  text: 'an instance tag, such as blue (register, run: may be repeated)',
 };
 
 export const portFlag: Flag = {
   name: 'port',
   value: 'name=port',
-  text: 'one more port, such as metrics=9090; may be repeated; run: also the port where it answers, such as 8080',
+  text: "an additional named port, such as metrics=9090; may be repeated; run: also the program's main port, such as 8080",
 };
 
 export const metaFlag: Flag = {
@@ -122,7 +122,7 @@ export const metaFlag: Flag = {
 export const adminFlag: Flag = {
   name: 'admin',
   value: 'addr',
-  text: "the gateway's own port, for /services, /metrics, /livez, and /readyz, which is 200 once it knows the services (default 127.0.0.1:8047; a gateway uses a free port if that is in use)",
+  text: "the gateway's admin address, for /services, /metrics, /livez, and /readyz, which returns 200 once the services are loaded (default 127.0.0.1:8047; a gateway uses a free port if that is in use)",
 };
 
 export const yesFlag: Flag = {
@@ -134,5 +134,5 @@ export const yesFlag: Flag = {
 export const forceFlag: Flag = {
   name: 'force',
   value: null,
-  text: 'try what may cost the cluster its majority, or a client its secret',
+  text: 'proceed even if the cluster may lose its majority, or a client its access',
 };

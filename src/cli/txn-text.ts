@@ -52,31 +52,31 @@ class Line {
   /** Reads an unquoted token. */
   plain(wanted: string): string {
     const word = this.#take(wanted);
-    return word.kind === 'plain'
-      ? word.text
-      : this.#wrongAt(word.column, `${wanted} is wanted here`);
+    return word.kind === 'plain' ? word.text : this.#wrongAt(word.column, `expected ${wanted}`);
   }
 
   body(): Uint8Array {
-    const word = this.#take('a text in quotes');
+    const word = this.#take('a quoted string');
     if (word.kind === 'quoted') return word.bytes;
-    return this.#wrongAt(word.column, `a text in quotes is wanted here, not ${word.text}`);
+    return this.#wrongAt(word.column, `expected a quoted string, not ${word.text}`);
   }
 
   path(): string {
     const path = this.plain('a path');
-    return path.startsWith('/') ? path : this.wrong(`a path begins with a slash, ${path} does not`);
+    return path.startsWith('/')
+      ? path
+      : this.wrong(`invalid path ${path}: paths begin with a slash`);
   }
 
   whole(wanted: string): number {
     const text = this.plain(wanted);
-    return parseRevision(text) ?? this.wrong(`${wanted} is a whole number, not ${text}`);
+    return parseRevision(text) ?? this.wrong(`${wanted} must be an integer, not ${text}`);
   }
 
   relation(): Relation {
     const text = this.plain('a relation');
     if (text === '=' || text === '!=' || text === '<' || text === '>') return text;
-    return this.wrong(`a relation is one of = != < >, not ${text}`);
+    return this.wrong(`expected one of = != < >, not ${text}`);
   }
 
   /** Reads an optional revision guard, which defaults to -1. */
@@ -88,15 +88,15 @@ class Line {
   /** Reads an optional `lease ID` at the end of the line. */
   optionalLease(): { lease: number } | Record<never, never> {
     if (!this.hasMore) return {};
-    if (this.plain('"lease" or nothing') !== 'lease')
+    if (this.plain('"lease" or the end of the line') !== 'lease')
       return this.wrong('only "lease ID" may follow');
     const lease = this.whole('a lease');
-    return lease > 0 ? { lease } : this.wrong('a lease is above 0');
+    return lease > 0 ? { lease } : this.wrong('a lease must be positive');
   }
 
   end(): void {
     const word = this.#words[this.#next];
-    if (word !== undefined) this.#wrongAt(word.column, 'nothing more is wanted here');
+    if (word !== undefined) this.#wrongAt(word.column, 'expected the end of the line');
   }
 
   /** Throws a syntax error at the last token that was read. */
@@ -139,7 +139,7 @@ class Line {
   #refuseTypographic(text: string, start: number): void {
     const at = text.search(typographicQuote);
     if (at < 0) return;
-    this.#wrongAt(start + at + 1, `${text.charAt(at)} is a typographic quote: write "`);
+    this.#wrongAt(start + at + 1, `${text.charAt(at)} is a typographic quote; use "`);
   }
 
   #wrongAt(column: number, reason: string): never {
@@ -165,13 +165,13 @@ export function parseTransaction(text: string, make: Makers): TransactionText {
     const word = line.plain('a word');
     if (word === 'then' && part === 'if') part = 'then';
     else if (word === 'else' && part === 'then') part = 'else';
-    else if (word === 'then' || word === 'else') line.wrong(`"${word}" cannot stand here`);
+    else if (word === 'then' || word === 'else') line.wrong(`unexpected "${word}"`);
     else if (part === 'if') compares.push(readCompare(word, line, make));
     else (part === 'then' ? ifTrue : ifFalse).push(readOperation(word, line, make));
     line.end();
   }
   if (part === 'if') {
-    throw new Complaint(`Error: line ${number}, column 1: there is no line "then"`);
+    throw new Complaint(`Error: line ${number}, column 1: missing "then" line`);
   }
   return { compares, ifTrue, ifFalse };
 }
@@ -191,14 +191,15 @@ function readCompare(word: string, line: Line, { when }: Makers): Compare {
     case 'lease': {
       const path = line.path();
       const relation = line.relation();
-      if (relation !== '=' && relation !== '!=') return line.wrong('leases are = or !=');
-      const lease = line.whole('a lease, or 0 for none,');
-      if (lease < 0) return line.wrong('a lease is not below 0');
+      if (relation !== '=' && relation !== '!=')
+        return line.wrong('leases can only be compared with = or !=');
+      const lease = line.whole('a lease (0 for none)');
+      if (lease < 0) return line.wrong('a lease cannot be negative');
       return when.lease(path, relation, lease === 0 ? null : lease);
     }
     default:
       return line.wrong(
-        `"${word}" is no compare; there are absent, changed, created, exists, lease and value, and "then" ends them`,
+        `unknown comparison "${word}": expected absent, changed, created, exists, lease, value, or "then"`,
       );
   }
 }
@@ -221,6 +222,6 @@ function readOperation(word: string, line: Line, make: Makers): Operation {
     case 'count':
       return make.count(line.path(), line.whole('a difference'));
     default:
-      return line.wrong(`"${word}" is no operation; there are count, create, del, get and set`);
+      return line.wrong(`unknown operation "${word}": expected count, create, del, get or set`);
   }
 }

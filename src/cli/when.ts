@@ -10,4 +10,4 @@ export function parseWhen(text: string): number | null {
   return span === null ? (parseMoment(text)?.ms ?? null) : Date.now() - span;
 }
 
-export const whenWanted = 'how long ago, such as 1h or 2d, or a time, such as "2026-12-01 10:00"';
+export const whenWanted = 'a time ago such as 1h or 2d, or a timestamp such as "2026-12-01 10:00"';

@@ -61,26 +61,30 @@ describe('doozer access add', () => {
   it.each([
     ['add', 127, 'use: doozer access add NAME -read GLOB -write GLOB'],
     ['add a b -read /x', 127, 'wrong number'],
-    ['add deploy', 2, 'deploy would have no right: say -read GLOB'],
-    ['add deploy -write /a /b /c', 2, '"/b" stands there without -read or -write.'],
-    ['add -read /a /b deploy', 2, 'quotes, or the shell replaces it'],
+    ['add deploy', 2, 'deploy would have no permissions; give -read GLOB'],
+    [
+      'add deploy -write /a /b /c',
+      2,
+      'unexpected argument "/b": each pattern needs its own -read or -write',
+    ],
+    ['add -read /a /b deploy', 2, 'quotes so that the shell does not expand it'],
     ['add deploy –write /a', 2, 'typographic dash'],
     [
       'add web.server -read /a',
       2,
-      'is no name: it has letters, digits, - and _, 63 at most, such as web-server',
+      'invalid client name "web.server": use up to 63 letters, digits, - and _, such as web-server',
     ],
-    ['add Operator -read /a', 2, 'take another name'],
-    ['add deploy -write=', 2, '-write is empty: is a variable not set?'],
-    ['add deploy -write /', 2, "would be everything; if that is meant: '/**'"],
+    ['add Operator -read /a', 2, 'choose another name'],
+    ['add deploy -write=', 2, '-write is empty; is a shell variable unset?'],
+    ['add deploy -write /', 2, "is ambiguous; to grant access to everything, use '/**'"],
     ['add deploy -read /a/**,/b/**', 2, 'each pattern needs its own -read'],
-    ['add deploy -read /{a,b}', 2, 'no path holds {'],
-    ['add deploy -write /ctl', 2, 'nobody gets the right to write /ctl'],
-    ['add deploy -read /ctl/seen/*', 2, 'nobody gets the right to read /ctl/seen'],
+    ['add deploy -read /{a,b}', 2, 'paths cannot contain {'],
+    ['add deploy -write /ctl', 2, 'cannot grant permission to write /ctl'],
+    ['add deploy -read /ctl/seen/*', 2, 'cannot grant permission to read /ctl/seen'],
     ['renew deploy -read /a', 127, 'access renew takes no -read or -write'],
-    ['change deploy', 2, 'deploy would have no right'],
+    ['change deploy', 2, 'deploy would have no permissions'],
     ['change deploy -read /a', 1, 'there is no client deploy'],
-    ['list', 127, 'unknown action "list"; use add, change, remove, renew, drop-old, or none'],
+    ['list', 127, 'unknown action "list"; use add, change, remove, renew, drop-old, or omit it'],
   ])('rejects "%s" and explains the fix', async (words, status, errors) => {
     expect(await access(...words.split(' '))).toMatchObject({
       status,
@@ -92,7 +96,7 @@ describe('doozer access add', () => {
 
   it('rejects more patterns than the limit', async () => {
     const paths = Array.from({ length: 33 }, (_, i) => `-read=/${i}`);
-    const errors = expect.stringContaining('would have 66 patterns, and may have 64');
+    const errors = expect.stringContaining('would have 66 patterns, but the limit is 64');
     expect(await access('add', 'deploy', ...paths)).toMatchObject({ status: 2, errors });
     expect(await access('add', 'deploy', ...paths.slice(1))).toMatchObject({ status: 0 });
   });
@@ -104,19 +108,19 @@ describe('doozer access add', () => {
       status: 1,
       output: '',
       errors:
-        'Error: deploy is there already, and may read and write /config/*, and read /**: take another name, or use "doozer access change deploy"\n',
+        'Error: deploy already exists, and may read and write /config/*, and read /**; choose another name, or use "doozer access change deploy"\n',
     });
     expect(cluster.textAt('/ctl/access/deploy')).toBe(before);
   });
 
   it('warns about shell expansion, and when the first client is added or the last one removed', async () => {
     const first = await access('add', 'a', '-read', import.meta.dirname);
-    expect(first.errors).toContain('it needs quotes, or the shell replaces it');
-    expect(first.errors).toContain('clients that show none have no right any more');
+    expect(first.errors).toContain('quote it so that the shell does not expand it');
+    expect(first.errors).toContain('clients without a secret no longer have access');
     const second = await access('add', 'b', '-read', '/**');
     expect(second.errors).not.toMatch(/quotes|first/);
     expect((await access('remove', 'a')).errors).toBe('');
-    expect((await access('remove', 'b')).errors).toContain('may read again');
+    expect((await access('remove', 'b')).errors).toContain('can read again');
   });
 });
 
@@ -150,7 +154,7 @@ describe('doozer access renew and drop-old', () => {
     expect(errors).toContain('doozer access drop-old deploy');
     const [, newest] = secretsOf('deploy');
     expect(secretsOf('deploy')).toHaveLength(2);
-    expect((await access()).errors).toContain('deploy has an old secret, too');
+    expect((await access()).errors).toContain('deploy also has an old secret');
     expect(await access('drop-old', 'deploy')).toMatchObject({
       status: 0,
       output: 'deploy has no old secret any more\n',
@@ -159,7 +163,7 @@ describe('doozer access renew and drop-old', () => {
     expect(entryOf('deploy')).toMatchObject({ read: [], write: ['/config/**'] });
     expect(await access('drop-old', 'deploy')).toMatchObject({
       status: 1,
-      errors: 'Error: deploy has no old secret; "doozer access renew deploy" makes a new one\n',
+      errors: 'Error: deploy has no old secret; "doozer access renew deploy" creates a new one\n',
     });
   });
 
@@ -170,7 +174,9 @@ describe('doozer access renew and drop-old', () => {
     await access('renew', 'deploy');
     expect(await access('drop-old', 'deploy')).toMatchObject({
       status: 1,
-      errors: expect.stringContaining('was used 1d0h ago from 10.0.0.7, and the new one not since'),
+      errors: expect.stringContaining(
+        'was used 1d0h ago from 10.0.0.7, and the new one has not been used since',
+      ),
     });
     const seen = (oldAgoMs: number) => {
       const old = { at: seenAt(oldAgoMs), address };
@@ -196,9 +202,9 @@ describe('doozer access renew and drop-old', () => {
     });
     for (let i = 1; i < 8; i++) await access('renew', 'deploy');
     const { errors } = await access('renew', 'deploy');
-    expect(errors).toContain('deploy has 8 secrets, and may not have more');
+    expect(errors).toContain('deploy already has the maximum of 8 secrets');
     cluster.set('/ctl/access/odd', 'what somebody wrote');
-    expect((await access('renew', 'odd')).errors).toContain('/ctl/access/odd cannot be read');
+    expect((await access('renew', 'odd')).errors).toContain('/ctl/access/odd is invalid');
   });
 });
 
@@ -207,7 +213,7 @@ it('names the missing permission after the legacy "permission denied"', () => {
   const needed = 'permission denied: this needs permission to write "/config/x"';
   expect(told(needed)).toBe(`${needed} (OTHER, ERR_ACCESS_DENIED)`);
   expect(told('h:1 refused this client: permission denied')).toBe(
-    'permission denied: -a or DOOZER_URI needs the secret, as "&sk=SECRET" (OTHER, ERR_ACCESS_DENIED)',
+    'permission denied: add the secret to -a or DOOZER_URI as "&sk=SECRET" (OTHER, ERR_ACCESS_DENIED)',
   );
 });
 
@@ -227,7 +233,7 @@ odd     -           -                 never      -
 web     /config/**  /services/web     2h5m ago   10.0.0.7
                     /services/web/**
 `);
-    expect(errors).toContain('odd has no right: /ctl/access/odd cannot be read');
+    expect(errors).toContain('odd has no permissions because /ctl/access/odd is invalid');
     const lines = (await run('-json', 'access')).output.trim().split('\n');
     expect(lines.map((line) => JSON.parse(line))).toMatchObject([
       { name: 'deploy', read: ['/**'], write: [], lastSeen: null, address: null },

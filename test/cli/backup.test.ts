@@ -116,7 +116,7 @@ describe('doozer backup', () => {
     );
     expect((await run('get :one /config/colour')).output).toBe('blue');
     expect(await run('get :one /config/odd')).toMatchObject({ status: 1, output: '' });
-    expect((await run('get :one /config')).errors).toContain('what was below it: /config/**');
+    expect((await run('get :one /config')).errors).toContain('to list a directory, use /config/**');
   });
 
   it('writes missing files, and skips existing files, leased files and /ctl', async () => {
@@ -155,9 +155,9 @@ describe('doozer backup', () => {
   it.each([
     ['get :one', 127, 'use: doozer backup get [options] STORE GLOB'],
     ['fetch :one /x', 127, 'use one of: init, status, list, get, put'],
-    ['get :one config', 2, '"config" is no path and no glob'],
-    ['get -at 2026-02-30 :one /x', 2, 'no time that there is'],
-    ['get -at 2999-01-01 :one /x', 2, 'still to come'],
+    ['get :one config', 2, 'invalid path or glob "config"'],
+    ['get -at 2026-02-30 :one /x', 2, 'expected a revision or a valid time'],
+    ['get -at 2999-01-01 :one /x', 2, 'is in the future'],
     ['get -at 2025-01-01T00:00Z :one /x', 2, 'the earliest state is -at 2025-01-02T10:00:0'],
     ['get -at 999 :one /x', 2, 'the store has epoch 1 up to revision'],
     ['get -c other :one /x', 2, 'nothing for cluster "other"; it contains prod'],

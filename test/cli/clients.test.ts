@@ -91,7 +91,7 @@ test('closes one connection or all from an address, and the client reconnects', 
 test('rejects an invalid address, and a client without the read-write secret', async () => {
   expect(await run(['clients', 'db1'])).toMatchObject({
     status: 2,
-    errors: expect.stringContaining('"db1" is no address of a client') as string,
+    errors: expect.stringContaining('invalid client address "db1"') as string,
   });
   expect((await run(['clients', '-close'])).errors).toContain('-close needs an address');
   expect((await run(['clients'], 'r')).errors).toContain('permission denied');
@@ -122,8 +122,8 @@ test('reports unresponsive and outdated nodes, and counts the others', async () 
   });
   expect(asked).toEqual({ found: ['counted'], isWhole: false });
   expect(notes.sort()).toEqual([
-    'doozer: n1:1 is not counted: its release is too old to tell',
-    'doozer: n2:1 is not counted: connection refused',
+    'doozer: skipping n1:1: its release is too old for this command',
+    'doozer: skipping n2:1: connection refused',
   ]);
 });
 

@@ -110,7 +110,7 @@ describe('completion', () => {
   it('rejects an unsupported shell', async () => {
     const terminal = new FakeTerminal();
     expect(await doozer(['completion', 'ksh'], terminal)).toBe(127);
-    expect(terminal.errors).toBe('doozer: completion knows bash, zsh, fish, not "ksh"\n');
+    expect(terminal.errors).toBe('doozer: completion supports bash, zsh, fish, not "ksh"\n');
   });
 });
 

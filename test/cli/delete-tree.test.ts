@@ -42,7 +42,7 @@ describe('doozer del -recursive', () => {
     const yes = {
       status: 0,
       output: '',
-      errors: 'doozer: 20 files deleted; "doozer history /d" tells how to have them back\n',
+      errors: 'doozer: 20 files deleted; "doozer history /d" shows how to restore them\n',
     };
     expect(await run(['/d/'], answer('y\n'))).toEqual(yes);
     expect(questions).toEqual(new Array(2).fill('Delete 20 files at /d? [y/N] '));
@@ -65,7 +65,7 @@ describe('doozer del -recursive', () => {
     expect(deletions()).toBe(300);
     expect(await run(['-yes', '/d'])).toMatchObject({
       status: 0,
-      errors: 'doozer: there is nothing at /d\n',
+      errors: 'doozer: no files at /d\n',
     });
   });
 
@@ -83,7 +83,7 @@ describe('doozer del -recursive', () => {
       return 'y';
     });
     expect(added).toMatchObject({ status: 1 });
-    expect(added.errors).toContain('"doozer find /d" shows what is there');
+    expect(added.errors).toContain('"doozer find /d" lists them');
   });
 
   it('deletes nothing if a file is newer than the given revision', async () => {

@@ -76,7 +76,7 @@ describe('doozer set', () => {
       const { terminal, ...rest } = await run(['set', '/a', rev]);
       expect(rest).toMatchObject({ status: 2, output: '' });
       expect(rest.errors).toBe(
-        `Error: invalid revision "${rev}": a whole number is wanted, such as 41, 0 or -1\n`,
+        `Error: invalid revision "${rev}": expected an integer, such as 41, 0 or -1\n`,
       );
       expect(terminal.inputsRead).toBe(0);
     },
@@ -212,7 +212,7 @@ describe('doozer wait', () => {
     const errors = 'Error: wait timeout: nothing changed within 1 s\n';
     expect(await run(['wait', '-t', '1s', '/a'])).toMatchObject(said(2, '', errors));
     const env = { DOOZER_URI: `doozer:?ca=${(await silentPort()).address}` };
-    const silence = 'Error: wait timeout: the cluster did not answer within 100 ms\n';
+    const silence = 'Error: wait timeout: the cluster did not respond within 100 ms\n';
     expect(await run(['wait', '-t', '100ms', '/a'], '', env)).toMatchObject(said(2, '', silence));
     expect(await run(['wait', '-t', '1ns', '/a'])).toMatchObject({ status: 2 });
     cluster.set('/a');
@@ -237,7 +237,7 @@ describe('doozer watch', () => {
     cluster.set('/a', '1');
     const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });
     const watching = doozer(['watch', '/**'], terminal);
-    await until(() => terminal.output.includes('/a 2'), 'the present');
+    await until(() => terminal.output.includes('/a 2'), 'the current revision');
     cluster.delete('/a');
     cluster.nop();
     await until(() => terminal.output.includes('/ 4'), 'the nop');
@@ -318,7 +318,7 @@ describe('connecting to a cluster', () => {
     const { address: refusing, close: closeOther } = await silentPort();
     await closeOther();
     const startedAt = Date.now();
-    const advice = '; -a or DOOZER_URI says where the cluster is (ERR_UNREACHABLE)\n';
+    const advice = "; set the cluster's address with -a or DOOZER_URI (ERR_UNREACHABLE)\n";
     const runs = [
       run(['get', '/a'], '', env),
       run(['get', '/a'], '', { DOOZER_URI: `doozer:?ca=${refusing}` }),
@@ -397,13 +397,10 @@ describe('the doozer command line', () => {
   const wrongNumber = (use: string) => `doozer: wrong number of arguments; use: doozer ${use}\n`;
 
   it.each([
-    [['frob'], 'doozer: unknown command "frob"; "doozer -h" lists them\n'],
-    [
-      ['-a', 'x', 'constructor', '/a'],
-      'doozer: unknown command "constructor"; "doozer -h" lists them\n',
-    ],
-    [['gte', '/a'], 'doozer: unknown command "gte"; did you mean "get"? "doozer -h" lists them\n'],
-    [['ls', '/'], 'doozer: unknown command "ls"; did you mean "find"? "doozer -h" lists them\n'],
+    [['frob'], 'doozer: unknown command "frob" (see "doozer -h")\n'],
+    [['-a', 'x', 'constructor', '/a'], 'doozer: unknown command "constructor" (see "doozer -h")\n'],
+    [['gte', '/a'], 'doozer: unknown command "gte"; did you mean "get"? (see "doozer -h")\n'],
+    [['ls', '/'], 'doozer: unknown command "ls"; did you mean "find"? (see "doozer -h")\n'],
     [['get'], wrongNumber('get [options] <path>...')],
     [['stat', '/a', '/b'], wrongNumber('stat [options] <path>')],
     [['rev', 'x'], wrongNumber('rev [options]')],
@@ -412,9 +409,12 @@ describe('the doozer command line', () => {
     [['set', '/a', '--', '-1'], wrongNumber('set [options] <path> <rev>')],
     [
       ['stat', '/a', '-h'],
-      'doozer: wrong number of arguments; use: doozer stat [options] <path>; options stand before the first argument\n',
+      'doozer: wrong number of arguments; use: doozer stat [options] <path>; options must come before the first argument\n',
     ],
-    [['get', '/a', '-h'], 'doozer: "-h" is no path; options stand before the first argument\n'],
+    [
+      ['get', '/a', '-h'],
+      'doozer: invalid path "-h"; options must come before the first argument\n',
+    ],
   ])('exits with 127 and a one-line error for %j', async (words, line) => {
     expect(await run(words)).toMatchObject(said(127, '', line));
     expect(server.node.hellos).toBe(0);
@@ -442,12 +442,12 @@ describe('the doozer command line', () => {
     [['set', '-1', '/a'], 'flag provided but not defined: -1'],
     [['get', '-a'], 'flag needs an argument: -a'],
   ])('exits with 2 for %j', async (words, line) => {
-    const errors = `doozer: ${line}${line.endsWith('?') ? '' : ';'} "doozer -h" explains\n`;
+    const errors = `doozer: ${line} (see "doozer -h")\n`;
     expect(await run(words)).toMatchObject(said(2, '', errors));
   });
 
   it('names the expected format of a numeric option', async () => {
-    const line = 'invalid value "5" for flag -t: a duration is wanted, such as 300ms or 1m30s';
+    const line = 'invalid value "5" for flag -t: expected a duration, such as 300ms or 1m30s';
     expect(await run(['wait', '-t', '5', '/a'])).toMatchObject(said(2, '', `doozer: ${line}\n`));
   });
 });

@@ -340,7 +340,7 @@ describe('doozerd', () => {
   ])('treats %j as a usage error with status 2', async (words, line) => {
     expect(await run(words)).toEqual({
       status: 2,
-      errors: `doozerd: ${line}; "doozerd -h" explains\n`,
+      errors: `doozerd: ${line} (see "doozerd -h")\n`,
       output: '',
       options: null,
     });

@@ -17,7 +17,7 @@ it('suggests -admin if the admin address is in use', async () => {
 it.each([
   ['-tlscert a -tlscert b -tlscert c -tlskey a -tlskey b', 'got 3 -tlscert and 2 -tlskey'],
   ['-tlscert a -tlskey a -tlskey b', 'got 1 -tlscert and 2 -tlskey'],
-  ['-tlscert a', 'need each other'],
+  ['-tlscert a', 'must be given together'],
   // The first pair is read too.
   [
     `-tlscert missing.pem -tlscert ${pemFile('node')} -tlskey ${pemFile('node-key')}`,

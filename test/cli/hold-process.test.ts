@@ -83,7 +83,7 @@ describe('doozer lock, as a process', () => {
     const leaves = start('b', '--', 'sh', '-c', 'sleep 60 >/dev/null 2>&1 & echo $!');
     expect(await leaves.exit).toMatchObject({ code: 0 });
     killed.child.kill('SIGKILL');
-    await until(() => !isAlive(pid), 'its end');
+    await until(() => !isAlive(pid), 'its exit');
     const left = Number(leaves.said.output);
     expect(isAlive(left)).toBe(true);
     process.kill(left, 'SIGKILL');
@@ -141,6 +141,6 @@ describe('the program under a lock', () => {
     const { errors, status } = await ended;
     expect(status).toBe(123);
     expect(errors).toMatch(/^doozer: lock "\/lock\/a" is lost: .*; ending "sh"\n$/);
-    await until(() => !both.some(isAlive), 'the end of both processes');
+    await until(() => !both.some(isAlive), 'the exit of both processes');
   });
 });

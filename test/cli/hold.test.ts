@@ -32,7 +32,7 @@ function begin(...words: string[]) {
   const child = async (): Promise<FakeChild> => {
     await until(() => terminal.children.length > 0 || status !== null, 'the program');
     const [first] = terminal.children;
-    if (first === undefined) throw new Error(`ended with ${status}: ${terminal.errors}`);
+    if (first === undefined) throw new Error(`exited with ${status}: ${terminal.errors}`);
     return first;
   };
   return { terminal, ended, child };
@@ -93,7 +93,7 @@ describe('doozer lock', () => {
     const { ended, terminal } = begin('lock', '-t', '100ms', 'a', '--', 'true');
     expect(await ended).toBe(2);
     expect(terminal.errors).toBe(
-      'Error: lock "/lock/a" timeout: not had within 100 ms: others have it, or the cluster does not answer\n',
+      'Error: lock "/lock/a" timeout: not acquired within 100 ms; another process holds it, or the cluster does not respond\n',
     );
     expect(terminal.children).toEqual([]);
     expect(await places('/lock/a')).toEqual([held.path]);
@@ -105,7 +105,7 @@ describe('doozer lock', () => {
   ] as const)('stops waiting on %s and removes its lock file', async (signal, status) => {
     const held = await client.lock('/lock/a');
     const { ended, terminal } = begin('lock', 'a', '--', 'true');
-    await soon('two places', async () => (await places('/lock/a')).length === 2);
+    await soon('two lock files', async () => (await places('/lock/a')).length === 2);
     terminal.receive(signal);
     expect(await ended).toBe(status);
     expect(await places('/lock/a')).toEqual([held.path]);
@@ -148,7 +148,7 @@ describe('doozer lock', () => {
     expect(await ended).toBe(123);
     expect(program.signals[0]).toBe('SIGTERM');
     const why = `The place "${path}" is lost: its file was deleted`;
-    expect(terminal.errors).toBe(`doozer: lock "/lock/a" is lost: ${why}; ending "work"\n`);
+    expect(terminal.errors).toBe(`doozer: lock "/lock/a" was lost: ${why}; terminating "work"\n`);
   });
 
   it('kills a program that does not exit within the grace period', async () => {
@@ -191,7 +191,7 @@ describe('doozer lock', () => {
   it.each([
     [['lock', 'a', 'true'], 127, 'lock needs "--" and a program after the name'],
     [['lock', 'a', '--'], 127, 'lock needs "--" and a program after the name'],
-    [['lock', 'a', '-t', '1s', '--', 'true'], 127, '; options stand before the name'],
+    [['lock', 'a', '-t', '1s', '--', 'true'], 127, '; options must come before the name'],
     [['lock', 'a'], 127, 'use: doozer lock [options] <name> -- <program> [args]'],
     [['lock', '-length', '1ms', 'a', '--', 'x'], 2, '-length 1 ms: must be from 1 s to 24 h'],
     [['lock', '-length', '-5s', 'a', '--', 'x'], 2, '-length -5 s: must be from 1 s to 24 h'],
@@ -209,11 +209,11 @@ describe('doozer locks', () => {
   it('lists holders and waiters', async () => {
     const nobody = begin('locks');
     expect(await nobody.ended).toBe(1);
-    expect(nobody.terminal.errors).toContain('nobody holds a lock below /lock');
+    expect(nobody.terminal.errors).toContain('no locks are held below /lock');
     const first = begin('lock', 'a', '--', 'one');
     const one = await first.child();
     const second = begin('lock', 'a', '--', 'two');
-    await soon('two of them', async () => (await places('/lock/a')).length === 2);
+    await soon('two lock files', async () => (await places('/lock/a')).length === 2);
     const asked = begin('locks');
     expect(await asked.ended).toBe(0);
     expect(asked.terminal.output).toMatch(
@@ -249,7 +249,7 @@ describe('doozer elect', () => {
     expect(await late.ended).toBe(1);
     expect([late.terminal.output, late.terminal.errors]).toEqual([
       '',
-      'doozer: nobody leads /election/web\n',
+      'doozer: /election/web has no leader\n',
     ]);
   });
 
@@ -310,13 +310,13 @@ describe('doozer lease', () => {
   });
 
   it.each([
-    [['lease', 'grant', '10'], 2, 'invalid length "10": a duration from 1 s to 24 h is wanted'],
+    [['lease', 'grant', '10'], 2, 'invalid length "10": expected a duration from 1 s to 24 h'],
     [['lease', 'grant', '1ms'], 2, 'invalid length "1ms"'],
-    [['lease', 'show', '0'], 2, 'invalid lease "0": a number above 0 is wanted'],
+    [['lease', 'show', '0'], 2, 'invalid lease "0": expected a positive integer'],
     [
       ['lease', 'extend', '1'],
       127,
-      'lease has no "extend"; there are grant, keep, revoke and show',
+      'unknown lease action "extend"; use grant, keep, revoke or show',
     ],
     [['add', '-lease', 'x', '/a'], 2, 'invalid value "x" for flag -lease'],
   ])('rejects %j', async (words, status, errors) => {
@@ -372,7 +372,7 @@ describe('doozer txn', () => {
     expect(await txn('absent /a', 'then', 'set a "x"')).toEqual({
       status: 2,
       output: '',
-      errors: 'Error: line 3, column 5: a path begins with a slash, a does not\n',
+      errors: 'Error: line 3, column 5: invalid path a: paths begin with a slash\n',
     });
   });
 });

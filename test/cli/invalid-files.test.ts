@@ -31,7 +31,7 @@ it('replaces all permissions of a client and keeps its secret', async () => {
   expect(await run('access change deploy -read /a/** -write /b/**')).toMatchObject({
     status: 0,
     output: 'deploy may read and write /b/**, and read /a/**\n',
-    errors: expect.stringContaining('previous rights: may read and write /a/**'),
+    errors: expect.stringContaining('previous permissions: may read and write /a/**'),
   });
   expect(await run('set /b/x -1', { secret })).toMatchObject({ status: 0 });
   expect((await run('set /a/x -1', { secret })).errors).toContain('permission denied');

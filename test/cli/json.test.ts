@@ -167,7 +167,7 @@ describe('with -json', () => {
       {
         error: null,
         code: null,
-        message: 'unknown command "frob"; "doozer -h" lists them',
+        message: 'unknown command "frob" (see "doozer -h")',
         effect: 'none',
         status: 127,
       },
@@ -177,7 +177,7 @@ describe('with -json', () => {
       {
         error: null,
         code: null,
-        message: 'flag provided but not defined: -x; "doozer -h" explains',
+        message: 'flag provided but not defined: -x (see "doozer -h")',
         effect: 'none',
         status: 2,
       },
@@ -221,7 +221,7 @@ describe('doozer get with several paths', () => {
     expect(await doozer(['get', '/a', '/d', '/a'], terminal)).toBe(2);
     expect([terminal.output, terminal.errors]).toEqual([
       'one',
-      'Error: Cannot get "/d": it is a directory; "doozer find" lists what is in it (ISDIR)\n',
+      'Error: Cannot get "/d": it is a directory; "doozer find" lists its contents (ISDIR)\n',
     ]);
   });
 });

@@ -31,7 +31,7 @@ describe('doozer keys', () => {
   });
 
   it('prints the status of one space or of all spaces', async () => {
-    expect((await run('keys')).errors).toContain('there is no key space');
+    expect((await run('keys')).errors).toContain('there are no key spaces');
     await run('keys orders');
     await run('keys -form short -n 5 invoices');
     expect(await output('keys')).toBe(
@@ -45,7 +45,7 @@ orders    uuid   1     -     no end
     });
     const none = await run('keys -status order');
     expect(none).toMatchObject({ status: 1, output: '' });
-    expect(none.errors).toContain('there is no key space order; there are invoices, orders');
+    expect(none.errors).toContain('there is no key space order; existing spaces: invoices, orders');
   });
 
   it('shows a held space, and resumes it with -begin', async () => {
@@ -61,10 +61,13 @@ orders    uuid   1     -     no end
   });
 
   it.each([
-    ['-n 0 orders', '-n is from 1 to 1000000, not 0\n'],
-    ['-n 1000001 orders', '-n is from 1 to 1000000, not 1000001; for more, take several sets'],
-    ['-n many orders', 'invalid value "many" for flag -n: a whole number is wanted, such as 1000'],
-    ['-form ulid orders', 'there is no form "ulid": it is uuid, number, short'],
+    ['-n 0 orders', '-n must be from 1 to 1000000, not 0\n'],
+    [
+      '-n 1000001 orders',
+      '-n must be from 1 to 1000000, not 1000001; for more, run the command several times',
+    ],
+    ['-n many orders', 'invalid value "many" for flag -n: expected a whole number, such as 1000'],
+    ['-form ulid orders', 'invalid -form "ulid": expected one of uuid, number, short'],
     ['-form number orders', '"orders" has the form uuid for good'],
     ['Orders', 'take "orders"'],
     ['orders/eu', 'take "orders-eu"'],

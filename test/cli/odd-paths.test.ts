@@ -6,9 +6,9 @@ import { serve } from '../client/fake-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 test.each([
-  ['/a\r', '"/a\\r" names no file; did you mean "/a"?'],
-  ['/a/', '"/a/" names no file; did you mean "/a"?'],
-  ['/a//b', `"/a//b" names no file; ${pathForm}`],
+  ['/a\r', '"/a\\r" cannot match a file; did you mean "/a"?'],
+  ['/a/', '"/a/" cannot match a file; did you mean "/a"?'],
+  ['/a//b', `"/a//b" cannot match a file; ${pathForm}`],
   ['"/a"', 'did you mean "/a"?'],
   ['\ufeff/a', 'did you mean "/a"?'],
 ])('doozer get warns about the invalid path %j', async (path, errors) => {

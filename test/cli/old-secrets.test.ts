@@ -24,14 +24,14 @@ test('lists a client of several nodes once, with connected clients first', () =>
     },
   ]);
   expect(found.map(oldSecretText)).toEqual([
-    'DOOZER_RWSECRET_OLD, used by shop 1.2 at a now, a client at c 5s ago, job at b 3m5s ago; once all of them show the new one: start the nodes again without DOOZER_RWSECRET_OLD, one after the other',
+    'DOOZER_RWSECRET_OLD, used by shop 1.2 at a now, a client at c 5s ago, job at b 3m5s ago; once all of them use the new one, restart the nodes without DOOZER_RWSECRET_OLD, one at a time',
   ]);
 });
 
 test('advises removing an unused old secret, and reports nothing if there is none', () => {
   const [unused] = oldSecretsOfNodes(healths([{ secret: 'ro', users: [] }], null), []);
   expect(unused && oldSecretText(unused)).toBe(
-    'DOOZER_ROSECRET_OLD, not used so far; start the nodes again without DOOZER_ROSECRET_OLD, one after the other',
+    'DOOZER_ROSECRET_OLD, not used so far; restart the nodes without DOOZER_ROSECRET_OLD, one at a time',
   );
   expect(oldSecretsOfNodes(healths(null, undefined as never), [])).toEqual([]);
 });
@@ -40,6 +40,6 @@ test('advises updating the nodes that lack the new secret before the clients', (
   const users = [user('doozerd B', 'b:1', 1, 0), user('job', 'a', 0, 0)];
   const [found] = oldSecretsOfNodes(healths([{ secret: 'rw', users }]), ['a:1', 'b:1']);
   expect(found?.next).toBe(
-    'first start b:1 again, with both secrets: until then clients need the old one',
+    'first restart b:1 with both secrets; until then, clients need the old one',
   );
 });

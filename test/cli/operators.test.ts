@@ -68,7 +68,7 @@ describe('cluster status', () => {
   test('is degraded if a member does not respond, and takes its lag from the leader', () => {
     const found = clusterStatusOf(surveyOf(health(0), health(1), 'connection refused'));
     expect(found.verdict).toBe('degraded');
-    expect(found.why).toEqual([`${idC} does not answer`]);
+    expect(found.why).toEqual([`${idC} does not respond`]);
     expect(found.members[2]).toMatchObject({
       state: 'no answer',
       reason: 'connection refused',
@@ -94,17 +94,17 @@ describe('cluster status', () => {
     );
     expect(found.verdict).toBe('degraded');
     expect(found.why).toEqual([
-      `${idC} does not answer`,
+      `${idC} does not respond`,
       'slot 3 is empty',
       `${idB} has disk-full`,
     ]);
-    expect(found.members[2]?.reason).toBe(`${idB} answers there`);
+    expect(found.members[2]?.reason).toBe(`${idB} responds at that address`);
   });
 
   test('is unhealthy if no responding node is the leader', () => {
     const found = clusterStatusOf(surveyOf('no answer', health(1), 'no answer'));
     expect(found).toMatchObject({ verdict: 'unhealthy', leader: null });
-    expect(found.why[0]).toBe('nobody who answers leads');
+    expect(found.why[0]).toBe('no responding node is the leader');
   });
 
   test('points to the logs while the initial nodes are waiting for each other', () => {
@@ -173,7 +173,7 @@ describe('backup status', () => {
     expect(backupStatusOf(surveyOf(member, one))).toMatchObject({ verdict: 'healthy' });
     expect(backupStatusOf(surveyOf('no answer', one))).toMatchObject({
       verdict: 'unhealthy',
-      problems: [{ what: expect.stringContaining('no member answers') }],
+      problems: [{ what: expect.stringContaining('no member responds') }],
     });
   });
 
@@ -217,7 +217,7 @@ test('status explains why a node does not respond and how to bring it back', () 
       cause: `voter ${idC} at n2:1 (connection refused) is unresponsive`,
       next: expect.stringMatching(/^at n2:1: `systemctl restart doozerd`; .*`journalctl /),
     },
-    { name: 'no-answer', cause: 'the replica at n3:1 does not answer: no answer' },
+    { name: 'no-answer', cause: 'the replica at n3:1 does not respond: no answer' },
   ]);
   // The node lost its data directory and rejoined under a new id.
   const anew = member(idD, 2, { part: 'spare', slot: null });
@@ -227,11 +227,13 @@ test('status explains why a node does not respond and how to bring it back', () 
     [...three, anew],
   ]) {
     const { problems } = clusterStatusOf(surveyOf(health(0, { members }), health(1), itself));
-    expect(problems).toMatchObject([{ next: `if it is gone for good: \`doozer kick ${idC}\`` }]);
+    expect(problems).toMatchObject([
+      { next: `if it is permanently lost, run \`doozer kick ${idC}\`` },
+    ]);
   }
   // The leader still hears from the node, so it is running.
   const heard = clusterStatusOf(surveyOf(health(0), health(1), 'network is unreachable'));
-  expect(heard.problems[0]?.next).toContain('its address cannot be reached');
+  expect(heard.problems[0]?.next).toContain('is unreachable from here');
 });
 
 test('status is degraded if two clusters have the same name', () => {
@@ -239,7 +241,7 @@ test('status is degraded if two clusters have the same name', () => {
   const best = health(0, { members: [member(idA, 0)] });
   const found = clusterStatusOf(surveyOf(best, other));
   expect(found).toMatchObject({ verdict: 'degraded', commitIndex: 100 });
-  expect(found.problems[0]?.cause).toContain('another one called "t" answers at n1:1');
+  expect(found.problems[0]?.cause).toContain('another one called "t" responds at n1:1');
 });
 
 test('status is unhealthy for a superseded cluster', () => {
@@ -279,14 +281,14 @@ describe('finding a member', () => {
     const both = [gone, ...three.slice(0, 2)];
     expect(memberNamed('n1:1', both, (one) => !isSilent(one)).id).toBe(idB);
     expect(() => memberNamed('n1:1', both)).toThrow(
-      `may be any of ${idC} at n1:1, silent for 7s, ${idB} at n1:1; give the id`,
+      `is ambiguous: it matches ${idC} at n1:1, unresponsive for 7s, ${idB} at n1:1; give the id`,
     );
   });
 
   test.each([
-    ['A', `"A" may be any of ${idA} at n0:1, ${idB} at n1:1`],
-    ['', 'may be any of'],
-    ['X', `no member "X"; there are ${idA} at n0:1`],
+    ['A', `"A" is ambiguous: it matches ${idA} at n0:1, ${idB} at n1:1`],
+    ['', 'is ambiguous'],
+    ['X', `no member "X"; the members are ${idA} at n0:1`],
   ])('rejects %j and lists the candidates', (text, words) => {
     expect(() => memberNamed(text, three)).toThrow(words);
   });
@@ -295,11 +297,11 @@ describe('finding a member', () => {
 test('requires a majority of the resulting voters to respond, unless forced', () => {
   const silent = [member(idA, 0), member(idB, 1, { silentMs: 5000 })];
   expect(() => checkQuorum('kick X', silent, false)).toThrow(
-    `cannot kick X: of the 2 voters then 2 must answer, and ${idB} at n1:1 is silent; -force`,
+    `cannot kick X: 2 of the resulting 2 voters must respond, but ${idB} at n1:1 is unresponsive; use -force`,
   );
   checkQuorum('kick X', silent, true);
   checkQuorum('kick X', [...silent, member(idC, 2)], false);
-  expect(() => checkQuorum('kick X', [], true)).toThrow('nobody would vote any more');
+  expect(() => checkQuorum('kick X', [], true)).toThrow('no voters would remain');
 });
 
 test('formats sizes, times and tables for display', () => {
@@ -359,10 +361,12 @@ describe('on a real cluster', () => {
     expect(typo.errors).toMatch(
       /^doozer: waiting for 127.0.0.1:1 to join .*\nError: no member "127/,
     );
-    expect((await run('promote', addressOf(1), '-force')).errors).toContain('options stand before');
+    expect((await run('promote', addressOf(1), '-force')).errors).toContain(
+      'options must come before',
+    );
     expect(await run('promote', addressOf(1))).toMatchObject({
       status: 0,
-      errors: expect.stringContaining('Two voters survive no loss') as string,
+      errors: expect.stringContaining('Two voters cannot tolerate a failure') as string,
     });
     expect(await json('promote', addressOf(2))).toEqual([
       expect.objectContaining({ address: addressOf(2), slot: '2', instead: null, voters: 3 }),
@@ -387,7 +391,7 @@ describe('on a real cluster', () => {
     expect(await run('demote', led.leader)).toMatchObject({ status: 1 });
     expect(await run('transfer', led.leader)).toMatchObject({
       status: 2,
-      errors: `Error: ${led.leader} does not vote; only a voter can lead\n`,
+      errors: `Error: ${led.leader} is not a voter, so it cannot become the leader\n`,
     });
     // Promote into an occupied slot.
     const [instead] = await json('promote', led.leader, '2');
@@ -395,7 +399,7 @@ describe('on a real cluster', () => {
     expect(instead.instead).not.toBeNull();
     const kicked = await run('-json', 'kick', instead.instead);
     expect(JSON.parse(kicked.output)).toMatchObject({ kicked: instead.instead, emptySlot: null });
-    expect(kicked.errors).toContain('If its process still runs');
+    expect(kicked.errors).toContain('If its process is still running');
   });
 
   test('sets the log level of one node or all nodes, and rejects an invalid level', async () => {
@@ -408,7 +412,7 @@ describe('on a real cluster', () => {
     expect(all[1]?.logLevel()).toBe('error');
     expect(await run('log-level', 'loud')).toMatchObject({
       status: 2,
-      errors: 'Error: no log level "loud": one of error, info, debug\n',
+      errors: 'Error: invalid log level "loud": expected one of error, info, debug\n',
     });
   });
 });

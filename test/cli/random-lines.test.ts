@@ -75,7 +75,7 @@ async function statusOf(words: readonly string[], terminal: FakeTerminal): Promi
   const impatient = setTimeout(() => terminal.receive('SIGINT'), waitMs);
   let late: NodeJS.Timeout | undefined;
   const hangs = new Promise<never>((_, failed) => {
-    late = setTimeout(() => failed(new Error('It does not end after Ctrl-C')), endMs);
+    late = setTimeout(() => failed(new Error('The command did not exit after Ctrl-C')), endMs);
   });
   try {
     return await Promise.race([ended, hangs]);

@@ -24,18 +24,17 @@ describe('reachability reports during a watch', () => {
     /** Waits for enough checks that a repeated report would have appeared. */
     const someTime = async (): Promise<void> => {
       const then = asked;
-      await until(() => asked > then + 3, 'some more questions');
+      await until(() => asked > then + 3, 'more checks');
     };
     await someTime();
     expect(notes).toEqual([]);
     isThere = false;
     await someTime();
-    const away =
-      'doozer: no node has answered for 1 ms (Cannot reach h:1: refused); waiting for one';
+    const away = 'doozer: no node has responded for 1 ms (Cannot reach h:1: refused); retrying';
     expect(notes).toEqual([away]);
     isThere = true;
     await someTime();
-    expect(notes).toEqual([away, 'doozer: a node answers again']);
+    expect(notes).toEqual([away, 'doozer: reconnected to the cluster']);
     over.abort();
     await noting;
   });
@@ -79,7 +78,7 @@ describe('watch and wait during node failures', () => {
     const waiting = doozer(['-r', '2', 'wait', '/a'], terminal);
     const waits = () =>
       [first, second].some(({ node }) => node.requests.some(({ kind }) => kind === 'watch'));
-    await until(waits, 'the wait to be asked for');
+    await until(waits, 'the wait request');
     await loseTheOne();
     cluster.set('/a', 'x');
     expect(await waiting).toBe(0);

@@ -15,7 +15,7 @@ it('reports the registered failure reason if an instance does not recover in tim
   const others = { queue: [], instances: [{ id: 'a', ...failing }] };
   const restarted = restartAll(client, 'web', others, 1000, () => undefined);
   await expect(restarted).rejects.toThrow(
-    'web a is not well after its restart: GET /health: status 503',
+    'web a is unhealthy after its restart: GET /health: status 503',
   );
   stop.abort();
 });

@@ -53,14 +53,14 @@ it('loses no route when commands write concurrently', async () => {
 });
 
 it.each([
-  ['https://shop.example web', 'leave out what stands before the host'],
-  ['shop.example:8080 web', 'a route holds for every port'],
-  ['shop..example web', 'that host is no name'],
-  ['/api web', 'that host is no name'],
-  ['shop.example/a/../b web', 'as parts'],
-  ['shop.example', 'to which service?'],
+  ['https://shop.example web', 'omit the scheme'],
+  ['shop.example:8080 web', 'a route applies to all ports'],
+  ['shop..example web', 'the host name is invalid'],
+  ['/api web', 'the host name is invalid'],
+  ['shop.example/a/../b web', 'segments'],
+  ['shop.example', 'missing service'],
   ['shop.example Web_1', 'is no name of a service: it may contain only a-z'],
-  ['-remove shop.example web', '-remove takes the host and path alone'],
+  ['-remove shop.example web', '-remove takes only a host and path'],
 ])('rejects "%s" and explains why', async (line, why) => {
   const { errors, status } = await run(line);
   expect(errors).toContain(why);
@@ -71,5 +71,5 @@ it('does not overwrite an invalid route file', async () => {
   cluster.set('/route/shop.example', 'mine');
   const { errors } = await run('shop.example web');
   expect(errors).toContain('/route/shop.example holds no routes: it is not valid JSON');
-  expect((await run('')).errors).toContain('holds no routes');
+  expect((await run('')).errors).toContain('is not a valid route file');
 });

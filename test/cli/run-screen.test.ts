@@ -32,18 +32,18 @@ const gone = { ...well, program: null, keepers: [] };
 
 it.each<[string, Shown, string, string]>([
   ['runs', well, 'runs for 5s', 'nothing'],
-  ['was stopped by hand', { ...well, stopped: [7, 8] }, 'STANDS STILL', 'kill -CONT 7 8'],
+  ['is suspended', { ...well, stopped: [7, 8] }, 'STANDS STILL', 'kill -CONT 7 8'],
   [
-    'is not watched',
+    'has no supervisor',
     { ...well, keepers: [] },
-    'NOBODY watches over it',
+    'NO SUPERVISOR',
     'doozer run -local -port 80 web -- node server.js',
   ],
   [
-    'is wrongly configured',
+    'is misconfigured',
     { ...gone, record: { ...record, state: 'misconfigured' } },
     'was GIVEN UP',
-    'mend its configuration, then type again',
+    'fix its configuration, then start it again',
   ],
   [
     'belongs to a unit',
@@ -57,13 +57,13 @@ it.each<[string, Shown, string, string]>([
       ...well,
       program: null,
       record: { ...record, state: 'standby' },
-      others: 'cannot be asked: connection refused',
+      others: 'cannot be queried: connection refused',
     },
     'stands by',
-    'see why the cluster does not answer',
+    'find out why the cluster does not respond',
   ],
   [
-    'finds its port taken',
+    'finds its port in use',
     {
       ...well,
       program: null,

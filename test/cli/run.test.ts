@@ -26,52 +26,60 @@ async function run(...words: readonly string[]) {
 
 describe('doozer run', () => {
   it.each([
-    [['-local', 'web', 'node', 'server.js'], 127, 'as in: doozer run -local web -- node server.js'],
-    [['-local', 'web', '--'], 127, 'as in: doozer run -local web -- PROGRAM'],
-    [['-local'], 127, 'the name is missing'],
+    [
+      ['-local', 'web', 'node', 'server.js'],
+      127,
+      'for example: doozer run -local web -- node server.js',
+    ],
+    [['-local', 'web', '--'], 127, 'for example: doozer run -local web -- PROGRAM'],
+    [['-local'], 127, 'missing name'],
     [['-local', 'Web', '--', 'node'], 127, 'as in "web"'],
     [['-local', 'web', '--', 'nodde'], 127, 'cannot start "nodde": no such program'],
-    [['-local', 'web', '--', '/etc'], 126, 'it is a folder'],
+    [['-local', 'web', '--', '/etc'], 126, 'it is a directory'],
     [
       ['-local', '--', 'node', 'a.js'],
       127,
-      'name is missing, as in: doozer run -local web -- node a',
+      'missing name; for example: doozer run -local web -- node a',
     ],
     [['web', '-local', '-port', '1', '--', 'nodde'], 127, 'cannot start "nodde"'],
-    [['-local', 'web', '--', 'node server.js'], 127, 'leave out the quotes'],
+    [['-local', 'web', '--', 'node server.js'], 127, 'remove the quotes'],
     [['-local', 'web', '--', 'PORT=1', 'node'], 127, 'use "env PORT=1"'],
     [['-local', '-stop-signal', 'TREM', 'web', '--', 'node'], 127, '"TREM" is not a signal'],
     [['-local', '-stop-signal', 'stop', 'web', '--', 'node'], 127, '"stop" is not a signal'],
     [['-stop', '-stop-signal', 'INT', 'web'], 127, '-stop takes no -stop-signal'],
-    [['-stop', '-restart', 'web'], 127, 'exclude each other'],
-    [['-restart', '-port', '1', 'web'], 127, 'type the new line'],
-    [['-local', '-tag', 'blue', 'web', '--', 'node'], 127, '-tag is for other machines'],
-    [['-unit', 'web'], 127, 'as in: doozer run -port 8080 web -- PROGRAM'],
-    [['-stop', 'web', '--', 'node'], 127, 'Use: doozer run -stop web'],
-    [['web', '--', 'node'], 127, 'on this machine alone, use -local'],
-    [['web', 'node'], 127, 'as in: doozer run -port 8080 web -- node'],
-    [['-one', '-local', 'web', '--', 'node'], 127, '-one lets one of several machines run it'],
-    [['-one', 'web'], 127, 'as in: doozer run -one web -- PROGRAM'],
+    [['-stop', '-restart', 'web'], 127, '-stop and -restart cannot be combined'],
+    [['-restart', '-port', '1', 'web'], 127, 'stop the run and start it again'],
+    [['-local', '-tag', 'blue', 'web', '--', 'node'], 127, '-tag needs a cluster'],
+    [['-unit', 'web'], 127, 'for example: doozer run -port 8080 web -- PROGRAM'],
+    [['-stop', 'web', '--', 'node'], 127, 'use: doozer run -stop web'],
+    [['web', '--', 'node'], 127, 'on this machine only, use -local'],
+    [['web', 'node'], 127, 'for example: doozer run -port 8080 web -- node'],
+    [['-one', '-local', 'web', '--', 'node'], 127, '-one and -local cannot be combined'],
+    [['-one', 'web'], 127, 'for example: doozer run -one web -- PROGRAM'],
     [['-one', '-length', '5ms', 'web', '--', 'node'], 2, 'from 1 s'],
     [['-local', '-keep', 'data', 'web', '--', 'node'], 127, '-keep /srv/shop=s3://bucket/shop'],
     [['-local', '-keep', 'data=ftp://x', 'web', '--', 'node'], 127, 'names no store of backups'],
-    [['-local', '-keep', 'a=s', '-keep', 'a/b=t', 'web', '--', 'node'], 127, 'lies in the other'],
-    [['-local', '-keep', 'a=s', '-keep', 'b=s', 'web', '--', 'node'], 127, 'need a store each'],
+    [['-local', '-keep', 'a=s', '-keep', 'a/b=t', 'web', '--', 'node'], 127, 'are nested'],
+    [['-local', '-keep', 'a=s', '-keep', 'b=s', 'web', '--', 'node'], 127, 'need separate stores'],
     [['-local', '-exclude', 'live', 'web', '--', 'node'], 127, '-exclude needs -keep'],
     [['-local', '-keep', 'a=s', '-exclude', '../b', 'web', '--', 'node'], 127, 'relative path'],
     [['-choose', 'latest', 'web'], 127, 'expected one of consistent'],
     [['-choose', 'newest', 'web'], 1, 'not waiting for a choice'],
     [['-local', '-before-save', 'true', 'web', '--', 'node'], 127, '-before-save needs -keep'],
     [['-local', '-load', 'a', '-save', 'b', 'web', '--', 'node'], 127, '-load needs -one'],
-    [['-one', '-save', 'b', 'web', '--', 'node'], 127, '-save and -load belong together'],
-    [['-one', '-keep', 'a=b', '-save', 'b', 'web', '--', 'node'], 127, 'instead of -keep'],
+    [['-one', '-save', 'b', 'web', '--', 'node'], 127, '-save and -load must be used together'],
+    [
+      ['-one', '-keep', 'a=b', '-save', 'b', 'web', '--', 'node'],
+      127,
+      'cannot be combined with -keep',
+    ],
     [['-local', '-stop-time', 'soon', 'web', '--', 'node'], 127, 'such as 90s'],
-    [['-local', '-grace', '2m', 'web', '--', 'node'], 127, 'it must be less than -stop-time, 90 s'],
-    [['-local', '-check', 'http:/', 'web', '--', 'node'], 127, '-check needs the port'],
-    [['-local', '-port', 'a=1', 'web', '--', 'node'], 127, 'a number from 1 to 65535 is wanted'],
+    [['-local', '-grace', '2m', 'web', '--', 'node'], 127, 'must be less than -stop-time, 90 s'],
+    [['-local', '-check', 'http:/', 'web', '--', 'node'], 127, "-check needs the program's port"],
+    [['-local', '-port', 'a=1', 'web', '--', 'node'], 127, 'expected a number from 1 to 65535'],
     [['-local', '-port', '1', '-alive', '/', 'web', '--', 'node'], 127, 'use http:/'],
     [['-local', '-start', '5', 'web', '--', 'node'], 127, 'such as 30s'],
-    [['-restart', 'web'], 1, 'there is no run "web" of this user here'],
+    [['-restart', 'web'], 1, 'there is no run "web" for this user on this machine'],
   ])('rejects %j and explains why', async (words, status, expected) => {
     expect(await run(...words)).toMatchObject({
       status,
@@ -83,12 +91,12 @@ describe('doozer run', () => {
     const file = join(state, 'server.js');
     const { errors, status } = await run('-local', 'web', '--', file);
     expect(status).toBe(126);
-    expect(errors).toContain(`it has no execute bit; use "node ${file}"`);
+    expect(errors).toContain(`it is not executable; use "node ${file}"`);
   });
 
   it.each([
-    ['#!/bin/sh\r\necho\r\n', 'its lines end as on Windows'],
-    ['#!/usr/bin/nodde -x\n', 'its first line asks for /usr/bin/nodde'],
+    ['#!/bin/sh\r\necho\r\n', 'it has Windows line endings'],
+    ['#!/usr/bin/nodde -x\n', 'its interpreter /usr/bin/nodde does not exist'],
   ])('explains why the interpreter of %j cannot be found', async (text, expected) => {
     const file = join(state, 'script');
     writeFileSync(file, text, { mode: 0o755 });
@@ -98,6 +106,9 @@ describe('doozer run', () => {
 
   it('explains how to start a run if there are none', async () => {
     const { errors, status } = await run();
-    expect([status, errors]).toEqual([0, expect.stringContaining('begin with: doozer run -local')]);
+    expect([status, errors]).toEqual([
+      0,
+      expect.stringContaining('start one with: doozer run -local'),
+    ]);
   });
 });

@@ -74,7 +74,7 @@ it.runIf(process.platform === 'linux')(
     const watching = start(['doozer', '-a', uri(secret), 'watch', '/ctl/**']);
     await until(
       () => linesOfPs(watching.child).includes('sk=***'),
-      'arguments that show no secret any more',
+      'the secret to be masked in the arguments',
     );
     expect(linesOfPs(watching.child)).toContain(`doozer:?ca=${address}&sk=*** watch /ctl/**`);
 

@@ -61,10 +61,10 @@ b         10.0.0.3:80  failing  -    100     -          a b
   it.each([
     [['Web'], 2, '"Web" is no name: it may contain only a-z, 0-9 and "-", as in "web"'],
     [['wep'], 1, 'there is no service "wep"'],
-    [['web', 'c'], 1, '"web" has no instance "c"; there are a, b'],
-    [['-weight', '0', 'web', 'c'], 1, 'there are a, b'],
+    [['web', 'c'], 1, '"web" has no instance "c"; available: a, b'],
+    [['-weight', '0', 'web', 'c'], 1, 'available: a, b'],
     [['-weight', '0', 'web'], 127, 'doozer services -weight 0 SERVICE INSTANCE'],
-    [['-weight', '1001', 'web', 'a'], 2, '-weight is from 0 to 1000, not "1001"'],
+    [['-weight', '1001', 'web', 'a'], 2, '-weight must be from 0 to 1000, not "1001"'],
   ])('%j exits with %i and explains why', async (words, status, why) => {
     const ended = await run(...words);
     expect([ended.status, ended.output]).toEqual([status, '']);
@@ -85,6 +85,6 @@ b         10.0.0.3:80  failing  -    100     -          a b
     const { errors, output, status } = await run('-admin', admin, 'api');
     expect(status).toBe(0);
     expect(output).toMatch(/^a +10.0.0.1:80 +passing/m);
-    expect(errors).toContain(`this is what the gateway at ${admin} knew 12m3s ago`);
+    expect(errors).toContain(`showing what the gateway at ${admin} cached 12m3s ago`);
   });
 });

@@ -12,68 +12,68 @@ import {
 } from '../../src/cli/index.ts';
 import { body, bold, definition, escaped, italic, page, type Section, seeAlso } from './roff.ts';
 
-const doozerManner = `Options may be written with one dash or two, as "-x value" or "-x=value". A negative number may stand
-among the arguments as it is: there are no options behind the first argument, but for access and backup.
+const doozerManner = `Options may be written with one dash or two, as "-x value" or "-x=value". A negative number needs no quoting as an
+argument, because options end at the first argument, except for access, backup and run.
 
-Bodies come from standard input, to its end. A body beyond 1 MiB is refused before anything is sent.
+Bodies are read from standard input. A body of more than 1 MiB is rejected before anything is sent.
 
-A command looks for a node for four seconds, through all addresses it was given, and a request ends after about
-five: with its answer, or with an error that says whether it may have been done all the same. "wait" and "watch" have no
-end but "-t", Ctrl-C, and a revision that was forgotten; when their node is lost they go on with another.
+A command tries all the given addresses for four seconds. A request times out after about five seconds, with an error
+that says whether it may have taken effect. "wait" and "watch" stop waiting only at "-t", at Ctrl-C, or when a revision has
+been compacted. If their node fails, they continue on another one.
 
-When nobody reads standard output any more, as behind "head", the program ends with status 0.`;
+If the reader closes standard output, as "head" does, the program exits with status 0.`;
 
-const doozerStatuses = `  0    done
-  1    the revision did not match; a transaction's compares did not hold; nobody leads; no such lease
-  2    anything else went wrong; the line on standard error begins with "Error: ". On a terminal it ends with the name
-       of the error, as in doozer-protocol(7), such as (ISDIR), and our own code where that is OTHER; in a file or pipe the
-       name comes first, and for OTHER what happened
-  123  elect and lock: the program was ended because the hold was lost or about to be
+const doozerStatuses = `  0    success
+  1    a revision mismatch, a failed comparison in a transaction, an election without a leader, or no such lease
+  2    any other error; the line on standard error begins with "Error: ". On a terminal it ends with the error's name
+       from doozer-protocol(7), such as (ISDIR), plus a more specific code if the name is OTHER. In a file or pipe the
+       name comes first, and details may follow it
+  123  elect and lock: the program was terminated because the lease was lost or about to expire
   126  elect and lock: the program cannot be run
-  127  no command, no such command, a wrong number of arguments; elect and lock: no such program
+  127  a missing or unknown command, or the wrong number of arguments; elect and lock: no such program
   130  Ctrl-C`;
 
-const doozerErrors = `With -json an error is a line on standard error:
+const doozerErrors = `With -json, an error is one line on standard error:
 
   {"error": NAME, "code": CODE, "message": TEXT, "effect": EFFECT, "retry": RETRY, "status": STATUS}
 
-"effect" is "none" where the command certainly did nothing, and "unknown" where it may have been done or may yet
-be. "error" and "code" are null when no cluster was asked, and there is no "retry" then. When revisions were
-forgotten, "oldestRevision" is the first that is left. What is only to be noted is {"message": TEXT}.`;
+"effect" is "none" if the command certainly had no effect, and "unknown" if it may have taken effect or still may.
+For errors that do not come from a cluster request, "error" and "code" are null and "retry" is absent. If revisions
+have been compacted, "oldestRevision" is the oldest one available. Notices have the form {"message": TEXT}.`;
 
-const doozerExamples = `Write a file that must not be there, read it, write it if nobody else did:
+const doozerExamples = `Create a file, read it, and update it unless it has changed since revision 17:
 
   echo -n red | doozer add /config/colour
   doozer get /config/colour
   echo -n blue | doozer set /config/colour 17
 
-Follow a directory from what it holds now:
+List a directory, then watch all later changes to it:
 
   rev=$(doozer rev)
   doozer -r $rev find /config
   doozer -r $((rev + 1)) watch '/config/**'
 
-Another cluster, through either of two nodes:
+Use another cluster, through either of two nodes:
 
   export DOOZER_URI='doozer:?ca=10.0.0.1:8046&ca=10.0.0.2:8046'`;
 
-const doozerdStatuses = `  0  it was told to stop, and did
-  1  it could not start, or could not go on; one line says why
-  2  a flag is unknown, or its value cannot be read
+const doozerdStatuses = `  0  the node shut down on request
+  1  the node could not start or could not continue; one line gives the reason
+  2  a flag is unknown or has an invalid value
 
-After "check" and "new-epoch" see there.`;
+For "check" and "new-epoch", see DESCRIPTION.`;
 
-const doozerdSignals = `  SIGTERM, SIGINT  stop: leadership is handed over, what was taken is answered, the log is synced, and the process
-                   ends with 0
-  a second one     end at once, which is safe and less polite
-  SIGHUP           read the certificates again; without TLS stop, if the node was started on a terminal, and else
-                   go on`;
+const doozerdSignals = `  SIGTERM, SIGINT  shut down gracefully: transfer leadership, finish accepted requests, sync the log, and exit with
+                   status 0
+  a second signal  exit immediately, which is safe but more disruptive
+  SIGHUP           reload the certificates; without TLS, shut down if the node was started on a terminal, and
+                   otherwise do nothing`;
 
-const doozerdFiles = `The folder of -data holds the identity of the node, its log, and snapshots of the tree. A node that is started on
-it again is the same member. A folder belongs to one node, and two never run on it at once. A node without its folder is
-another node. "-data none" keeps everything in memory: such a node is another one at each start.`;
+const doozerdFiles = `The data directory (-data) contains the node's identity, its log, and snapshots of the tree. A node that restarts on the
+same directory is the same member; without it, it is a new node. Only one node can use a directory at a time.
+"-data none" keeps everything in memory, so the node has a new identity at each start.`;
 
-const doozerdNetwork = `One port serves everybody: clients of doozer-protocol(7), the library and doozer(1), other nodes, and
+const doozerdNetwork = `One port serves all traffic: legacy clients (doozer-protocol(7)), the library and doozer(1), other nodes, and
 "GET /livez" and "GET /readyz" over HTTP. The other nodes must be able to reach the address of -l.`;
 
 const flagList = (flags: readonly Flag[], longDashes: '-' | '--'): string =>
@@ -129,10 +129,7 @@ export function doozerdPage(version: string): string {
   const head = { name: 'doozerd', section: 8, summary: 'run a node of a doozer cluster', version };
   return page(head, [
     synopsis('doozerd', '[options]'),
-    [
-      'DESCRIPTION',
-      body(`Runs one node of a doozer cluster until it is told to stop.\n\n${manner}`),
-    ],
+    ['DESCRIPTION', body(`Runs one node of a doozer cluster until it is stopped.\n\n${manner}`)],
     ['OPTIONS', flagList(doozerdFlagTable, '-')],
     ['OPTIONS OF RESTORE', flagList(restoreFlags, '-')],
     ['NETWORK', body(doozerdNetwork)],

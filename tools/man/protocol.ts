@@ -10,108 +10,111 @@ import {
 } from '../../src/protocol/legacy/index.ts';
 import { body, bold, definition, page, seeAlso } from './roff.ts';
 
-const description = `The protocol of doozer as clients have spoken it since 2011, over TCP, without a greeting, a version, or
-a sign of life. One connection carries any number of requests at once.`;
+const description = `The legacy doozer protocol, which clients have used since 2011. It runs over TCP and has no handshake, version
+negotiation or heartbeat. One connection carries any number of concurrent requests.`;
 
-const framing = `A message, either way, is four bytes, its length as a signed number with the highest byte first, and so many
-bytes of a protocol buffers message (proto2). Length 0 is an empty message. A negative length, one above ${limits.frameBytesMax}, and
-bytes that do not decode end the connection without an answer.
+const framing = `In both directions, a frame is a four-byte, signed, big-endian length followed by a Protocol Buffers (proto2) message
+of that length. Length 0 is an empty message. The server closes the connection without a response if the length is negative
+or above ${limits.frameBytesMax}, or if the message cannot be decoded.
 
-Replies are written whole. A client should write a frame whole, too, and keep Nagle's algorithm off.`;
+The server writes each response in one piece. Clients should do the same, and disable Nagle's algorithm.`;
 
 const request = `  1  tag int32, any number
   2  verb enum
-  4  path string: a path, or of WAIT and WALK a glob
+  4  path string: a path or, for WAIT and WALK, a glob
   5  value bytes
-  6  other_tag int32, in no use
+  6  other_tag int32, unused
   7  offset int32
   9  rev int64
 
-All are optional, and whether one is there matters: absent is not zero. Unknown fields are passed over; of one that is
-given twice the last counts. A negative int32 may be five bytes or ten.`;
+All fields are optional, and an absent field differs from zero. Unknown fields are ignored. If a field is repeated, the
+last value is used. A negative int32 may be encoded in five or ten bytes.`;
 
-const response = `  1    tag int32, that of the request; absent if it was
-  2    flags int32, of WAIT and WALK: ${doozerFlags.set} was set, ${doozerFlags.deleted} was deleted, 0 neither
+const response = `  1    tag int32, copied from the request; absent if the request had none
+  2    flags int32, for WAIT and WALK: ${doozerFlags.set} if the file was set, ${doozerFlags.deleted} if it was deleted, otherwise 0
   3    rev int64
   5    path string
   6    value bytes
   8    len int32
-  100  err_code enum, absent when all is well
-  101  err_detail string, with OTHER only
+  100  err_code enum, absent on success
+  101  err_detail string, only with OTHER
 
-An error carries the tag and these two alone.`;
+An error response contains only tag, err_code and err_detail.`;
 
-const order = `Requests are taken in the order they come. REV, SELF, ACCESS and whatever is refused at sight are answered in
-that order; the others when they are ready, in any order. Replies are told apart by their tags, which the server only
-repeats: a client that uses one tag for several requests at once cannot tell.
+const order = `The server starts requests in the order of arrival. Responses to REV, SELF, ACCESS and immediately rejected requests keep
+that order; all others are sent when they are ready. Clients match responses to requests by tag. The server only echoes
+the tag, so concurrent requests need different tags.
 
-So a GET behind a SET on the same connection may see the old value. Wait for the answer of the SET.`;
+A GET that is pipelined after a SET on the same connection may therefore return the old value. Wait for the response to
+the SET first.`;
 
 const verbTexts: Readonly<Record<DoozerVerb, string>> = {
-  GET: 'path, perhaps rev. Gives rev and value of the file. A missing file: rev 0 and an empty value. A directory: ISDIR.',
-  SET: 'path, rev, perhaps value. Writes the file if its revision is rev or less; rev 0: if there is none; -1: in any case. Gives the new rev. REV_MISMATCH, BAD_PATH, ISDIR, NOTDIR.',
-  DEL: 'path, rev as of SET. Deletes the file; a missing one is no error. Gives nothing. REV_MISMATCH, BAD_PATH, ISDIR, NOTDIR.',
-  REV: 'nothing. Gives rev, the current revision.',
-  WAIT: 'path, a glob, and rev. Gives path, rev, value and flags of the first change that matches, at rev or later; waits for it. There is no way to cancel it but to close the connection. TOO_LATE; OTHER for a bad glob.',
-  NOP: 'nothing. Takes a revision, changes nothing, gives nothing.',
-  WALK: 'path, a glob, and offset; perhaps rev. Gives path, value, rev and flags of one file that matches: that number offset, from 0, in the order of the tree. RANGE behind the last; OTHER for a bad glob.',
+  GET: 'Takes path and optionally rev. Returns the rev and value of the file, or rev 0 and an empty value if it is missing. Fails with ISDIR for a directory.',
+  SET: 'Takes path, rev and optionally value. Writes the file if its revision is rev or less; rev 0 requires that it does not exist, and -1 matches any revision. Returns the new rev. Errors: REV_MISMATCH, BAD_PATH, ISDIR, NOTDIR.',
+  DEL: 'Takes path and rev, as for SET. Deletes the file; a missing file is not an error. Returns nothing. Errors: REV_MISMATCH, BAD_PATH, ISDIR, NOTDIR.',
+  REV: 'Takes no arguments. Returns the current revision in rev.',
+  WAIT: 'Takes a glob in path, and rev. Waits for the first matching change at rev or later, and returns its path, rev, value and flags. It can be cancelled only by closing the connection. Errors: TOO_LATE, and OTHER for an invalid glob.',
+  NOP: 'Takes no arguments. Advances the revision without changing a file, and returns nothing.',
+  WALK: 'Takes a glob in path, offset, and optionally rev. Returns the path, value, rev and flags of the matching file at that offset in tree order, counting from 0. Errors: RANGE after the last file, and OTHER for an invalid glob.',
   GETDIR:
-    'path and offset; perhaps rev. Gives path: the name, without slash, of entry number offset. RANGE behind the last; NOENT, NOTDIR.',
-  STAT: 'perhaps path and rev. Gives len and rev: of a file its length and revision, of a directory how many names it holds and -2, of neither 0 and 0.',
-  SELF: 'nothing. Gives value, the id of the node.',
+    'Takes path, offset and optionally rev. Returns in path the name of the entry at that offset, without a slash. Errors: RANGE after the last entry, NOENT, NOTDIR.',
+  STAT: 'Optionally takes path and rev. Returns len and rev: the length and revision of a file, the number of entries and -2 for a directory, or 0 and 0 if the path does not exist.',
+  SELF: 'Takes no arguments. Returns the id of the node in value.',
   ACCESS:
-    'value, a secret; absent is an empty one. Gives nothing. A wrong one: OTHER "permission denied". What it grants holds for requests that are sent after it on this connection.',
+    'Takes a secret in value, which defaults to empty. Returns nothing. A wrong secret fails with OTHER "permission denied". The permissions apply to later requests on this connection.',
 };
 
 const errorTexts: Readonly<Record<DoozerError, string>> = {
-  TAG_IN_USE: 'is never sent.',
-  UNKNOWN_VERB: 'there is no such verb, or none was given.',
-  READONLY: 'is never sent: every node takes writes.',
-  TOO_LATE: 'the revision was forgotten.',
-  REV_MISMATCH: 'the file is newer than the rev of a SET or DEL.',
-  BAD_PATH: 'the path of a SET or DEL is none.',
-  MISSING_ARG: 'a field that the verb needs is absent.',
-  RANGE: 'offset is negative, or behind the last.',
-  NOTDIR: 'a file is where a directory would have to be.',
-  ISDIR: 'a directory is where a file would have to be.',
-  NOENT: 'GETDIR: nothing is there.',
+  TAG_IN_USE: 'Never sent.',
+  UNKNOWN_VERB: 'The verb is unknown or missing.',
+  READONLY: 'Never sent, because every node accepts writes.',
+  TOO_LATE: 'The revision has been compacted.',
+  REV_MISMATCH: 'The file is newer than the rev of a SET or DEL.',
+  BAD_PATH: 'The path of a SET or DEL is invalid.',
+  MISSING_ARG: 'A required field is absent.',
+  RANGE: 'The offset is negative or past the last entry.',
+  NOTDIR: 'A directory was expected, but a file was found.',
+  ISDIR: 'A file was expected, but a directory was found.',
+  NOENT: 'The path of a GETDIR does not exist.',
   OTHER:
-    'what err_detail says. "permission denied": a right is missing. "outcome unknown" at its beginning: a write may have been done, or may yet be. "no quorum" and "no leader": it was not.',
+    'Any other error, described in err_detail. "permission denied" means that the client lacks a permission. A detail that starts with "outcome unknown" means that a write may have taken effect, or still may. After "no quorum" or "no leader", it has not.',
 };
 
-const revisions = `Every operation takes the next revision, one that was refused as well: then /ctl/err is written at it. With a
-rev, a request is answered in the state after that revision, and waits for one that is still to come. A rev below 1
-counts as 1. Nodes remember the last ${limits.historyRevisions} revisions, or what "doozerd -hist" says; before is TOO_LATE. Without a rev, an
-answer holds everything that was acknowledged to anybody before the request came.
+const revisions = `Every operation takes the next revision. A rejected one does too, and writes /ctl/err at that revision. A request with a
+rev reads the state after that revision, and waits if the revision is in the future. A rev below 1 counts as 1. Nodes
+retain the last ${limits.historyRevisions} revisions, or as set by "doozerd -hist"; older ones fail with TOO_LATE. Without a rev, the
+response reflects every write that was acknowledged to any client before the request arrived.
 
-Special: 0 is the revision of what is missing, -2 of a directory, -1 in a request means whatever is there.`;
+Three values are special: 0 is the revision of a missing file, -2 is that of a directory, and -1 in a request matches any
+revision.`;
 
-const paths = `A path is "/", or one or more of "/NAME"; a name is letters, digits and the characters . - _ : @ + = ~ and comma.
-A path is at most ${limits.pathBytesMax} bytes, a body ${limits.valueBytesMax}. A directory is there while something is in it.
+const paths = `A path is "/", or one or more components of the form "/NAME". A name consists of letters, digits, commas and the
+characters . - _ : @ + = ~. A path has at most ${limits.pathBytesMax} bytes, and a body at most ${limits.valueBytesMax}. A directory exists as long as it
+contains a file.
 
-In a glob, ? stands for one character other than a slash, * for any number of them, ** for any number of any
-characters. "/**" matches everything, "/" too; "/a/**" does not match "/a".
+In a glob, ? matches one character other than a slash, * matches any number of such characters, and ** matches any number
+of characters including slashes. "/**" matches everything, including "/", but "/a/**" does not match "/a".
 
-Files come in the order of the tree: depth first, the names of a directory sorted by their bytes.`;
+Files are returned in tree order: depth first, with the names in a directory in byte order.`;
 
-const habits = `To list a directory or to walk: ask for REV, then for offset 0, 1, 2 and so on at that rev, until RANGE.
+const habits = `To list a directory or walk a glob, send REV, then request offsets 0, 1, 2 and so on at that rev until you get RANGE.
 
-To watch: WAIT at rev r; when it answers with revision n, WAIT at n + 1. After TOO_LATE, read the state anew at the
-current revision and go on behind it.
+To watch, send WAIT at rev r. When it returns revision n, send WAIT at n + 1. After TOO_LATE, read the state again at the
+current revision and continue from the next one.
 
-To write what nobody else wrote meanwhile: GET, then SET with the rev of the answer.
+To compare and swap, send GET, then SET with the rev from the response.
 
-A connection that ends leaves open whether a SET, DEL or NOP that was not answered has been done. Look before writing
-again. Any node takes any request, so any other will do to look.`;
+If a connection closes before the response to a SET, DEL or NOP arrives, the outcome is unknown. Read the state before you
+retry. Every node accepts every request, so you can use any other node for this.`;
 
-const bytes = `GET of /a with tag 1, and its answer, revision 5 and the value "hi":
+const bytes = `A GET of /a with tag 1, and its response with revision 5 and the value "hi":
 
   00 00 00 08  08 01  10 01  22 02 2f 61
   00 00 00 08  08 01  18 05  32 02 68 69`;
 
 export const protocolPage = (version: string): string =>
   page(
-    { name: 'doozer-protocol', section: 7, summary: 'what doozer clients and nodes say', version },
+    { name: 'doozer-protocol', section: 7, summary: 'the legacy doozer wire protocol', version },
     [
       ['DESCRIPTION', body(description)],
       ['FRAMES', body(framing)],

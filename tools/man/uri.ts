@@ -3,26 +3,24 @@ import { body, page, seeAlso } from './roff.ts';
 
 const syntax = `  doozer:?ca=HOST:PORT&ca=HOST:PORT&cn=NAME&sk=SECRET
 
-What follows "doozer:?" is read like the query of an HTTP address: pairs with "&" or ";" between them, percent and
-plus decoding. Keys that are not listed here are passed over. An address alone, HOST:PORT, or several with commas, stand
-for a URI with no more than these.`;
+The text after "doozer:?" is parsed like an HTTP query string: pairs are separated by "&" or ";", and percent and plus
+encodings are decoded. Unknown keys are ignored. A bare HOST:PORT, or a comma-separated list of them, is short for a URI
+that contains only these addresses.`;
 
-const keys = `  ca  the address of a node, HOST or HOST:PORT; port 8046 where none is given; an IPv6 address stands in brackets.
-      May be repeated: all of them are tried, and one that answers is enough, since the others are learnt from it
-  cn  the name of a cluster. With a boot cluster ("-b", DOOZER_BOOT_URI) it is looked up there, and the addresses that
-      are announced are used instead of those of "ca". Without one it has no meaning, and there must be a "ca"
-  sk  a secret of the cluster, shown to each node right after connecting
-  prefer
-      the address of a node that is used rather than others as long as it answers, such as a replica nearby. May be repeated
-  un  in use nowhere; accepted
-  tlsca, tlscert, tlskey
-      with "doozers:?" in place of "doozer:?", which means TLS: PEM files with the CAs to trust
-      (else the public ones), a certificate to show, and its key`;
+const keys = `  ca  the address of a node, HOST or HOST:PORT. The default port is 8046, and an IPv6 address goes in brackets.
+      May be repeated. All are tried, and one reachable node is enough, since the client learns the others from it
+  cn  the name of a cluster. With a boot cluster ("-b", DOOZER_BOOT_URI), the name is looked up there, and the announced
+      addresses replace those of "ca". Without a boot cluster it is ignored, and "ca" is required
+  sk  a secret of the cluster, which is sent to each node right after connecting
+  prefer  the address of a node to use as long as it responds, such as a nearby replica. May be repeated
+  un  accepted and ignored
+  tlsca, tlscert, tlskey  for TLS, which "doozers:?" in place of "doozer:?" enables: PEM files with the CAs to trust
+      (by default the public ones), a client certificate, and its key`;
 
-const lookUp = `Every node announces its address in the file /ctl/ns/NAME/ID, in its own cluster and, if it has one, in the
-boot cluster. To look up a name is to read all files in /ctl/ns/NAME there.`;
+const lookUp = `Every node announces its address in the file /ctl/ns/NAME/ID, in its own cluster and in the boot cluster, if it has
+one. Clients look up a name by reading all files in /ctl/ns/NAME in the boot cluster.`;
 
-const secrets = `A URI with a secret in the environment or in a file is seen by fewer people than one on a command line.`;
+const secrets = `Keep a URI with a secret in the environment or in a file, since other users can see command lines.`;
 
 const examples = `  doozer -a 'doozer:?ca=10.0.0.1:8046&ca=10.0.0.2:8046' rev
   DOOZER_URI='doozer:?ca=[::1]:8046' doozer rev
@@ -30,7 +28,7 @@ const examples = `  doozer -a 'doozer:?ca=10.0.0.1:8046&ca=10.0.0.2:8046' rev
   doozer -b 'doozer:?ca=boot.example.org' -a 'doozer:?cn=prod' rev`;
 
 export const uriPage = (version: string): string =>
-  page({ name: 'doozer-uri', section: 7, summary: 'where a doozer cluster is', version }, [
+  page({ name: 'doozer-uri', section: 7, summary: 'the address of a doozer cluster', version }, [
     ['SYNOPSIS', body(syntax)],
     ['KEYS', body(keys)],
     ['NAMES', body(lookUp)],

@@ -35,7 +35,7 @@ export async function change(context: VerbContext, text: string): Promise<void> 
   context.note(
     before === null
       ? `${path} was invalid and has been repaired; the client's secret works again`
-      : `previous rights: ${rightsText(before)}`,
+      : `previous permissions: ${rightsText(before)}`,
   );
   noteLocalFiles(context);
 }

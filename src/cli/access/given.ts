@@ -24,11 +24,15 @@ export function nameGiven(text: string): string {
   const name = text.replace(outer, '').toLowerCase().replace(`${accessFolder}/`, '');
   if (isAccessName(name)) return name;
   if (name === operatorName) {
-    throw wrong(`"${name}" is who shows DOOZER_RWSECRET, and may do everything: take another name`);
+    throw wrong(
+      `"${name}" is reserved for clients that use DOOZER_RWSECRET, which have full access; choose another name`,
+    );
   }
   const near = name.replaceAll(/[^a-z0-9_-]+/g, '-').replaceAll(/^[-_]+|-+$/g, '');
   const such = isAccessName(near) ? near : 'deploy';
-  throw wrong(`"${text}" is no name: it has letters, digits, - and _, 63 at most, such as ${such}`);
+  throw wrong(
+    `invalid client name "${text}": use up to 63 letters, digits, - and _, such as ${such}`,
+  );
 }
 
 /**
@@ -38,12 +42,12 @@ export function nameGiven(text: string): string {
 export function refuseStray(words: readonly string[]): void {
   const dashed = words.find((word) => /^[\u2010-\u2015\u2212]/.test(word));
   if (dashed !== undefined) {
-    throw wrong(`"${dashed}" begins with a typographic dash: type it anew, with -`);
+    throw wrong(`"${dashed}" begins with a typographic dash; retype it with -`);
   }
   const stray = words.find((word) => word.includes('/'));
   if (stray === undefined) return;
   throw wrong(
-    `"${stray}" stands there without -read or -write. Each pattern needs its own, and quotes, or the shell replaces it by names of files: -write '/config/**'`,
+    `unexpected argument "${stray}": each pattern needs its own -read or -write, and quotes so that the shell does not expand it: -write '/config/**'`,
   );
 }
 
@@ -60,12 +64,12 @@ export function rightsGiven({ flags }: VerbContext, name: string): Rights {
   const write = patternsGiven('write', allGiven(flags, 'write'));
   const count = read.length + write.length;
   if (count === 0) {
-    throw wrong(`${name} would have no right: say -read GLOB or -write GLOB, or both`);
+    throw wrong(`${name} would have no permissions; give -read GLOB, -write GLOB or both`);
   }
   const { accessPatternsMax: max } = limits;
   if (count > max) {
     throw wrong(
-      `${name} would have ${count} patterns, and may have ${max}: a path without * takes two, "/a/**" one`,
+      `${name} would have ${count} patterns, but the limit is ${max}; a path without * counts as two, "/a/**" as one`,
     );
   }
   return { read, write };
@@ -75,7 +79,7 @@ export function rightsGiven({ flags }: VerbContext, name: string): Rights {
 export function noteLocalFiles(context: VerbContext): void {
   for (const path of rightsFlags(context).filter((given) => existsSync(given))) {
     context.note(
-      `${path} is also a file of this machine: if a pattern was typed, it needs quotes, or the shell replaces it`,
+      `${path} is also a local file; if you typed a pattern, quote it so that the shell does not expand it`,
     );
   }
 }
@@ -93,15 +97,16 @@ function patternsGiven(right: 'read' | 'write', texts: readonly string[]): strin
 
 function patternsOf(right: 'read' | 'write', word: string): string[] {
   const text = `/${word}`.replaceAll(/\/{2,}/g, '/');
-  if (word === '') throw wrong(`-${right} is empty: is a variable not set?`);
-  if (text === '/') throw wrong(`-${right} / would be everything; if that is meant: '/**'`);
+  if (word === '') throw wrong(`-${right} is empty; is a shell variable unset?`);
+  if (text === '/')
+    throw wrong(`-${right} / is ambiguous; to grant access to everything, use '/**'`);
   if (/,(?:\/|$)/.test(text)) {
     throw wrong(`"${word}" looks like a list: each pattern needs its own -${right}`);
   }
   const odd = /[^\w/.\-:@+=~,*?]/u.exec(text)?.[0];
-  if (odd !== undefined) throw wrong(`"${word}" is no pattern: no path holds ${odd}`);
+  if (odd !== undefined) throw wrong(`invalid pattern "${word}": paths cannot contain ${odd}`);
   if (utf8(text).length > limits.pathBytesMax) {
-    throw wrong(`a pattern has at most ${limits.pathBytesMax} bytes, and one has more`);
+    throw wrong(`a pattern is longer than the limit of ${limits.pathBytesMax} bytes`);
   }
   const isFolder = text.endsWith('/');
   const path = isFolder ? text.slice(0, -1) : text;
@@ -111,7 +116,7 @@ function patternsOf(right: 'read' | 'write', word: string): string[] {
       ? isIn(accessFolder) || isIn(seenFolder)
       : isIn(controlFolder) && !isIn(keysFolder);
   if (isClosed) {
-    throw wrong(`nobody gets the right to ${right} ${path}: that needs DOOZER_RWSECRET`);
+    throw wrong(`cannot grant permission to ${right} ${path}: it requires DOOZER_RWSECRET`);
   }
   if (path.endsWith('**') || (isWild(path) && !isFolder)) return [path];
   return isFolder ? [`${path}/**`] : [path, `${path}/**`];

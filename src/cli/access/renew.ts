@@ -37,7 +37,7 @@ export function newSecret(name: string): { readonly secret: string; readonly has
 /** Creates the error for an unknown client, with a suggestion from `names`. */
 export function unknownClient(name: string, names: readonly string[]): Complaint {
   const near = nearest(name, names);
-  const hint = near === null ? 'nobody has a secret of its own' : `the nearest name is ${near}`;
+  const hint = near === null ? 'no clients have been added' : `the nearest name is ${near}`;
   return new Complaint(`Error: there is no client ${name}; ${hint}`, status.not);
 }
 
@@ -48,7 +48,7 @@ export async function renew(context: VerbContext, text: string): Promise<void> {
   const { accessSecretsMax: max } = limits;
   if (entry.secrets.length >= max) {
     throw new Complaint(
-      `Error: ${name} has ${max} secrets, and may not have more: "doozer access drop-old ${name}" first`,
+      `Error: ${name} already has the maximum of ${max} secrets; run "doozer access drop-old ${name}" first`,
       status.mismatch,
     );
   }
@@ -58,9 +58,9 @@ export async function renew(context: VerbContext, text: string): Promise<void> {
   await change(client, found, [...entry.secrets, hash], before);
   await context.print(`${secret}\n`, { name, secret });
   context.note(
-    `${name} has two secrets now, with the same rights; when all its clients show this one: doozer access drop-old ${name}`,
+    `${name} now has two secrets with the same permissions; once all its processes use the new one, run: doozer access drop-old ${name}`,
   );
-  context.note('it is not shown again; clients give it as sk= in the URI');
+  context.note('the secret will not be shown again; clients pass it as sk= in the URI');
 }
 
 export async function dropOld(context: VerbContext, text: string): Promise<void> {
@@ -71,14 +71,14 @@ export async function dropOld(context: VerbContext, text: string): Promise<void>
   const dropped = entry.secrets.length - newest.length;
   if (dropped === 0) {
     throw new Complaint(
-      `Error: ${name} has no old secret; "doozer access renew ${name}" makes a new one`,
+      `Error: ${name} has no old secret; "doozer access renew ${name}" creates a new one`,
       status.not,
     );
   }
   const inUse = seen && useOfOld(seen);
   if (inUse !== null && !context.isForced) {
     throw new Complaint(
-      `Error: the old secret of ${name} was used ${inUse}: give that client the new one first; -force takes the old one away all the same`,
+      `Error: the old secret of ${name} was used ${inUse}; give that client the new one first, or use -force to revoke it anyway`,
       status.mismatch,
     );
   }
@@ -95,7 +95,7 @@ function useOfOld({ at, old }: LastSeen): string | null {
   const agoMs = Date.now() - msOf(old.at);
   const isLast = old.at === at;
   if (!isLast && agoMs >= limits.accessSeenMs) return null;
-  const since = isLast ? ', and the new one not since' : '';
+  const since = isLast ? ', and the new one has not been used since' : '';
   return `${spanText(agoMs)} ago from ${old.address}${since}`;
 }
 
@@ -117,7 +117,7 @@ async function clientCalled(client: Client, text: string): Promise<Found> {
   const entry = parseAccess(file.body);
   if (entry === null) {
     throw new Complaint(
-      `Error: ${accessFolder}/${name} cannot be read: repair it with "doozer access change ${name}"`,
+      `Error: ${accessFolder}/${name} is invalid; repair it with "doozer access change ${name}"`,
     );
   }
   const seen = await client.get(`${seenFolder}/${name}`);

@@ -26,7 +26,8 @@ export const get: Action = {
   args: ['store', 'glob'],
   run: async (context, [url = '', text = '']) => {
     const glob = compileGlob(text);
-    if (glob === null) throw wrong(`"${text}" is no path and no glob, such as /config/**`);
+    if (glob === null)
+      throw wrong(`invalid path or glob "${text}": expected one such as /config/**`);
     const { state, wallMs } = await restored(context, url);
     const { filesIn, textOfMs } = await import('../../server/backup/index.ts');
     const moment = `${textOfMs(wallMs)}, revision ${state.revision}`;
@@ -42,7 +43,7 @@ export const get: Action = {
       lines = [];
     }
     if (lines.length > 0) await terminal.write(lines.join(''));
-    note(count > 0 ? `as of ${moment}` : `no file was at ${text} as of ${moment}${hint(glob)}`);
+    note(count > 0 ? `as of ${moment}` : `no file matched ${text} as of ${moment}${hint(glob)}`);
     return count > 0 ? status.done : status.not;
   },
 };
@@ -55,13 +56,13 @@ async function restored(context: VerbContext, url: string): Promise<Restored> {
   const { readState } = await import('../../server/daemon/index.ts');
   const asked = { url, keyFile, cluster, wanted, progress: progressTold(note) };
   const { restored: found } = await readState(asked, terminal.env);
-  for (const what of found.damage) note(`${what}; gone around`);
+  for (const what of found.damage) note(`${what}; restored without it`);
   if (found.clockWarning !== null) note(`warning: ${found.clockWarning}`);
   return found;
 }
 
 const hint = ({ exact }: Glob): string =>
-  exact === null ? '' : `; what was below it: ${exact === '/' ? '' : exact}/**`;
+  exact === null ? '' : `; to list a directory, use ${exact === '/' ? '' : exact}/**`;
 
 const wrong = (reason: string): Complaint => new Complaint(`doozer: ${reason}`, status.failed);
 
@@ -104,12 +105,15 @@ type FileText = { readonly path: string; readonly body: Uint8Array; readonly lea
  */
 function readFiles(input: Uint8Array): FileText[] {
   const text = exactText(input);
-  if (text === null) throw wrong('standard input is no text: it takes what "get -json" prints');
+  if (text === null)
+    throw wrong(
+      'standard input is not UTF-8 text: expected the output of "doozer backup get -json"',
+    );
   return text.split('\n').flatMap((line, i) => {
     if (line.trim() === '') return [];
     const file = readFile(line);
     if (file !== null) return [file];
-    throw wrong(`line ${i + 1} is no file as "doozer backup get -json" prints it`);
+    throw wrong(`line ${i + 1} is invalid: expected the output of "doozer backup get -json"`);
   });
 }
 

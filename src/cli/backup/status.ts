@@ -109,21 +109,23 @@ function problemsOf(
   const found: BackupStatus['problems'][number][] = [];
   const add = (what: string, at: readonly string[] = []) => found.push({ at, what });
   for (const [what, at] of troubles) add(what, at);
-  if (healths.length === 0) add('no member answers: `doozer status` tells what to do');
-  else if (isWaiting) add('no cluster yet: the log of each node says what it waits for');
+  if (healths.length === 0) add('no member responds; for the next step, run `doozer status`');
+  else if (isWaiting) add('no cluster yet: the log of each node shows what it is waiting for');
   else if (copiers.length === 0 && idle.length === 0) {
-    add('these nodes are of a release without backups: upgrade them');
+    add('these nodes run a release without backups; upgrade them');
   } else if (copiers.length === 0) {
     add(
-      'nothing is copied: mark a store: `doozer backup init STORE`; then start every node with -backup STORE',
+      'no backup is configured; initialise a store with `doozer backup init STORE` and start every node with -backup STORE',
     );
   } else if (idle.length > 0) {
     add(
-      'started without -backup, which finds the backup when all folders are lost: start it as the others',
+      'started without -backup, so it cannot restore if all data directories are lost; start it with the same -backup as the others',
       idle,
     );
-  } else if (isNobody && troubles.size === 0) add('nobody copies yet: look again in ten seconds');
-  if (stores.size > 1) add(`the nodes copy to ${[...stores].join(', ')}: give all the same store`);
+  } else if (isNobody && troubles.size === 0)
+    add('no node is writing the backup yet; check again in ten seconds');
+  if (stores.size > 1)
+    add(`the nodes use different stores (${[...stores].join(', ')}); give them all the same one`);
   return found;
 }
 
@@ -148,17 +150,17 @@ function textOf(it: BackupStatus): string {
 function newestText({ newest, ageMs, behindMs }: BackupStatus): string {
   if (newest === null) return 'none is known';
   const age = `${spanText(ageMs)} old (${newest})`;
-  if (behindMs === 0) return `${age}; nothing is missing in it`;
-  return `${age}; what was committed in the last ${spanText(behindMs)} is missing, or may be`;
+  if (behindMs === 0) return `${age}; up to date`;
+  return `${age}; changes of the last ${spanText(behindMs)} may be missing`;
 }
 
 function provedText({ proved, restoreMs }: BackupStatus): string {
-  if (proved === null) return 'not yet: no restore was tried';
+  if (proved === null) return 'not yet: no test restore has run';
   const took = restoreMs === null ? '' : `, within ${Math.ceil(restoreMs / 1000)} s`;
-  return `by restoring it ${spanText(Date.now() - Date.parse(proved))} ago${took}`;
+  return `by a test restore ${spanText(Date.now() - Date.parse(proved))} ago${took}`;
 }
 
 const keyText = ({ keyFingerprint }: BackupStatus): string =>
   keyFingerprint === null
-    ? 'none: whoever reads the store reads everything'
-    : `${keyFingerprint}: keep a copy of its file elsewhere, without it nothing can be restored`;
+    ? 'none: anyone who can read the store can read all data'
+    : `${keyFingerprint}: keep a copy of the key file elsewhere, since nothing can be restored without it`;

@@ -51,7 +51,7 @@ export const list: Action = {
     }
     if (context.isJson) await context.terminal.write(found.map(jsonLine).join(''));
     else if (found.length > 0) await context.terminal.write(tableOf(found));
-    else context.note(`nothing is in ${vault.store.name} yet: start the nodes with -backup`);
+    else context.note(`${vault.store.name} contains no backups yet; start the nodes with -backup`);
     return undefined;
   },
 };

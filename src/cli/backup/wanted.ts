@@ -17,12 +17,12 @@ export function wantedAt(
   const moment = parseMoment(at);
   if (moment === null) {
     throw wrong(
-      `-at "${at}" is no time that there is, and no revision; write it as "2026-12-01 10:00"`,
+      `invalid -at "${at}": expected a revision or a valid time, such as "2026-12-01 10:00"`,
     );
   }
   const { ms, zone } = moment;
-  if (zone !== null) tell(`${at} is taken for ${at}${zone}, as this machine has it`);
-  if (ms > Date.now()) throw wrong(`-at "${at}" is still to come`);
+  if (zone !== null) tell(`interpreting ${at} as ${at}${zone}, in this machine's time zone`);
+  if (ms > Date.now()) throw wrong(`-at "${at}" is in the future`);
   return { kind: 'time', wallMs: ms };
 }
 

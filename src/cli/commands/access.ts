@@ -30,35 +30,39 @@ export const access: Verb = {
   usage: '[add|change NAME -read GLOB -write GLOB | remove NAME | renew NAME | drop-old NAME]',
   words: { action: Object.keys(actions) },
   flags: [
-    { name: 'read', value: 'glob', text: 'what the client may read; may be repeated' },
-    { name: 'write', value: 'glob', text: 'what it may write, and read; may be repeated' },
+    { name: 'read', value: 'glob', text: 'a pattern that the client may read; may be repeated' },
+    {
+      name: 'write',
+      value: 'glob',
+      text: 'a pattern that the client may read and write; may be repeated',
+    },
     forceFlag,
   ],
-  summary: 'give clients secrets of their own, with rights',
-  help: `Without an action, prints who has a secret of its own, what it may read and write (and so read, too), and when and from
-where it was last seen, to within ten minutes. All this needs the read-write secret of the nodes.
+  summary: 'manage client secrets and permissions',
+  help: `Without an action, lists the clients that have their own secret, their permissions, and when and from where each was
+last seen (to within ten minutes). Write permission implies read permission. All actions need the read-write secret.
 
-  add NAME     makes a secret for a client, and prints it, this once. -read and -write say where, each as often as wanted.
-               A path means the file there, or the directory with all that is in it. Nobody gets the right to write /ctl,
-               but for /ctl/keys/SPACE: that lets it take keys.
-               With the first name, clients without a secret lose the right to read
-  change NAME  replaces all of the client's rights with the given -read and -write, and keeps its secret. Also repairs
-               a file in /ctl/access that a manual edit made invalid
-  remove NAME  takes all rights from it, on open connections too
-  renew NAME   makes a new secret for it, and prints it, this once. The old one counts as well, until
-  drop-old NAME
-               takes it away. Refused while a client still shows it, or none has shown the new one; -force does it all the same
+  add NAME       creates a secret for a client and prints it, only this once. -read and -write may be repeated.
+                 A path covers the file or the whole directory at that path. Write permission in /ctl cannot be
+                 granted, except for /ctl/keys/SPACE, which lets the client take keys.
+                 Once the first client is added, clients without a secret can no longer read
+  change NAME    replaces the client's permissions with the given -read and -write, and keeps its secret. Also
+                 repairs a file in /ctl/access that a manual edit made invalid
+  remove NAME    revokes all permissions of the client, including on open connections
+  renew NAME     creates a new secret and prints it, only this once. The old secret stays valid until drop-old
+  drop-old NAME  revokes the old secret. Without -force, this is rejected while a client still uses the old secret
+                 or if none has used the new one since
 
   SECRET=$(doozer access add deploy -read '/**' -write '/config/**')
 
-With -json, for each client {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"}; of add
-{"name", "read", "write", "secret"}; of change {"name", "read", "write"}; of remove {"removed": NAME};
-of renew {"name", "secret"}; of drop-old {"name", "dropped"}.`,
+With -json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each client;
+add prints {"name", "read", "write", "secret"}; change {"name", "read", "write"}; remove {"removed": NAME};
+renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
   run: async (context, [name, ...words]) => {
     if (name === undefined) return print(context);
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
     if (action === undefined) {
-      const line = `doozer: unknown action "${name}"; use ${Object.keys(actions).join(', ')}, or none to see who has access`;
+      const line = `doozer: unknown action "${name}"; use ${Object.keys(actions).join(', ')}, or omit it to list the clients`;
       throw new Complaint(line, status.usage);
     }
     const takesRights = action === add || action === change;
@@ -81,16 +85,16 @@ async function print({ connect, isJson, note, terminal }: VerbContext): Promise<
   const clients = await namedClients(await connect());
   if (isJson) await terminal.write(clients.map((one) => jsonLine(clientJson(one))).join(''));
   else if (clients.length > 0) await terminal.write(clientTable(clients, Date.now()));
-  else note(`no client has a secret of its own; "doozer help access" tells how to add one`);
+  else note(`no clients have been added; see "doozer help access"`);
   for (const { name, secrets, trouble } of clients) {
     if (secrets > 1) {
       note(
-        `${name} has an old secret, too; "doozer status" tells who shows it, and what to do next`,
+        `${name} also has an old secret; "doozer status" shows which clients use it and what to do next`,
       );
     }
     if (trouble !== null) {
       note(
-        `${name} has no right: ${accessFolder}/${name} cannot be read: ${trouble}; repair it with "doozer access change"`,
+        `${name} has no permissions because ${accessFolder}/${name} is invalid: ${trouble}; repair it with "doozer access change"`,
       );
     }
   }
@@ -118,7 +122,7 @@ async function add(context: VerbContext, text: string): Promise<void> {
     const rights = parseAccess(decision.results[0]?.body ?? new Uint8Array(0));
     const what = rights === null ? '' : `, and ${rightsText(rights)}`;
     throw new Complaint(
-      `Error: ${name} is there already${what}: take another name, or use "doozer access change ${name}"`,
+      `Error: ${name} already exists${what}; choose another name, or use "doozer access change ${name}"`,
       status.mismatch,
     );
   }
@@ -127,9 +131,9 @@ async function add(context: VerbContext, text: string): Promise<void> {
   note(`${name} ${rightsText({ read, write })}`);
   noteLocalFiles(context);
   if (others.length === 0) {
-    note('it is the first with a secret of its own: clients that show none have no right any more');
+    note('this is the first named client, so clients without a secret no longer have access');
   }
-  note('its secret is not shown again; clients give it as sk= in the URI');
+  note('the secret will not be shown again; clients pass it as sk= in the URI');
 }
 
 async function remove(context: VerbContext, text: string): Promise<void> {
@@ -147,7 +151,7 @@ async function remove(context: VerbContext, text: string): Promise<void> {
   await context.print(`${name} has no right any more\n`, { removed: name });
   if (names.length === 1) {
     context.note(
-      'it was the last with a secret of its own: clients that show none may read again, unless DOOZER_ROSECRET is set',
+      'this was the last named client, so clients without a secret can read again, unless DOOZER_ROSECRET is set',
     );
   }
 }

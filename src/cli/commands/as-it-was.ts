@@ -37,7 +37,7 @@ export async function printAsItWas(
   if (revision < known.from - 1) {
     throw new ClusterError(
       'ERR_COMPACTED',
-      `Cannot tell what was there at revision ${revision}: changes before ${known.from} are forgotten`,
+      `Cannot read revision ${revision}: changes before revision ${known.from} have been compacted`,
     );
   }
   const files = await filesAt(client, path, revision, known, current());
@@ -47,14 +47,14 @@ export async function printAsItWas(
     else await terminal.write(isGlob ? `${at}\n` : body);
   }
   if (files.length > 0) return status.done;
-  note(`doozer: nothing was at ${path} at revision ${revision}`);
+  note(`doozer: ${path} did not exist at revision ${revision}`);
   return status.not;
 }
 
 function msOf(text: string): number {
   const ms = parseWhen(text);
   if (ms !== null) return ms;
-  throw new Complaint(`Error: -at "${text}": a revision is wanted; or ${whenWanted}`);
+  throw new Complaint(`Error: invalid -at "${text}": expected a revision, ${whenWanted}`);
 }
 
 async function filesAt(

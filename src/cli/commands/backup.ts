@@ -29,36 +29,35 @@ export const backup: Verb = {
     {
       name: 'c',
       value: 'name',
-      text: 'the cluster in the store, by its name or id; needed where there are several',
+      text: 'the name or id of the cluster; required if the store contains several',
     },
     backupKeyFlag,
     yesFlag,
   ],
-  summary: 'see how the backup is, and bring files back',
-  help: `A store is a folder or s3://BUCKET/PREFIX. What was encrypted needs -backup-key FILE.
+  summary: 'check the backup and recover files from it',
+  help: `A store is a directory or s3://BUCKET/PREFIX. An encrypted store needs -backup-key FILE.
 
-  init STORE      marks it, once, so that doozerd -backup STORE copies to it. Without the mark nothing is ever copied or
-                  restored: an empty mount point is no backup
-  status          asks the cluster of -a how old its newest copy is, who copies, what is in the way, and whether a restore
-                  was proved. Status 0: all is copied. 1: somebody should look. 2: nothing new gets into the backup
-  list STORE      what can be restored: clusters, their epochs, from when to when
-  get STORE GLOB  prints the file at a path, or the paths that a glob matches, as they were; nothing is restored. With
-                  -at WHEN at that time or revision, with -c NAME of that cluster. Status 1: there was none
-  put             reads what "get -json" printed, and writes the files that are missing now into the cluster of -a. Those
-                  that are there stay as they are ("kept"), and so do locks and what else went with a lease, and /ctl
-                  ("left")
+  init STORE      initialises the store for doozerd -backup STORE. Nodes never write to or restore from a store that
+                  is not initialised, so an empty mount point is not mistaken for a backup
+  status          shows, for the cluster at -a, the age of the backup, which node writes it, any problems, and the
+                  last test restore. Exit status 0: healthy. 1: needs attention. 2: no new data is being backed up
+  list STORE      lists the clusters and epochs in the store, with the period that can be restored
+  get STORE GLOB  prints a file from the backup, or the paths that match a glob, without restoring a cluster. -at WHEN
+                  selects a time or revision, and -c NAME a cluster. Exit status 1: no file matched
+  put             reads the output of "get -json" and writes the missing files to the cluster at -a. It skips files
+                  that exist ("kept"), and files in /ctl or with a lease, such as locks ("left")
   encrypt STORE   lists the unencrypted objects in an encrypted store, also one of "doozer run -keep". They are rejected
-                  when a key is given. With -yes, encrypts them in place. Status 1: some remain
+                  when a key is given. With -yes, encrypts them in place. Exit status 1: some remain
 
   doozer backup get -json -at '2026-12-01 10:00' /mnt/nas/doozer '/config/**' | doozer backup put
 
 With -json:
-  status  {"cluster", "verdict", "store", "newest", "ageMs", "behindMs", "copiedBy", "proved", "restoreMs",
-          "keyFingerprint", "problems"}, each problem with "at" and "what"
-  list    for each epoch {"cluster", "clusterId", "epoch", "state", "from", "to", "bytes"}
-  get     for each file {"path", "revision", "created", "lease", "body" or, where it is no UTF-8, "bodyBase64"}
-  put     for each file {"path", "outcome", "revision"}
-  encrypt for each object {"name", "outcome"}`,
+  status   {"cluster", "verdict", "store", "newest", "ageMs", "behindMs", "copiedBy", "proved", "restoreMs",
+           "keyFingerprint", "problems"}, each problem with "at" and "what"
+  list     for each epoch {"cluster", "clusterId", "epoch", "state", "from", "to", "bytes"}
+  get      for each file {"path", "revision", "created", "lease", "body"}, with "bodyBase64" if it is not UTF-8
+  put      for each file {"path", "outcome", "revision"}
+  encrypt  for each object {"name", "outcome"}`,
   run: async (context, [name = '', ...args]) => {
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
     if (action === undefined) {

@@ -18,28 +18,30 @@ type From = { readonly address: string; readonly port: number | null };
 export const clients: Verb = {
   name: 'clients',
   args: ['[address]'],
-  flags: [{ name: 'close', value: null, text: 'close the connections instead' }],
-  summary: 'show who is connected, or close connections',
-  help: `Prints who is connected to the members and replicas: a line for each address and program, the address with the most connections
-first. With <address> a line for each connection from there, the busiest first. It takes a second, in which requests are counted.
+  flags: [{ name: 'close', value: null, text: 'close the connections instead of listing them' }],
+  summary: 'list or close client connections',
+  help: `Lists the clients of all members and replicas, one line per address and program, starting with the address that has the
+most connections. With <address>, lists each connection from that address, busiest first. Requests are counted for one
+second.
 
-  doozer clients                          who has the most connections?
-  doozer clients 10.0.0.7                 each connection from there
-  doozer clients -close 10.0.0.7:41234    closes one
-  doozer clients -close 10.0.0.7          closes all from there, but those of this command
+  doozer clients                          lists all clients
+  doozer clients 10.0.0.7                 lists each connection from that address
+  doozer clients -close 10.0.0.7:41234    closes one connection
+  doozer clients -close 10.0.0.7          closes all connections from that address, except this command's
 
-A program that still runs may connect anew; "doozerd -clients-per-ip" bounds how often. Needs the read-write secret of the nodes.
+A running program may reconnect; "doozerd -clients-per-ip" limits its connections. Needs the read-write secret.
 
-  WAITS     waits and watches that hang on it
-  UNSENT    bytes that wait for it to read them
-  SECRET    whose secret it showed: operator, or a name of "doozer access"
-  PROTOCOL  native, doozer (of 2011), http, web (the web view), or - if it has said nothing yet
-  PROGRAM   what it calls itself; "client" of connect() says it
+  WAITS     pending waits and watches
+  UNSENT    bytes queued for the client to read
+  SECRET    the secret that it used: operator, or a name from "doozer access"
+  PROTOCOL  native, doozer (the legacy protocol), http, web (the web view), or - if it has sent nothing yet
+  PROGRAM   the name that the client reports, set by the "client" option of connect()
 
-Status 1 if nobody is connected from <address>, 2 if a node did not answer or is too old to tell.
+Exit status 1 if there is no connection from <address>, 2 if a node did not respond or runs a release that is too old.
 
-With -json a line for each line: {"address", "port", "node", "protocol", "program", "name", "openMs", "requests",
-"requestsPerSecond", "waits", "unsentBytes"}, or without <address> "connections" and "nodes" instead of "port", "node" and "requests".`,
+With -json, each line is {"address", "port", "node", "protocol", "program", "name", "openMs", "requests",
+"requestsPerSecond", "waits", "unsentBytes"}. Without <address>, "connections" and "nodes" replace "port", "node" and
+"requests".`,
   run: async (context, [text = null]) => {
     const from = text === null ? null : fromOf(text);
     if (isOn(context.flags, 'close')) return close(context, from);
@@ -77,7 +79,7 @@ async function close(context: VerbContext, from: From | null): Promise<number> {
 }
 
 function nobody(context: VerbContext, from: From, whole: number): number {
-  context.note(`doozer: nobody is connected from ${textOf(from)}`);
+  context.note(`doozer: no connections from ${textOf(from)}`);
   return whole === status.done ? status.not : whole;
 }
 
@@ -88,7 +90,7 @@ function fromOf(text: string): From {
   const family = isIP(host);
   if (family === 0 || Number(port ?? 0) > 65_535) {
     throw new Complaint(
-      `Error: "${shown(text)}" is no address of a client: it has numbers, such as 10.0.0.7 or 10.0.0.7:41234`,
+      `Error: invalid client address "${shown(text)}": expected an IP address, such as 10.0.0.7 or 10.0.0.7:41234`,
     );
   }
   // An IPv6 address has many spellings, so convert it to the one that the nodes use.

@@ -16,10 +16,9 @@ export const completion: Verb = {
   args: ['shell', '[words...]'],
   usage: shells.join(' | '),
   words: { shell: shells },
-  summary: 'print what a shell needs to complete doozer and doozerd',
-  help: `Prints a script that makes the shell complete options, commands, and paths that the cluster holds, for doozer and
-doozerd. The cluster is the one that -a or DOOZER_URI on the line name; one that does not answer within a second
-completes nothing.
+  summary: 'print a shell completion script for doozer and doozerd',
+  help: `Prints a script that completes options, commands and cluster paths for doozer and doozerd. Paths come from the
+cluster given by -a on the command line or by DOOZER_URI, provided that it responds within a second.
 
   bash  source <(doozer completion bash)
   zsh   source <(doozer completion zsh)
@@ -28,7 +27,7 @@ completes nothing.
     if (shell === 'candidates') return candidates(context, program, words);
     const script = Object.hasOwn(scripts, shell) ? scripts[shell] : undefined;
     if (script === undefined || program !== '') {
-      const line = `doozer: completion knows ${shells.join(', ')}, not "${shell}"`;
+      const line = `doozer: completion supports ${shells.join(', ')}, not "${shell}"`;
       throw new Complaint(line, status.usage);
     }
     await context.terminal.write(script);

@@ -29,7 +29,7 @@ export async function deleteTree(
   const path = pathArgument(given).replace(/(?<=.)\/+$/, '');
   if (/^\/ctl(\/|$)/.test(path)) {
     throw new Complaint(
-      `Error: ${path} is the cluster's own: its files are deleted one by one, without -recursive`,
+      `Error: ${path} is managed by the cluster; delete its files one by one, without -recursive`,
     );
   }
   const client = await context.connect();
@@ -44,23 +44,25 @@ export async function deleteTree(
     );
   }
   if (seen.length === 0) {
-    note(`doozer: there is nothing at ${path}`);
+    note(`doozer: no files at ${path}`);
     return status.done;
   }
   await confirm(context, path, seen.length);
   const changed = await deleteAll(context, client, seen);
   const deleted = seen.length - changed.length;
   await print('', { path, deleted, changed });
-  note(`doozer: ${counted(deleted)} deleted; "doozer history ${path}" tells how to have them back`);
+  note(`doozer: ${counted(deleted)} deleted; "doozer history ${path}" shows how to restore them`);
   const more = changed.length > namedMax ? ` and ${changed.length - namedMax} more` : '';
   if (changed.length > 0) {
     note(
-      `doozer: left, since somebody wrote it meanwhile: ${changed.slice(0, namedMax).join(', ')}${more}`,
+      `doozer: not deleted because of a concurrent write: ${changed.slice(0, namedMax).join(', ')}${more}`,
     );
     return status.mismatch;
   }
   if (path === '/' || (await client.stat(path)) === null) return status.done;
-  note(`doozer: somebody wrote below ${path} meanwhile; "doozer find ${path}" shows what is there`);
+  note(
+    `doozer: files were written below ${path} during the deletion; "doozer find ${path}" lists them`,
+  );
   return status.mismatch;
 }
 
@@ -101,7 +103,7 @@ async function filesAt(
 
 const tooMany = (path: string): Complaint =>
   new Complaint(
-    `Error: ${path} has more than ${limits.deletedTogetherMax} files; delete the folders in it one after the other`,
+    `Error: ${path} has more than ${limits.deletedTogetherMax} files; delete its subdirectories one at a time`,
   );
 
 /** @throws CliError if the user declines, or if there is no terminal and -yes was not given. */
@@ -115,7 +117,7 @@ async function confirm(
   const how = parts === 1 ? '' : `, in ${parts} steps`;
   if (terminal.ask === undefined) {
     throw new Complaint(
-      `Error: ${counted(count)} at ${path} would be deleted${how}; nobody can be asked here: -yes says that it is meant`,
+      `Error: ${counted(count)} at ${path} would be deleted${how}, and there is no terminal to confirm this; add -yes`,
     );
   }
   const answer = await terminal.ask(`Delete ${counted(count)} at ${path}${how}? [y/N] `);
@@ -142,7 +144,8 @@ async function deleteAll(
       }
     });
   } catch (error) {
-    if (done > 0) note(`doozer: ${done} of ${counted(seen.length)} were deleted before this:`);
+    if (done > 0)
+      note(`doozer: ${done} of ${counted(seen.length)} were deleted before this error:`);
     throw error;
   }
   return changed;

@@ -17,12 +17,13 @@ export const demote: Verb = {
   name: 'demote',
   args: ['node'],
   flags: [timeoutFlag, forceFlag],
-  summary: 'take the vote from a member',
-  help: `Deletes the slot that a voter holds, so that there is a voter less, and waits until it is a parked spare: it stays,
-and votes again only if it is promoted. To have another one vote in its place: doozer promote OTHER SLOT. A leader hands
-over first.
+  summary: 'turn a voter into a spare',
+  help: `Deletes the voter's slot, which reduces the number of voters by one, and waits until it is a parked spare. It remains a
+member, and votes again only if it is promoted. To replace it with another node, use "doozer promote OTHER SLOT" instead.
+A leader transfers its leadership first.
 
-Refused when too few of the voters that stay answer; -force tries it all the same, and the cluster may still refuse.
+The command is rejected if too few of the remaining voters respond. -force skips this check, but the cluster may still
+reject the change.
 
 ${targetHelp}
 With -json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`,
@@ -30,9 +31,9 @@ With -json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`
     const before = await leadersView(context);
     const target = memberNamed(text, before.members, ({ part }) => part === 'voter');
     const { address, id, slot } = target;
-    if (target.part !== 'voter') throw new Complaint(`Error: ${id} does not vote`, status.not);
+    if (target.part !== 'voter') throw new Complaint(`Error: ${id} is not a voter`, status.not);
     if (slot === null) {
-      throw new Complaint(`Error: ${id} holds no slot, so its vote is being taken from it already`);
+      throw new Complaint(`Error: ${id} has no slot, so it is already being demoted`);
     }
     const staying = votersOf(before).filter((voter) => voter.id !== id);
     checkQuorum(`demote ${id}`, staying, context.isForced);
@@ -40,7 +41,7 @@ With -json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`
     const path = `${slotsFolder}/${slot}`;
     const held = await client.get(path);
     if (held === null || Buffer.from(held.body).toString() !== id) {
-      throw new Complaint(`Error: slot ${slot} is not held by ${id} any more; try again`);
+      throw new Complaint(`Error: slot ${slot} is no longer held by ${id}; try again`);
     }
     await client.delete(path, held.revision);
     const after = await waitUntil(

@@ -16,20 +16,20 @@ export const elect: Verb = {
     {
       name: 'value',
       value: 'text',
-      text: 'what the leader publishes (default host name and process)',
+      text: 'the value that the leader publishes (default: host name and process id)',
     },
   ],
-  summary: 'run a program as leader, or print who leads',
-  help: `Stands for the office <name>, runs the program once elected, and resigns when it ends. <name> is a path, a folder
-of the office's own, or a bare name, which means /election/<name>. Candidates are elected in the order in which they came.
-Everybody can read what the leader stands with: -value, or its host name and process.
+  summary: 'run a program as leader, or print the leader',
+  help: `Enters the election <name>, runs the program once elected, and resigns when the program exits. <name> is either the
+path of a directory used only for this election, or a bare name, which means /election/<name>. Candidates are elected in
+order of arrival. The leader publishes -value, or by default its host name and process id.
 
-Without a program, prints what the present leader stands with, and a line feed; status 1 if nobody leads.
-With -json: {"path": PATH, "token": REV, "value": TEXT}; a value that is no UTF-8 is in "valueBase64".
+Without a program, prints the current leader's value and a newline. Exit status 1 if there is no leader.
+With -json: {"path": PATH, "token": REV, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
 
-The program finds in its environment:
-  DOOZER_LEADER_TOKEN  the fencing token: above that of everybody who led before
-  DOOZER_LEADER_PATH   the leader's file, which this token made
+The program's environment contains:
+  DOOZER_LEADER_TOKEN  the fencing token, which is greater than that of every previous leader
+  DOOZER_LEADER_PATH   the leader's file, whose creation revision is the token
   DOOZER_URI           the cluster
 
   doozer elect -value 10.0.0.1:80 web -- ./serve
@@ -42,7 +42,7 @@ ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,
     const value = lastGiven(context.flags, 'value') ?? whoAmI();
     return runUnder(context, words, {
       verb: 'elect',
-      name: `office "${folder}"`,
+      name: `leadership "${folder}"`,
       prefix: 'DOOZER_LEADER',
       take: (client, options) => client.campaign(folder, value, options),
       release: (leadership) => leadership.resign(),
@@ -54,7 +54,7 @@ async function printLeader({ connect, note, print }: VerbContext, folder: string
   const client = await connect();
   const leader = await client.leader(folder);
   if (leader === null) {
-    note(`doozer: nobody leads ${folder}`);
+    note(`doozer: ${folder} has no leader`);
     return status.not;
   }
   const { path, token, value } = leader;

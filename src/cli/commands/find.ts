@@ -16,13 +16,13 @@ export const find: Verb = {
   args: ['path'],
   flags: [revisionFlag],
   summary: 'list a tree',
-  help: `Prints <path> and the path of every file and directory below it, one a line: parents before what is
-in them, names in byte order, all as of one revision.
+  help: `Prints <path> and the path of every file and directory below it, one per line, all as of one revision. Directories
+come before their contents, and names are in byte order. -r selects the revision.
 
-With -r, as of that revision. The status is 0 if the list is complete, also when nothing is at <path>; standard error
-then says so. Any other failure may leave the list incomplete, and the status is not 0.
+The exit status is 0 if the list is complete. That includes a <path> that does not exist, which is reported on standard
+error. After any other failure the list may be incomplete, and the status is not 0.
 
-With -json, a line for each: {"path": PATH, "kind": "directory"}, or {"path": PATH, "kind": "file", "revision": REV,
+With -json, each line is {"path": PATH, "kind": "directory"} or {"path": PATH, "kind": "file", "revision": REV,
 "size": LEN}.
 ${byHelp}`,
   run: async ({ connect, isJson, note, revision, terminal }, [path = '']) => {
@@ -65,7 +65,7 @@ type Found = { readonly path: string; readonly [key: string]: Json };
 async function* tree(client: Client, path: string, revision: number): AsyncGenerator<Found> {
   const found = canBe(path) ? await client.stat(path, { revision }) : null;
   if (found === null)
-    throw new ClusterError('ERR_NO_ENTRY', `Nothing is at "${path}"${slashHint(path)}`);
+    throw new ClusterError('ERR_NO_ENTRY', `"${path}" does not exist${slashHint(path)}`);
   if (found.kind === 'file') {
     const { by, kind, revision: last, size } = found;
     return yield { path, kind, revision: last, size, ...writtenByField(by) };

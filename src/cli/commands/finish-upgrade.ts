@@ -3,12 +3,12 @@ import type { Verb } from '../verb.ts';
 export const finishUpgrade: Verb = {
   name: 'finish-upgrade',
   args: [],
-  summary: 'use what a new release brings, once all nodes run it',
-  help: `A cluster goes on by the rules of the release before until this command, so that its nodes can still go back to it.
-From then on they cannot, and nodes of that release are kept out. Needed after an upgrade only: a new cluster has the
-newest rules. \`doozer status\` says when it is time. Done already, it succeeds again.
+  summary: "enable a new release's behaviour once all nodes run it",
+  help: `After an upgrade, the cluster keeps the previous release's behaviour until you run this command, so that nodes can be
+downgraded. Afterwards they cannot, and nodes of the previous release are rejected. A new cluster does not need this
+command. "doozer status" shows when to run it, and it is safe to repeat.
 
-Status 2, and the nodes that are in the way, if one runs an older release or is not there.
+If a node runs an older release or is unreachable, the command names it and exits with status 2.
 With -json: {"finished": true}.`,
   run: async ({ connect, print }) => {
     const client = await connect();

@@ -12,22 +12,26 @@ export const gateway: Verb = {
   name: 'gateway',
   args: [],
   flags: [
-    { name: 'l', value: 'addr', text: 'listen there for HTTP, HOST:PORT or :80; may be repeated' },
-    { name: 'tls', value: 'addr', text: 'listen there for HTTP with TLS; may be repeated' },
+    {
+      name: 'l',
+      value: 'addr',
+      text: 'the address to listen on for HTTP, HOST:PORT or :80; may be repeated',
+    },
+    { name: 'tls', value: 'addr', text: 'the address to listen on for HTTPS; may be repeated' },
     {
       name: 'tlscert',
       value: 'file',
-      text: 'a certificate for -tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced while it runs',
+      text: 'a certificate for -tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced without a restart',
     },
     {
       name: 'tlskey',
       value: 'file',
-      text: 'the key of each -tlscert, in the same order; may be replaced while it runs',
+      text: 'the key of each -tlscert, in the same order; may be replaced without a restart',
     },
     {
       name: 'trust',
       value: 'addr',
-      text: 'address or network of a proxy before it, whose X-Forwarded headers are passed on; may be repeated',
+      text: 'the address or network of a trusted proxy, whose X-Forwarded headers are passed on; may be repeated',
     },
     {
       name: 'implicit',
@@ -37,23 +41,23 @@ export const gateway: Verb = {
     {
       name: 'dns',
       value: 'addr',
-      text: 'answer DNS there over UDP and TCP, HOST:PORT; may be repeated',
+      text: 'the address to serve DNS on, over UDP and TCP, HOST:PORT; may be repeated',
     },
     {
       name: 'table',
       value: 'file',
-      text: 'keeps the services, for a start while the cluster is unreachable; one for each cluster (default gateway-table in $STATE_DIRECTORY, $XDG_STATE_HOME/doozer or ~/.local/state/doozer)',
+      text: 'the file that caches the services, for starting while the cluster is unreachable; use one per cluster (default gateway-table in $STATE_DIRECTORY, $XDG_STATE_HOME/doozer or ~/.local/state/doozer)',
     },
     {
       name: 'domain',
       value: 'name',
-      text: 'services are called NAME.service.DOMAIN (default doozer)',
+      text: 'the domain in service names, NAME.service.DOMAIN (default doozer)',
     },
     adminFlag,
   ],
   summary: 'route HTTP requests and DNS queries to services by name',
-  help: `Follows which instances of services there are, and answers also while the cluster does not. It runs until SIGTERM or
-SIGINT; as many as wanted may run.
+  help: `Tracks the instances of all services, and keeps serving while the cluster is unreachable. It runs until SIGTERM or
+SIGINT. You can run any number of gateways.
 
 NAME.localhost and NAME.service.DOMAIN reach the service NAME without a route, by default only for clients with loopback or
 private addresses. In a forwarded request the proxy and every address in its headers must be allowed. Behind a
@@ -98,7 +102,7 @@ function tlsGiven(flags: VerbContext['flags']) {
     keyFile: keyFiles[i] ?? keyFiles[0] ?? '',
   }));
   if (places.length === 0 || !first?.certFile || !first.keyFile) {
-    throw new Complaint('Error: -tls, -tlscert and -tlskey need each other', status.usage);
+    throw new Complaint('Error: -tls, -tlscert and -tlskey must be given together', status.usage);
   }
   if (keyFiles.length !== 1 && keyFiles.length !== certFiles.length) {
     throw new Complaint(
@@ -125,6 +129,6 @@ function domainGiven(text: string): string {
   const domain = text.toLowerCase().replace(/^\.|\.$/g, '');
   const isDomain = domain.split('.').every((part) => whyNoName(part) === null);
   if (isDomain && domain.length <= domainCharactersMax) return domain;
-  const wanted = `a domain is wanted, such as doozer or cluster.example, ${domainCharactersMax} characters at most`;
+  const wanted = `expected a domain of at most ${domainCharactersMax} characters, such as doozer or cluster.example`;
   throw new Complaint(`Error: -domain ${JSON.stringify(text)}: ${wanted}`);
 }

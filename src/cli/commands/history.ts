@@ -19,30 +19,30 @@ export const history: Verb = {
     {
       name: 'by',
       value: 'name',
-      text: 'only what this client did, by its name or address; may be repeated',
+      text: 'show only changes by the client with this name or address; may be repeated',
     },
     {
       name: 'since',
       value: 'time',
-      text: 'only what was done since: 1h, 2d, or "2026-12-01 10:00"',
+      text: 'show only changes since this time: 1h, 2d, or "2026-12-01 10:00"',
     },
   ],
   summary: 'show who changed what, and when',
-  help: `Prints every change to the file at <path> and to all below it that the cluster remembers, the oldest first: when, at which
-revision, what was done, and who did it. A glob stands for itself, as in "doozer history '/config/*'".
+  help: `Prints every retained change at or below <path>, oldest first, with its time, revision, operation and client. <path> may
+also be a glob, as in "doozer history '/config/*'".
 
-With -by, only what somebody of that name or address did. With -since, only what was done since: 1h, 2d, or a time such as
-"2026-12-01 10:00".
+-by selects the changes of one client, by name or address. -since selects those after a time: 1h, 2d, or a timestamp
+such as "2026-12-01 10:00".
 
-With -at, prints the file as it was then, at a revision, 1h ago, or at a time; of a glob the paths that were there. So what was
-deleted or written over can be had back, with the revision before:
+With -at, prints the file as it was at a revision, a timestamp, or a time ago such as 1h. For a glob, prints the paths
+that existed then. To recover a deleted or overwritten file, use the revision before the change:
 
   doozer history -at 41 /config/db | doozer add /config/db
   doozer history -json -at 41 '/config/**' | doozer backup put
 
-How far back it goes is up to -hist of the nodes, usually a day; standard error says where it begins, and when that was.
+The nodes' -hist sets how much history is retained, by default a day. Standard error shows the oldest revision and its time.
 
-With -json a line for each change, as "doozer watch" prints it.
+With -json, prints one line per change, in the format of "doozer watch".
 ${byHelp}`,
   run: async (context, [given = '']) => {
     const { connect, isJson, note, print } = context;
@@ -69,14 +69,14 @@ ${byHelp}`,
       else rows.push(rowOf(event));
     }
     if (!isJson) await print(columns(rows), null);
-    if (count === 0) note(`doozer: no such change to ${path} is remembered`);
+    if (count === 0) note(`doozer: no matching changes to ${path} in the retained history`);
     const way = wayBack(isGlob ? path : root, deleted);
-    if (way !== null) note(`doozer: to have it back: ${way}`);
+    if (way !== null) note(`doozer: to restore it, run: ${way}`);
     if (from > 1) {
       const sinceMs = await timeAt(client, from, to);
       const when =
         sinceMs === null ? '' : `: ${spanText(Date.now() - sinceMs)} ago, at ${timeText(sinceMs)}`;
-      note(`doozer: changes before revision ${from} are forgotten${when}`);
+      note(`doozer: the retained history starts at revision ${from}${when}`);
     }
     return status.done;
   },
@@ -118,7 +118,7 @@ function choiceOf({ flags }: VerbContext): (event: Event) => boolean {
 function timeOf(text: string): number {
   const ms = parseWhen(text);
   if (ms !== null) return ms;
-  throw new Complaint(`Error: -since "${text}": wanted is ${whenWanted}`);
+  throw new Complaint(`Error: invalid -since "${text}": expected ${whenWanted}`);
 }
 
 const rowOf = ({ body, by, kind, path, revision }: Event): string[] => [

@@ -26,13 +26,13 @@ export const keys: Verb = {
     {
       name: 'form',
       value: 'form',
-      text: 'what the keys of a new space are: uuid, number or short (default uuid)',
+      text: 'the key format of a new space: uuid, number or short (default uuid)',
     },
     { ...startFlag, validate: numberValidator('start') },
     {
       name: 'skip',
       value: 'number',
-      text: 'how many short keys are passed over after a restore (default 10000)',
+      text: 'how many short keys to skip after a restore (default 10000)',
       validate: numberValidator('skip'),
     },
     {
@@ -44,33 +44,34 @@ export const keys: Verb = {
     {
       name: 'status',
       value: null,
-      text: 'print how many keys were given and how many are left instead',
+      text: 'print the state of the space instead of taking keys',
     },
   ],
-  summary: 'take keys that nobody else ever gets',
-  help: `Prints the next key of a space, or with -n as many as wanted, one a line. Nobody else gets them, whatever fails or is
-restored. The first call makes the space; its name has a-z, 0-9, ".", "_" and "-". The form is chosen then, for good:
+  summary: 'generate unique keys',
+  help: `Prints the next key of a space, or with -n several keys, one per line. No key is issued twice, even after failures and
+restores. The first call creates the space, whose name may contain a-z, 0-9, ".", "_" and "-". It also fixes the format:
 
-  uuid    UUIDs of version 8 (default). They rise, and neighbours can be guessed: no key is a secret
-  number  whole numbers of 13 digits and more, exact in every program and spreadsheet
-  short   1, 2, 3, for people, from -start on; -skip says how many are passed over after a restore
+  uuid    version 8 UUIDs (default). They increase and can be guessed, so do not use them as secrets
+  number  integers of 13 or more digits that every program and spreadsheet represents exactly
+  short   1, 2, 3, for people to read, starting at -start; -skip sets how many are skipped after a restore
 
   doozer keys -form short -start 10001 invoices
 
-With -status prints what was given and is left; so does no space, of all. A space that is "held" gives nothing, since this
-cluster began from a copy and another may have given its keys, until an operator says where it goes on:
+-status prints how far a space has advanced and how many keys are left. Without a space, all spaces are listed.
+A space is "held" if this cluster was started from a copy, since the original may have issued the same keys. It issues
+no keys until an operator sets where it resumes:
 
-  doozer keys -begin 20001 invoices   a number above all that were given; of the form number, an epoch that nobody used
+  doozer keys -begin 20001 invoices   a number above all issued keys; for the number format, an unused epoch
 
-With -json: {"keys": [KEY, ...]}; of -status for each space {"space", "form", "sets", "next", "left", "held"}.`,
+With -json: {"keys": [KEY, ...]}; with -status, {"space", "form", "sets", "next", "left", "held"} for each space.`,
   run: async (context, [space]) => {
     const { flags } = context;
     if (space === undefined || isOn(flags, 'status')) return print(context, space);
     const [begin, count] = [numberOf(flags, 'begin'), numberOf(flags, 'n')];
     const { keysOfSetMax: max } = limits;
     if (count !== null && (count < 1 || count > max)) {
-      const way = count < 1 ? '' : '; for more, take several sets';
-      throw new Complaint(`Error: -n is from 1 to ${max}, not ${count}${way}`);
+      const way = count < 1 ? '' : '; for more, run the command several times';
+      throw new Complaint(`Error: -n must be from 1 to ${max}, not ${count}${way}`);
     }
     const client = await context.connect();
     const from = client.keys(space, optionsOf(flags));
@@ -95,7 +96,9 @@ function optionsOf(flags: VerbContext['flags']) {
   const [skip, start] = [numberOf(flags, 'skip'), numberOf(flags, 'start')];
   const form = keyForms.find((known) => known === text);
   if (text !== null && form === undefined) {
-    throw new Complaint(`Error: there is no form "${shown(text)}": it is ${keyForms.join(', ')}`);
+    throw new Complaint(
+      `Error: invalid -form "${shown(text)}": expected one of ${keyForms.join(', ')}`,
+    );
   }
   return {
     ...(form && { form }),
@@ -122,9 +125,11 @@ async function print(context: VerbContext, wanted: string | undefined): Promise<
   } else if (spaces.length > 0) await context.terminal.write(tableOf(spaces));
   if (spaces.length > 0) return status.done;
   const names = all.map(({ space }) => space).join(', ');
-  if (wanted === undefined) context.note('there is no key space; "doozer help keys" tells more');
+  if (wanted === undefined) context.note('there are no key spaces; see "doozer help keys"');
   else
-    context.note(`there is no key space ${shown(wanted)}${names && `; there are ${shown(names)}`}`);
+    context.note(
+      `there is no key space ${shown(wanted)}${names && `; existing spaces: ${shown(names)}`}`,
+    );
   return wanted === undefined ? status.done : status.not;
 }
 

@@ -21,17 +21,18 @@ export const kick: Verb = {
   name: 'kick',
   args: ['node'],
   flags: [timeoutFlag, forceFlag],
-  summary: 'take a member out of the cluster',
-  help: `Removes a member, and waits until it is gone. Its slot is empty then: the next spare that keeps up takes it; to
-want fewer voters, demote it first. A leader hands over before. A process that still runs with that folder comes back as
-a spare under a new id: stop it first.
+  summary: 'remove a member from the cluster',
+  help: `Removes a member and waits until the removal is complete. Its slot becomes empty, and the next spare that has caught up
+takes it; to reduce the number of voters, demote the member first. A leader transfers its leadership first. Stop the
+member's process beforehand, or it rejoins as a spare under a new id.
 
-Refused when too few of the voters that stay answer; -force tries it all the same, and the cluster may still refuse.
+The command is rejected if too few of the remaining voters respond. -force skips this check, but the cluster may still
+reject the change.
 
 ${targetHelp}
 With -json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voters": COUNT}.`,
   run: async (context, [text = '']) => {
-    const before = await whenThere(context, 'another change of members to end', settled);
+    const before = await whenThere(context, 'another membership change to finish', settled);
     const target = memberNamed(text, before.members);
     const staying = votersOf(before).filter(({ id }) => id !== target.id);
     if (target.part === 'voter') checkQuorum(`kick ${target.id}`, staying, context.isForced);
@@ -48,13 +49,13 @@ With -json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voter
     await printChange(context, after, line, change, target.part === 'voter');
     if (isThere(target)) {
       context.note(
-        'If its process still runs, it joins again as a spare under a new id: stop it, and kick that id.',
+        'If its process is still running, it will rejoin as a spare under a new id. Stop it, then kick that id.',
       );
     }
   },
 };
 
-const underWay = 'Error: another change of members is under way; try again';
+const underWay = 'Error: another membership change is in progress; try again';
 
 function settled(health: Health): Health {
   if (health.changePending) throw new NotYet(underWay);

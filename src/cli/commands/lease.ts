@@ -45,17 +45,18 @@ export const lease: Verb = {
   args: ['act', 'word'],
   words: { act: Object.keys(acts) },
   usage: 'grant <length> | keep <id> | revoke <id> | show <id>',
-  summary: 'grant, keep alive, end or show a lease',
-  help: `Files that were written with a lease (-lease with add and set, or in a transaction) are deleted when it ends:
-when nobody gave a sign of life for its length, or it was revoked.
+  summary: 'grant, keep alive, revoke or show a lease',
+  help: `Files that were written with a lease (-lease with add and set, or in a transaction) are deleted when the lease ends,
+either because it was revoked or because no keep-alive arrived within its length.
 
-  grant <length>  grants one that outlives each sign of life by <length>, 1s to 24h, and prints its id
-  keep <id>       gives signs of life until it is interrupted, and leaves the lease to itself then; status 1 when
-                  the lease has ended meanwhile
-  revoke <id>     ends it, and deletes its files
-  show <id>       prints its length, how much of that is left, and the paths of its files, one a line
+  grant <length>  grants a lease that expires <length> (1s to 24h) after its last keep-alive, and prints its id
+  keep <id>       sends keep-alives until interrupted, then lets the lease expire; exit status 1 if the lease
+                  ends first
+  revoke <id>     ends the lease and deletes its files
+  show <id>       prints the length, the remaining time and the paths of the lease's files, one per line
 
-A lease that is not there: status 1. With -json: {"lease": ID, "lengthMs": MS} of grant, and "leftMs" and "paths" of show.
+The exit status is 1 if the lease does not exist. With -json, grant prints {"lease": ID, "lengthMs": MS}, and show adds
+"leftMs" and "paths".
 
   id=$(doozer lease grant 30s)
   doozer -lease $id add /services/web <address
@@ -65,7 +66,7 @@ A lease that is not there: status 1. With -json: {"lease": ID, "lengthMs": MS} o
     const run = Object.hasOwn(acts, act) ? acts[act] : undefined;
     if (run !== undefined) return run(context, words);
     throw new Complaint(
-      `doozer: lease has no "${act}"; there are grant, keep, revoke and show`,
+      `doozer: unknown lease action "${act}"; use grant, keep, revoke or show`,
       status.usage,
     );
   },
@@ -115,18 +116,18 @@ function lengthArgument(text: string): number {
   const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
   if (ms !== null && ms >= min && ms <= max) return Math.ceil(ms);
   throw new Complaint(
-    `Error: invalid length "${text}": a duration from ${durationText(min)} to ${durationText(max)} is wanted, such as 30s`,
+    `Error: invalid length "${text}": expected a duration from ${durationText(min)} to ${durationText(max)}, such as 30s`,
   );
 }
 
 function leaseArgument(text: string): number {
   const id = parseLease(text);
   if (id !== null) return id;
-  throw new Complaint(`Error: invalid lease "${text}": a number above 0 is wanted`);
+  throw new Complaint(`Error: invalid lease "${text}": expected a positive integer`);
 }
 
 const noSuchLease = (id: number): Complaint =>
-  new Complaint(`Error: lease ${id} is not there: it ended, or never was`, status.not);
+  new Complaint(`Error: lease ${id} does not exist: it has ended or was never granted`, status.not);
 
 function notThere(error: unknown): never {
   if (error instanceof ClusterError && error.code === 'ERR_NO_LEASE') {

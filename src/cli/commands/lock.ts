@@ -7,13 +7,13 @@ export const lock: Verb = {
   args: ['name', 'program...'],
   usage: '<name> -- <program> [args]',
   flags: [timeoutFlag, lengthFlag, graceFlag],
-  summary: 'run a program that only one may run',
-  help: `Waits until nobody else has the lock <name>, runs the program, and lets the lock go when it ends. <name> is a
-path, a folder of the lock's own, or a bare name, which means /lock/<name>. Those who wait get it in the order in which they came.
+  summary: 'run a program while holding a lock',
+  help: `Acquires the lock <name>, runs the program, and releases the lock when the program exits. <name> is either the path of a
+directory used only for this lock, or a bare name, which means /lock/<name>. Waiters acquire the lock in order of arrival.
 
-The program finds in its environment:
-  DOOZER_LOCK_TOKEN  the fencing token: above that of everybody who had the lock before
-  DOOZER_LOCK_PATH   the lock's file, which this token made
+The program's environment contains:
+  DOOZER_LOCK_TOKEN  the fencing token, which is greater than that of every previous holder
+  DOOZER_LOCK_PATH   the lock's file, whose creation revision is the token
   DOOZER_URI         the cluster
 
   doozer lock deploy -- sh -c 'doozer txn <<END

@@ -13,19 +13,19 @@ const place = /^(.*)\/[0-9]{16}$/;
 export const locks: Verb = {
   name: 'locks',
   args: ['[name]'],
-  summary: 'show who holds a lock, and who waits for it',
-  help: `Prints a line for everybody who holds a lock, or waits for one, in their order: of all locks below /lock, or of that
-called <name>, a path or a bare name as in "doozer lock".
+  summary: 'list lock holders and waiters',
+  help: `Prints one line for each holder and waiter, in queue order, for all locks below /lock or only for the lock <name>.
+<name> is a path or a bare name, as in "doozer lock".
 
-  FOR      how long ago it asked for the lock
-  PROCESS  what its file says: of "doozer lock" host and process
+  FOR      how long ago the lock was requested
+  PROCESS  the contents of the lock file; "doozer lock" writes the host name and process id
 
 To take a lock from its holder, delete its file: doozer del PATH -1
 
-Status 1 if there is nobody.
+Exit status 1 if no lock is held.
 
-With -json a line for each: {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is no UTF-8 is in "valueBase64".
-"by": {"name": NAME, "address": ADDRESS, "time": TIME} follows where it is known who asked, and when.`,
+With -json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
+"by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
   run: async ({ connect, isJson, note, print }, [name]) => {
     const folder = name === undefined ? '/lock' : folderOf(name, '/lock');
     const client = await connect();
@@ -44,7 +44,7 @@ With -json a line for each: {"path": PATH, "held": BOOLEAN, "value": TEXT}; a va
       } else rows.push(rowOf(file, isHeld));
     }
     if (count === 0) {
-      note(`doozer: nobody holds a lock below ${folder}`);
+      note(`doozer: no locks are held below ${folder}`);
       return status.not;
     }
     if (!isJson) await print(columns([['PATH', 'STATE', 'FOR', 'PROCESS', 'BY'], ...rows]), null);

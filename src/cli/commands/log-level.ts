@@ -10,12 +10,12 @@ export const logLevel: Verb = {
   name: 'log-level',
   args: ['[level]', '[node]'],
   words: { level: logLevels },
-  summary: 'print or change how much a node logs',
-  help: `Changes how much a node logs from now on, until it is changed again or the process ends: error, info (as usual) or
-debug. Without <level> it prints the level. <node> is an id, the beginning of one, an address, or all; without it, the node
-that answers. On the machine itself SIGUSR2 does the same: debug, and back. Status 2 if a node did not answer.
+  summary: "print or change a node's log level",
+  help: `Sets a node's log level to error, info (the default) or debug, until it is changed again or the node restarts. Without
+<level>, prints the current level. <node> is an id, an id prefix, an address, or "all"; the default is the connected node.
+On the node's machine, SIGUSR2 toggles debug logging. Exit status 2 if a node did not respond.
 
-Prints a line for each node: id, address, level. With -json: {"node": ID, "address": ADDRESS, "level": LEVEL}.`,
+Prints the id, address and level of each node. With -json: {"node": ID, "address": ADDRESS, "level": LEVEL}.`,
   run: async (context, [text = null, where = null]) => {
     const level = text === null ? null : levelOf(text);
     if (where === null) {
@@ -37,7 +37,9 @@ Prints a line for each node: id, address, level. With -json: {"node": ID, "addre
 function levelOf(text: string): LogLevel {
   const level = parseLogLevel(text);
   if (level !== null) return level;
-  throw new Complaint(`Error: no log level "${text}": one of ${logLevels.join(', ')}`);
+  throw new Complaint(
+    `Error: invalid log level "${text}": expected one of ${logLevels.join(', ')}`,
+  );
 }
 
 async function changeAt(

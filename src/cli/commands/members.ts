@@ -6,11 +6,11 @@ import type { Verb } from '../verb.ts';
 export const members: Verb = {
   name: 'members',
   args: [],
-  summary: 'print who belongs to the cluster',
-  help: `Prints each member on a line: id, address, part (leader, voter, spare, parked) and slot, "-" for none. A parked
-spare votes again only if it is promoted by name. Standard error names those that are silent, and how to remove them.
+  summary: 'list the members of the cluster',
+  help: `Prints one line per member: id, address, role (leader, voter, spare, parked) and slot, or "-" for none. A parked spare
+votes again only if it is promoted explicitly. Unresponsive members are reported on standard error.
 
-With -json, a line each: {"node": ID, "address": ADDRESS, "part": PART, "slot": SLOT or null}.`,
+With -json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot": SLOT or null}.`,
   run: async (context) => {
     const { isJson, note, print } = context;
     const { best } = await survey(context);
@@ -30,7 +30,7 @@ With -json, a line each: {"node": ID, "address": ADDRESS, "part": PART, "slot": 
     for (const { address, id, silentMs } of silent) {
       const since = silentMs === null ? '' : ` for ${spanText(silentMs)}`;
       note(
-        `doozer: ${id} at ${address} has not been heard${since}; if it is gone for good: doozer kick ${id}`,
+        `doozer: ${id} at ${address} has not responded${since}; to remove it permanently, run: doozer kick ${id}`,
       );
     }
   },

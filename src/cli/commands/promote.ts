@@ -21,13 +21,13 @@ export const promote: Verb = {
   name: 'promote',
   args: ['node', '[slot]'],
   flags: [timeoutFlag, forceFlag],
-  summary: 'let a spare vote',
-  help: `Names a spare in a slot under /ctl/cal, parked ones too, and waits until it votes. A node that was just started, and is not
-known yet, is waited for, too. Without <slot>: in an empty one,
-or else in a new one, so that there is a voter more. In a slot that a voter holds it takes that one's place, in one step:
-the former holder becomes a parked spare.
+  summary: 'turn a spare into a voter',
+  help: `Assigns a spare, which may be parked, to a slot under /ctl/cal and waits until it is a voter. If the node has just
+started, the command also waits for it to join. Without <slot>, it uses an empty slot, or creates one and so adds a voter.
+If a voter holds <slot>, the spare replaces it in one step, and the former voter becomes a parked spare.
 
-Refused when the spare is silent, or when too few of the voters that there would be answer; -force tries it all the same.
+The command is rejected if the spare is unresponsive, or if too few of the resulting voters respond. -force skips these
+checks.
 
 ${targetHelp}
 With -json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or null, "voters": COUNT}.`,
@@ -71,13 +71,13 @@ With -json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or 
 function checkSlot(name: string): void {
   if (name.startsWith('-')) {
     throw new Complaint(
-      `Error: "${name}" is no slot; options stand before the first argument`,
+      `Error: invalid slot "${name}"; options must come before the first argument`,
       status.usage,
     );
   }
   if (/^[A-Za-z0-9._-]{1,64}$/.test(name)) return;
   throw new Complaint(
-    `Error: slot "${name}": a slot is a name such as 0, of up to 64 letters, digits, ".", "_", "-"`,
+    `Error: invalid slot "${name}": expected a name such as 0, of up to 64 letters, digits, ".", "_" and "-"`,
   );
 }
 
@@ -89,18 +89,18 @@ function checkMayVote(
 ): void {
   if (isVoterIn(before, target.id) && (wanted === null || wanted === target.slot)) {
     throw new Complaint(
-      `Error: ${target.id} votes already, in slot ${target.slot ?? 'none'}`,
+      `Error: ${target.id} is already a voter, in slot ${target.slot ?? 'none'}`,
       status.not,
     );
   }
   if (isVoterIn(before, target.id)) {
     throw new Complaint(
-      `Error: ${target.id} votes in slot ${target.slot ?? 'none'}; demote it first`,
+      `Error: ${target.id} is a voter in slot ${target.slot ?? 'none'}; demote it first`,
     );
   }
   if (!context.isForced && !isThere(target)) {
     throw new NotYet(
-      `Error: ${target.id} at ${target.address} is silent, and would not be let vote; start it first (-force names it all the same)`,
+      `Error: ${target.id} at ${target.address} is unresponsive and cannot become a voter; start it first, or use -force to assign the slot anyway`,
     );
   }
 }

@@ -13,19 +13,18 @@ export const get: Verb = {
   args: ['path', '[more...]'],
   usage: '<path>...',
   summary: 'print files',
-  help: `Prints the body of the file at <path>, byte for byte, and nothing else.
-A missing file prints nothing.
+  help: `Prints the body of the file at <path>, byte for byte, and nothing else. A missing file prints nothing.
 
-Of several paths the bodies follow each other with nothing between them, in the order of the paths, all as of one
-revision. The first one that cannot be read ends it, with its path in the error.
+With several paths, prints the bodies in order without separators, all as of one revision. The command stops at the
+first path that cannot be read, and names it in the error.
 
-With -json, a line for each: {"path": PATH, "revision": REV, "created": REV, "lease": ID, "body": TEXT}. A body that is
-no UTF-8 is in "bodyBase64" instead. Of a missing file all numbers are 0, and "body" is null.
+With -json, each line is {"path": PATH, "revision": REV, "created": REV, "lease": ID, "body": TEXT}. A body that is not
+UTF-8 is in "bodyBase64" instead. For a missing file, all numbers are 0 and "body" is null.
 ${byHelp}`,
   run: async ({ connect, isJson, note, print }, paths) => {
     const late = paths.length > 1 ? paths.find((path) => path.startsWith('-')) : undefined;
     if (late !== undefined) {
-      const line = `doozer: "${late}" is no path; options stand before the first argument`;
+      const line = `doozer: invalid path "${late}"; options must come before the first argument`;
       throw new Complaint(line, status.usage);
     }
     for (const path of paths) notePath({ note }, path);
@@ -60,13 +59,13 @@ const noFile = { revision: 0, created: 0, lease: 0, body: null, by: null } as co
 export const stat: Verb = {
   name: 'stat',
   args: ['path'],
-  summary: 'print what is at a path',
-  help: `Prints the revision and the length of the file at <path>, or for a directory the letter d and how
-many names it holds. Status 2 when there is neither. On a terminal a second line says who wrote the file, and when.
+  summary: 'print the metadata of a file or directory',
+  help: `Prints the revision and length of the file at <path> or, for a directory, the letter d and the number of entries.
+Exit status 2 if <path> does not exist. On a terminal, a second line shows which client wrote the file, and when.
 
-With -json: {"path": PATH, "kind": "file", "revision": REV, "size": LEN, "created": REV, "lease": ID}, where the
-file was made by revision "created" and goes with no lease when that is 0; or {"path": PATH, "kind": "directory",
-"count": COUNT}.
+With -json, a file is {"path": PATH, "kind": "file", "revision": REV, "size": LEN, "created": REV, "lease": ID}, where
+"created" is the revision that created it and "lease" is 0 if it has none. A directory is {"path": PATH,
+"kind": "directory", "count": COUNT}.
 ${byHelp}`,
   run: async ({ connect, print, terminal }, [path = '']) => {
     const client = await connect();
@@ -90,7 +89,7 @@ export const rev: Verb = {
   name: 'rev',
   args: [],
   summary: 'print the current revision',
-  help: 'Prints how many operations the cluster has taken. With -json: {"revision": REV}.',
+  help: 'Prints the current revision, which counts the cluster\'s operations. With -json: {"revision": REV}.',
   run: async ({ connect, print }) => {
     const client = await connect();
     const revision = await client.rev();
@@ -101,8 +100,8 @@ export const rev: Verb = {
 export const self: Verb = {
   name: 'self',
   args: [],
-  summary: 'print the id of the node that answers',
-  help: `Prints the id of the node this command is connected to, without a line feed.
+  summary: 'print the id of the connected node',
+  help: `Prints the id of the node that this command is connected to, without a newline.
 With -json: {"node": ID}.`,
   run: async ({ connect, print }) => {
     const client = await connect();

@@ -16,22 +16,22 @@ export const register: Verb = {
   name: 'register',
   args: ['service', 'address'],
   flags: [lengthFlag, checkFlag, advertiseFlag, idFlag, tagFlag, portFlag, metaFlag],
-  summary: 'keep a service registered while it is well',
-  help: `Registers what runs at <address>, HOST:PORT, as an instance of <service>, so that others find it by this name. A port
-alone means this machine. It stays in the foreground, checks the service every two seconds, and says what changes on standard
-error. It goes on while the cluster is away, and registers again when it is back.
+  summary: 'register a service instance and check its health',
+  help: `Registers the server at <address>, HOST:PORT, as an instance of <service>, so that clients can find it by name. A port
+alone means this machine. The command stays in the foreground, checks the server every two seconds, and logs changes to
+standard error. It keeps running while the cluster is unreachable, and registers again afterwards.
 
   doozer register -check http:/health web 8080
   doozer register -tag blue -port metrics=9090 web 10.0.0.5:8080
 
-After the third failed check in a row others no longer use it, unless none is better; the first success brings it back. A check
-passes with a connection (tcp), or with a status of 200 to 399.
+After three consecutive failed checks, the instance gets requests only if no other instance is passing. One successful
+check restores it. A tcp check passes if it can connect, and an HTTP check if the status is from 200 to 399.
 
-SIGTERM or Ctrl-C takes it out at once, with status 0. When this command dies, or its machine, the instance is gone after
--length.
+SIGTERM or Ctrl-C deregisters the instance immediately, with exit status 0. If this command or its machine dies, the
+registration expires after -length.
 
-In a container others reach the published port of its machine: -advertise HOST:PORT says so. A host name is looked up again at
-each check.`,
+In a container, use -advertise HOST:PORT to register the port that is published on the host. A host name is resolved
+again at each check.`,
   run: async (context, [service = '', address = '']) => {
     const { note, terminal } = context;
     // Imported lazily, like all networking code.

@@ -31,23 +31,28 @@ export const route: Verb = {
   args: ['[host/path]', '[service]'],
   flags: [tagFlag, { name: 'remove', value: null, text: 'remove the route' }],
   summary: 'route requests for a host and path to a service',
-  help: `Says to which service "doozer gateway" passes requests for a host, and for the paths below one of it. The longest path
-wins; "/api" takes /api and /api/x, and not /apix. The host "-" stands for every host without routes of its own.
+  help: `Sets the service to which "doozer gateway" forwards requests for a host, or for a path prefix on that host. The longest
+prefix wins; "/api" matches /api and /api/x, but not /apix. The host "-" matches every host that has no routes.
 
-  doozer route shop.example web            all of the host
-  doozer route shop.example/api api        a part of it
-  doozer route -tag blue shop.example web  only instances with the tag
-  doozer route -remove shop.example/api
+  doozer route shop.example web            routes the whole host
+  doozer route shop.example/api api        routes one path prefix
+  doozer route -tag blue shop.example web  uses only instances with the tag
+  doozer route -remove shop.example/api    removes a route
 
-It holds at once, for requests that come from then on. NAME.localhost and NAME.service.doozer lead to the service NAME without
-a route, for private clients. Without arguments prints all routes: host, path, service and tag. With -json each is {"host", "path", "service", "tag"}.`,
+Changes apply immediately to new requests. For private clients, NAME.localhost and NAME.service.doozer reach the service
+NAME without a route.
+
+Without arguments, lists all routes. With -json, each line is {"host", "path", "service", "tag"}.`,
   run: async (context, [place, service]) => {
     if (place === undefined) return print(context);
     const { host, prefix } = placeOf(place);
     const isRemoval = isOn(context.flags, 'remove');
     const to = isRemoval ? null : routeTo(service, lastGiven(context.flags, 'tag'));
     if (isRemoval && service !== undefined) {
-      throw new Complaint('Error: -remove takes the host and path alone', status.usage);
+      throw new Complaint(
+        'Error: -remove takes only a host and path, without a service',
+        status.usage,
+      );
     }
     const client = await context.connect();
     const before = await change(client, host, prefix, to);
@@ -73,26 +78,32 @@ const jsonOf = (to: Route | null) => ({ service: to?.service ?? null, tag: to?.t
 /** Splits an argument such as `shop.example/api` into a host and a path prefix. */
 function placeOf(text: string): { readonly host: string; readonly prefix: string } {
   const wrong = (why: string): Complaint =>
-    new Complaint(`Error: "${shown(text)}" is no host and path, as in shop.example/api: ${why}`);
-  if (/^[a-z]+:\/\//i.test(text)) throw wrong('leave out what stands before the host');
+    new Complaint(
+      `Error: invalid host and path "${shown(text)}" (expected a form such as shop.example/api): ${why}`,
+    );
+  if (/^[a-z]+:\/\//i.test(text)) throw wrong('omit the scheme');
   const slash = text.includes('/') ? text.indexOf('/') : text.length;
   const named = text.slice(0, slash);
-  if (/:[0-9]*$/.test(named)) throw wrong('a route holds for every port, so leave it out');
+  if (/:[0-9]*$/.test(named)) throw wrong('omit the port, since a route applies to all ports');
   // Browsers send international host names in Punycode.
   const host = named === anyHost ? anyHost : routeHost(domainToASCII(named));
-  if (host === null) throw wrong('that host is no name');
+  if (host === null) throw wrong('the host name is invalid');
   const prefix = routePrefix(text.slice(slash) || '/');
-  if (prefix === null) throw wrong('a path has no "?", "#", blanks, or "." and ".." as parts');
+  if (prefix === null)
+    throw wrong('the path cannot contain "?", "#", spaces, or "." and ".." segments');
   return { host, prefix };
 }
 
 function routeTo(service: string | undefined, tag: string | null): Route {
   if (service === undefined) {
-    throw new Complaint('Error: to which service? doozer route shop.example web', status.usage);
+    throw new Complaint(
+      'Error: missing service; for example: doozer route shop.example web',
+      status.usage,
+    );
   }
   const why = whyNoName(service);
   if (why === null) return { service, tag };
-  throw new Complaint(`Error: "${shown(service)}" is no name of a service: ${why}`);
+  throw new Complaint(`Error: invalid service name "${shown(service)}": ${why}`);
 }
 
 /**
@@ -115,7 +126,7 @@ async function change(
     const body = utf8(routesText(routes));
     if (body.length > limits.routeFileBytesMax) {
       throw new Complaint(
-        `Error: the routes of a host have at most ${limits.routeFileBytesMax} bytes`,
+        `Error: the routes of one host cannot exceed ${limits.routeFileBytesMax} bytes`,
       );
     }
     try {
@@ -134,7 +145,7 @@ function routesIn(path: string, body: Uint8Array): HostRoutes {
   const routes = parseRoutes(body);
   if (typeof routes !== 'string') return routes;
   throw new Complaint(
-    `Error: ${path} holds no routes: ${routes}. Mend it, or begin anew with "doozer del ${path} -1"`,
+    `Error: ${path} is not a valid route file: ${routes}. Correct it, or delete it with "doozer del ${path} -1"`,
   );
 }
 
@@ -151,7 +162,7 @@ async function print(context: VerbContext): Promise<number> {
     const host = known === null ? path : nameOf(known);
     const routes = parseRouteFile(host, body);
     if (typeof routes === 'string') {
-      context.note(`doozer: ${path} holds no routes: ${routes}`);
+      context.note(`doozer: ${path} is not a valid route file: ${routes}`);
       continue;
     }
     for (const [prefix, to] of [...routes].sort(([a], [b]) => (a < b ? -1 : 1))) {
@@ -160,7 +171,7 @@ async function print(context: VerbContext): Promise<number> {
       if (context.isJson) await context.terminal.write(json);
     }
   }
-  if (rows.length === 0) context.note('there are no routes; "doozer help route" tells more');
+  if (rows.length === 0) context.note('there are no routes; see "doozer help route"');
   else if (!context.isJson) {
     await context.terminal.write(columns([['HOST', 'PATH', 'SERVICE', 'TAG'], ...rows]));
   }

@@ -58,11 +58,15 @@ export const run: Verb = {
     backupKeyFlag,
     startFlag,
     checkFlag,
-    { name: 'alive', value: 'check', text: 'how to check whether it hangs; then it is restarted' },
+    {
+      name: 'alive',
+      value: 'check',
+      text: 'the liveness check; the program is restarted when it fails',
+    },
     {
       name: 'watchdog',
       value: 'duration',
-      text: 'restart it when it has not touched the file $DOOZER_ALIVE for so long',
+      text: 'restart the program if it does not touch the file $DOOZER_ALIVE within this time',
     },
     advertiseFlag,
     idFlag,
@@ -72,19 +76,19 @@ export const run: Verb = {
     {
       name: 'local',
       value: null,
-      text: 'keep the program alive on this machine; needs no cluster',
+      text: 'supervise the program on this machine only, without a cluster',
     },
     {
       name: 'one',
       value: null,
-      text: 'of all machines with the same command one runs the program, the others wait to take over',
+      text: 'run the program on only one of the machines that run this command, with the others on standby',
     },
-    { name: 'stop', value: null, text: 'stop the program for good' },
+    { name: 'stop', value: null, text: 'stop the program without restarting it' },
     { name: 'restart', value: null, text: 'stop the program and start it again' },
     {
       name: 'unit',
       value: null,
-      text: 'print a unit for systemd that does the same after each start of the machine',
+      text: 'print a systemd unit that runs this command at boot',
     },
     {
       name: 'stop-signal',
@@ -95,97 +99,98 @@ export const run: Verb = {
     {
       name: 'keep',
       value: 'dir=store',
-      text: 'a folder that moves with the program, and the store through which it does; may be repeated',
+      text: 'a directory that moves with the program, and the store that it is saved to; may be repeated',
     },
     {
       name: 'from',
       value: 'dir=store',
-      text: 'start one more, with a copy of what -keep has stored; nothing of it is saved',
+      text: 'start an additional instance with a copy of the data that -keep has saved; its changes are not saved',
     },
     {
       name: 'exclude',
       value: 'path',
-      text: 'a file or directory in the folder of -keep that is not saved; may be repeated',
+      text: 'a file or directory inside the -keep directory that is not saved; may be repeated',
     },
     {
       name: 'choose',
       value: 'choice',
-      text: 'select the data for a kept folder when the run asks: consistent, newest, local or store',
+      text: 'select the data for a kept directory when the run asks: consistent, newest, local or store',
     },
     {
       name: 'before-save',
       value: 'command',
-      text: 'prepares the folder of -keep for a copy while the program runs; without it the program is paused for a moment',
+      text: 'a command that prepares the -keep directory for copying while the program runs; without it, the program is paused briefly',
     },
     {
       name: 'save',
       value: 'command',
-      text: 'instead of -keep: saves the data, every minute and after a stop',
+      text: 'instead of -keep, a command that saves the data every minute and after a stop',
     },
     {
       name: 'load',
       value: 'command',
-      text: 'loads what -save has saved, on a machine that was not the last one to run the program; needs -one',
+      text: 'a command that loads the data saved by -save if another machine ran the program last; needs -one',
     },
     {
       name: 'state',
       value: 'folder',
-      text: 'the folder of the state of runs on this machine (default ~/.local/state/doozer)',
+      text: 'the directory for the state of runs on this machine (default ~/.local/state/doozer)',
     },
   ],
-  summary: 'keep a program alive',
-  help: `Keeps a program alive under a name:
+  summary: 'supervise a program',
+  help: `Supervises a program under a name:
 
-  doozer run -local web -- node server.js                 on this machine; needs no cluster
-  doozer run -port 8080 web -- node server.js             the same, and others find it as the service "web"
-  doozer run -one -port 8080 shop -- node shop.js         the same line on several machines: one runs it, the others stand by
+  doozer run -local web -- node server.js           on this machine only, without a cluster
+  doozer run -port 8080 web -- node server.js       also registers it as the service "web"
+  doozer run -one -port 8080 shop -- node shop.js   on several machines: one runs the program, and the others stand by
 
-Whenever the program ends, also with status 0, it is started again: at once, then after pauses that grow to 30 s, and at once
-again when it was well for 10 s. What it left behind is ended before. It is given up only when it ends with status 78, which
-means that its configuration is wrong.
+The program is restarted whenever it exits, even with status 0. The first restart is immediate. Later ones back off up to
+30 s, and the backoff resets once the program has been healthy for 10 s. Leftover processes are terminated before a
+restart. Only exit status 78, which means a configuration error, stops the restarts.
 
-  doozer run web            how it is: does it run, since when, why it died last, its last lines, what to type next
-  doozer run                all runs of this machine and user
-  doozer run -restart web   ends it in order, and starts it anew; with a cluster on all machines, one after the other
-  doozer run -stop web      ends it for good
-  doozer run -unit ...      prints a unit for systemd, instead of starting it
+  doozer run web            shows the state, uptime, last exit, recent output and suggested next step
+  doozer run                lists this user's runs on this machine
+  doozer run -restart web   restarts the program gracefully; with a cluster, on all machines, one at a time
+  doozer run -stop web      stops the program and its supervisor
+  doozer run -unit ...      prints a systemd unit instead of starting the program
 
-Ctrl-C and SIGTERM stop it too. The main process gets -stop-signal (TERM) first, and the other processes get SIGTERM once it has
-exited. All get SIGKILL after -grace, or at a second Ctrl-C. SIGUSR1, SIGUSR2, SIGWINCH and SIGHUP are forwarded to the main process.
-Closing the terminal does not affect it. Two processes watch over the program, and over each other: after kill -9 of either the
-other goes on, and the program notices nothing.
+Ctrl-C and SIGTERM also stop the run. The main process gets -stop-signal (TERM) first, and the other processes get SIGTERM
+once it has exited. All get SIGKILL after -grace, or at a second Ctrl-C. SIGUSR1, SIGUSR2, SIGWINCH and SIGHUP are forwarded
+to the main process. Closing the terminal does not stop the run. A supervisor and a watchdog monitor each other, so
+kill -9 of either one does not affect the program.
 
-Two questions are asked, and have two answers:
+Readiness and liveness are checked separately:
 
   doozer run -local -port 8080 -check http:/health -alive http:/livez web -- node server.js
 
--check says whether requests may be sent to it, and never ends it: a database that is away must not end every web server. -alive
-says whether it hangs: after three failures in a row it is ended and started anew. That counts from the first success on, or after
--start. With -watchdog 30s a program without a port shows that it is alive by touching the file $DOOZER_ALIVE.
+-check decides whether the program gets requests. It never causes a restart, so that a database outage does not restart
+every web server. -alive detects a hang: the program is restarted after three consecutive failures. Failures count from
+the first success, or once -start has elapsed. A program without a port can use -watchdog 30s instead, and touch the file
+$DOOZER_ALIVE at least that often.
 
-With a cluster the program is registered as "doozer register" would do it, with -advertise, -tag, -meta, and -port NAME=PORT for more
-ports. It starts also while the cluster is away. When it is stopped others are told a second before.
+With a cluster, the program is registered as by "doozer register", with -advertise, -tag, -meta, and -port NAME=PORT for
+additional ports. It starts even if the cluster is unreachable. Clients are notified one second before it is stopped.
 
-With -one it needs the lock /run/NAME/lock, and finds in its environment what "doozer lock" gives: DOOZER_LOCK_TOKEN, DOOZER_LOCK_PATH
-and DOOZER_URI. If its machine dies another one starts it after -length (15s). If the cluster does not answer the program gets
-SIGTERM when a third of that is left, and SIGKILL at a tenth. If it is not well for a minute, or for -start, another machine has its turn.
-When all that watches over it is killed or stands still, two programs may run for a while: what they write must be guarded by the
-token ("doozer help lock").
+With -one, the program runs under the lock /run/NAME/lock, and its environment contains DOOZER_LOCK_TOKEN, DOOZER_LOCK_PATH
+and DOOZER_URI, as with "doozer lock". If its machine dies, another one starts it after -length (15s). If the cluster does
+not respond, the program gets SIGTERM when a third of the lease is left, and SIGKILL when a tenth is left. If it is
+unhealthy for a minute, or for -start, another machine takes over. If both supervisor and watchdog are killed or
+suspended, two instances may run for a while, so guard their writes with the token (see "doozer help lock").
 
-A folder of the program goes where the program goes, by way of a store, which is a folder or s3://BUCKET/PREFIX:
+A kept directory moves between machines with the program, through a store (a directory or s3://BUCKET/PREFIX):
 
   doozer run -local -keep /srv/shop=s3://bucket/shop shop -- node shop.js
 
-It is loaded before the program starts, unless this machine has the newest, and saved every minute and after a stop. With -one your
-own commands can do both: -save CMD and -load CMD. If every way to continue would discard data, the run prints the choices, and
-"doozer run -choose CHOICE NAME" selects one.
+The directory is loaded before the program starts, unless this machine has the latest data. It is saved every minute and
+after a stop. With -one, you can use your own commands instead: -save CMD and -load CMD. If every way to continue would
+discard data, the run prints the choices, and "doozer run -choose CHOICE NAME" selects one.
 
-The program has no terminal, and its input is empty. Its standard output and standard error are printed separately, and their end is
-kept in a file.
+The program has no terminal, and its standard input is empty. Its standard output and standard error are printed
+separately, and the most recent output is kept in a file.
 
-"doozer run NAME" ends with 0 when it runs, else with 1; also with 1 while its saves are inconsistent or a choice is needed.
-With -json it prints {"name", "record", "program", "keepers", "stopped", "isDiskFull",
-"kept", "folder", "host", "lines", "others"}; of a run that only other machines have {"name", "others"}.`,
+"doozer run NAME" exits with status 0 if the program is running. The status is 1 if it is not, if its saves are
+inconsistent, or if a choice is needed. With -json it prints {"name", "record", "program", "keepers", "stopped",
+"isDiskFull", "kept", "folder", "host", "lines", "others"}, or {"name", "others"} for a run that exists only on other machines.`,
   run: async (context, [name, ...words]) => {
     const { flags } = context;
     const runs = await import('../../agent/supervisor/index.ts');
@@ -194,14 +199,17 @@ With -json it prints {"name", "record", "program", "keepers", "stopped", "isDisk
     if (name === undefined && wish === 'look') return list(context, state);
     if (name === undefined || name === '--') {
       const program = words.length === 0 ? 'node server.js' : lineForShell(words);
-      throw misused(`the name is missing, as in: doozer run -local web -- ${shown(program)}`);
+      throw misused(`missing name; for example: doozer run -local web -- ${shown(program)}`);
     }
     const why = whyNoName(name);
-    if (why !== null) throw misused(`"${shown(name)}" is no name of a run: ${why}`);
+    if (why !== null) throw misused(`invalid run name "${shown(name)}": ${why}`);
     const folder = new runs.RunFolder(state, name);
     if (folder.isOfAnother()) {
       const way = `try: sudo doozer run -state ${state} ${name}`;
-      throw new Complaint(`Error: ${name} is another user's here; ${way}`, status.not);
+      throw new Complaint(
+        `Error: ${name} belongs to another user on this machine; ${way}`,
+        status.not,
+      );
     }
     if (wish === 'choose') {
       if (words.length > 0) throw misused('-choose takes the name of a run, and no program');
@@ -212,7 +220,7 @@ With -json it prints {"name", "record", "program", "keepers", "stopped", "isDisk
       return start(context, folder, words);
     }
     if (words.length > 0) {
-      throw misused(`what is the program for? Use: doozer run -${order} ${name}`);
+      throw misused(`-${order} takes no program; use: doozer run -${order} ${name}`);
     }
     const view = runs.viewOf(folder);
     const isShared = view === null || view.record?.among !== undefined;
@@ -221,7 +229,7 @@ With -json it prints {"name", "record", "program", "keepers", "stopped", "isDisk
     if (order === 'restart' && isKnown) return restartThem(context, name, others);
     if (view === null && order === undefined && isKnown) return showOthers(context, name, others);
     if (view === null) {
-      const where = `of this user here (${folder.path})`;
+      const where = `for this user on this machine (${folder.path})`;
       throw new Complaint(`Error: there is no run "${name}" ${where}`, status.not);
     }
     return order === undefined ? show(context, folder, view, others) : give(context, folder, order);
@@ -241,7 +249,7 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
     const typed = separator === undefined || separator === '--' ? 'PROGRAM' : words.join(' ');
     const how = isOn(flags, 'local') ? '-local ' : isOn(flags, 'one') ? '-one ' : '-port 8080 ';
     throw misused(
-      `"--" and a program are missing, as in: doozer run ${how}${folder.name} -- ${shown(typed)}`,
+      `missing "--" and program; for example: doozer run ${how}${folder.name} -- ${shown(typed)}`,
     );
   }
   const times = timesOf(context);
@@ -266,7 +274,7 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
   if (!isSuccessor() && !isKept(folder)) folder.write('order', 'run');
   if (!(await leaveProcessOne(again))) {
     const way = 'start the container with --init, or use Node 22.15 or later';
-    context.note(`doozer: orphans that end stay as zombies in this container; ${way}`);
+    context.note(`doozer: orphaned processes will remain as zombies in this container; ${way}`);
   }
   // Not process.stdout, which would block this process on a stopped terminal.
   const print = promisify(write);
@@ -302,8 +310,8 @@ async function start(context: VerbContext, folder: RunFolder, words: readonly st
   if (ended !== null) return ended;
   // The watchdog started this supervisor, but another one took over first.
   if (isSuccessor()) return status.done;
-  const what = `${folder.name} runs already on this machine`;
-  const way = `"doozer run ${folder.name}" shows it, "doozer run -stop ${folder.name}" ends it`;
+  const what = `${folder.name} is already running on this machine`;
+  const way = `"doozer run ${folder.name}" shows it, and "doozer run -stop ${folder.name}" stops it`;
   throw new Complaint(`Error: ${what}: ${way}`);
 }
 
@@ -313,21 +321,22 @@ async function printUnit(context: VerbContext, folder: RunFolder, cwd: string, s
   const { viewOf } = await import('../../agent/supervisor/index.ts');
   const view = viewOf(folder);
   if (view !== null && view.keepers.length > 0 && !view.record?.unit) {
-    const way = `before its unit is started: doozer run -stop ${name}`;
-    context.note(`doozer: ${name} runs now; end it ${way}`);
+    const way = `before you start the unit: doozer run -stop ${name}`;
+    context.note(`doozer: ${name} is running; stop it ${way}`);
   }
   const line = [process.execPath, ...lineOfUnit(process.argv.slice(1))];
   const text = unitOf({ name, line, cwd, env, stopMs });
   if (holdsSecret({ env, line })) {
     context.note(
-      'doozer: the unit has a secret in it, and everybody may read units: chmod 0600, or move DOOZER_URI to a file for EnvironmentFile=',
+      'doozer: the unit contains a secret, and units are world-readable; use chmod 0600, or move DOOZER_URI to an EnvironmentFile=',
     );
   }
   const stores = [...allGiven(context.flags, 'keep'), ...allGiven(context.flags, 'from')];
   const missing = stores.some((store) => store.includes('=s3:')) ? leftOut({ env }) : [];
   if (missing.length > 0) {
-    const way = 'write them to a file that only root reads, and name it with EnvironmentFile=';
-    context.note(`doozer: the unit has no ${missing.join(', ')}: ${way}`);
+    const way =
+      'write them to a file that only root can read, and reference it with EnvironmentFile=';
+    context.note(`doozer: the unit omits ${missing.join(', ')}; ${way}`);
   }
   await context.print(text, { name, unit: text });
   return status.done;
@@ -340,8 +349,8 @@ function makeFolder(folder: RunFolder): void {
     // After an earlier run, most state files already have their space, so a full disk need not
     // prevent the start.
     if (folder.read('keeper')) return;
-    const way = '-state FOLDER names another place';
-    throw new Complaint(`Error: cannot note anything: ${errorMessage(error)}; ${way}`);
+    const way = 'use -state DIR to choose another directory';
+    throw new Complaint(`Error: cannot create the state directory: ${errorMessage(error)}; ${way}`);
   }
 }
 
@@ -366,19 +375,19 @@ function timesOf({ flags, graceMs: grace }: VerbContext) {
   const text = lastGiven(flags, 'stop-time');
   const stopMs = text === null ? stopMsByDefault : parseDuration(text);
   if (stopMs === null || stopMs <= 0) {
-    throw misused(`-stop-time ${shown(text ?? '')}: a duration is wanted, such as 90s`);
+    throw misused(`invalid -stop-time ${shown(text ?? '')}: expected a duration, such as 90s`);
   }
   const graceMs = grace ?? Math.min(graceMsByDefault, stopMs / 2);
   if (graceMs >= 0 && graceMs < stopMs) return { graceMs, stopMs };
   throw misused(
-    `-grace ${durationText(graceMs)}: it must be less than -stop-time, ${durationText(stopMs)}`,
+    `-grace ${durationText(graceMs)}: must be less than -stop-time, ${durationText(stopMs)}`,
   );
 }
 
 /** Queries the run's cluster-wide state. Returns an error message if the query fails. */
 const askOthers = (context: VerbContext, name: string): Promise<Others | string> =>
   quickly(context, (client) => othersOf(client, name)).catch((error: unknown) => {
-    if (error instanceof ClusterError) return `cannot be asked: ${error.message}`;
+    if (error instanceof ClusterError) return `cannot be queried: ${error.message}`;
     throw error;
   });
 
@@ -407,8 +416,8 @@ async function show(
 
 /** Prints the status of a run that exists only on other machines. */
 async function showOthers(context: VerbContext, name: string, others: Others): Promise<number> {
-  const next = ['next', `where it runs: \`doozer run ${name}\``] as const;
-  const text = `${name} is not kept alive on ${hostname()}, but elsewhere\n\n`;
+  const next = ['next', `on the machine that runs it: \`doozer run ${name}\``] as const;
+  const text = `${name} is not supervised on ${hostname()}, but on other machines\n\n`;
   await context.print(text + titled([...othersRows(others), next]), { name, others });
   return others.instances.some(({ state }) => state === 'failing') ? status.not : status.done;
 }
@@ -427,10 +436,10 @@ async function list(context: VerbContext, state: string): Promise<number> {
   const runs = await import('../../agent/supervisor/index.ts');
   const folders = runs.runNames(state).map((name) => new runs.RunFolder(state, name));
   const others = folders.filter((folder) => folder.isOfAnother());
-  for (const { name } of others) context.note(`${name} is another user's`);
+  for (const { name } of others) context.note(`${name} belongs to another user`);
   const views = folders.flatMap((one) => (others.includes(one) ? [] : (runs.viewOf(one) ?? [])));
   if (views.length === 0)
-    context.note(`nothing is kept alive here (${state}); begin with: ${useLine}`);
+    context.note(`no runs on this machine (${state}); start one with: ${useLine}`);
   else await context.print(columns(views.map((view) => [view.name, stateText(view)])), views);
   return status.done;
 }
@@ -444,11 +453,8 @@ async function give(
   const times = timesOf(context);
   const { name } = folder;
   if (order === 'restart' && !isKept(folder)) {
-    const way = `"doozer run ${name}" tells what to type`;
-    throw new Complaint(
-      `Error: nobody watches over ${name}, and would start it anew; ${way}`,
-      status.not,
-    );
+    const way = `"doozer run ${name}" shows what to do`;
+    throw new Complaint(`Error: cannot restart ${name}: it has no supervisor; ${way}`, status.not);
   }
   if (viewOf(folder)?.program === null && !isKept(folder)) {
     await context.print(`${name} does not run\n`, { name, stopped: false });
@@ -457,9 +463,9 @@ async function give(
   const isSaved = order === 'stop' && viewOf(folder)?.program !== null;
   const why = await give(folder, order, times);
   if (why !== null) {
-    const missed = order === 'stop' ? 'was not stopped' : 'is not well after its restart';
+    const missed = order === 'stop' ? 'was not stopped' : 'is unhealthy after its restart';
     throw new Complaint(
-      `Error: ${name} ${missed}: ${why}; "doozer run ${name}" tells more`,
+      `Error: ${name} ${missed}: ${why}; see "doozer run ${name}"`,
       status.failed,
       { effect: 'unknown' },
     );

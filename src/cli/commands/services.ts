@@ -33,30 +33,31 @@ export const services: Verb = {
     {
       name: 'weight',
       value: 'number',
-      text: 'its share of requests: 0 for none, 100 as usual, 1000 at most',
+      text: "the instance's share of requests, from 0 (none) to 1000; instances start at 100",
     },
   ],
   summary: 'print services and their instances',
-  help: `Prints all services, those with trouble last; or the instances of one: where each is, how, and for how long.
+  help: `Lists all services, with the unhealthy ones last. With <service>, lists its instances with their address, state and time
+in that state.
 
-  passing   it gets requests
-  failing   its checks fail: it gets requests only while no other instance passes
-  draining  it gets no new requests, and will go
-  out       somebody took it out, see below
-  gone      it went without a word; for a while it is used if there is no other
-  ignored   its file does not count; the last column says why
+  passing   receives requests
+  failing   fails its checks, and receives requests only while no other instance is passing
+  draining  is shutting down, and receives no new requests
+  out       was taken out of rotation with -weight 0
+  gone      disappeared without deregistering; for a while it is used if there is no other instance
+  ignored   has an invalid file; the last column gives the reason
 
-  doozer services -weight 0 web i-7    takes an instance out, until somebody lets it in again with 100
-  doozer services -weight 10 web i-7   it gets a tenth of what others get; from 0 to 1000
+  doozer services -weight 0 web i-7    takes an instance out of rotation until its weight is set back to 100
+  doozer services -weight 10 web i-7   gives it a tenth of the normal share; weights range from 0 to 1000
 
-When the cluster does not answer, this asks the gateway on this machine, at -admin, and says how old its answer is.
+If the cluster does not respond, the command queries the local gateway at -admin and reports the age of its data.
 
-With -json, for each instance: {"service", "id", "state", "instance", "weight", "sinceMs", "trouble", "gone"}. Status 1: there is no
-such service or instance.`,
+With -json, each instance is {"service", "id", "state", "instance", "weight", "sinceMs", "trouble", "gone"}.
+Exit status 1 if the service or instance does not exist.`,
   run: async (context, [service, instance]) => {
     for (const name of [service, instance]) {
       const why = name === undefined ? null : whyNoName(name);
-      if (why !== null) throw new Complaint(`Error: "${shown(name ?? '')}" is no name: ${why}`);
+      if (why !== null) throw new Complaint(`Error: invalid name "${shown(name ?? '')}": ${why}`);
     }
     const weight = lastGiven(context.flags, 'weight');
     if (weight !== null) return weigh(context, weight, service, instance);
@@ -79,7 +80,7 @@ async function known(context: VerbContext, service: string | undefined): Promise
     if (answer === null) throw error;
     const age = answer.ageMs === null ? 'before it started' : `${spanText(answer.ageMs)} ago`;
     context.note(
-      `doozer: the cluster does not answer (${error.message}); this is what the gateway at ${admin} knew ${age}`,
+      `doozer: the cluster does not respond (${error.message}); showing what the gateway at ${admin} cached ${age}`,
     );
     return answer.services;
   }
@@ -134,7 +135,7 @@ function chosen(
   throw new Complaint(`Error: "${service}" has no instance "${instance}"${others}`, status.not);
 }
 
-const namesOf = (names: readonly string[]): string => `; there are ${shown(names.join(', '))}`;
+const namesOf = (names: readonly string[]): string => `; available: ${shown(names.join(', '))}`;
 
 async function weigh(
   context: VerbContext,
@@ -144,7 +145,7 @@ async function weigh(
 ): Promise<number> {
   const weight = /^[0-9]{1,4}$/.test(text) ? Number(text) : weightMax + 1;
   if (weight > weightMax) {
-    throw new Complaint(`Error: -weight is from 0 to ${weightMax}, not "${shown(text)}"`);
+    throw new Complaint(`Error: -weight must be from 0 to ${weightMax}, not "${shown(text)}"`);
   }
   if (service === undefined || instance === undefined) {
     const use = `doozer services -weight ${weight} SERVICE INSTANCE`;
@@ -163,8 +164,7 @@ async function weigh(
 async function printAll(context: VerbContext, all: Services): Promise<number> {
   if (context.isJson) {
     for (const [service, instances] of all) await printJson(context, service, instances);
-  } else if (all.size === 0)
-    context.note('there are no services; "doozer help register" tells more');
+  } else if (all.size === 0) context.note('there are no services; see "doozer help register"');
   else {
     const rows = [...all].map(([name, instances]) => serviceRow(name, instances));
     const isWell = (row: readonly string[]): number => (row.at(-1) === '' ? 0 : 1);

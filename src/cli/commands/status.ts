@@ -22,21 +22,23 @@ const statusFor = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies R
 export const clusterStatus: Verb = {
   name: 'status',
   args: [],
-  summary: 'print how the cluster is',
-  help: `Asks all members at once how they are, each for two seconds at most. First come the answers to three questions: is what is
-written committed now, how many more voters may be lost, what is to be done next. Then every member, and its machine.
-The last line shows how much of the memory quota the data uses.
-While a secret is changed, it says who still shows the old one.
-Status 0: healthy. 1: it works, and somebody should look: a member does not answer or is behind, a slot is empty, too few vote,
-a disk is slow, an alarm is raised, an access or route file is invalid. 2: nothing is written, because nobody leads or too few voters
-keep up, or no node answers; or the memory quota is reached.
+  summary: 'print the health of the cluster',
+  help: `Queries all members in parallel, with a timeout of two seconds each. The summary shows whether writes are being
+committed, how many more voters can fail, and what to do next. Tables of the members and their machines follow.
+The last line shows how much of the memory quota the data uses. During a secret rotation, the summary also lists the
+clients that still use the old secret.
 
-  LAG    entries a member is behind what is committed
-  HEARD  how long ago the leader heard of it
-  FREE   what its disk has left; DATA: what its data folder takes
-  SYNC   what it took lately to make its log durable
-  CLOCK  how far its clock is ahead of the leader's
-  BEHIND how old the state of a replica may be; each stands below the one that feeds it
+Exit status 0: healthy. 1: working, but needs attention, because a member is unresponsive or lagging, a slot is empty,
+there are too few voters, a disk is slow, an alarm is raised, or an access or route file is invalid. 2: writes fail,
+because there is no leader, too few voters keep up, no node responds, or the memory quota is reached.
+
+  LAG     the number of committed entries that the member is behind
+  HEARD   the time since the leader last heard from the member
+  FREE    the free space on its disk
+  DATA    the size of its data directory
+  SYNC    the recent time to sync its log to disk
+  CLOCK   how far its clock is ahead of the leader's
+  BEHIND  the maximum age of a replica's state; each replica is listed below its source
 
 With -json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "members", "replicas", "oldSecrets" and "memory".`,
@@ -76,7 +78,7 @@ function textOf(it: ClusterStatus): string {
   ];
   if (it.problems.length === 0) {
     const next = it.upgradeWaits
-      ? 'nothing; or, if no node will go back to the release before: `doozer finish-upgrade`'
+      ? 'nothing; once you are sure that you will not downgrade, run `doozer finish-upgrade`'
       : 'nothing';
     answers.push(['next', next]);
   }
@@ -126,7 +128,7 @@ function isOnlyFull({ problems }: ClusterStatus): boolean {
 function writesText(it: ClusterStatus): string {
   const { writes, sinceCommitMs } = it;
   if (isOnlyFull(it)) return 'NO new data: deletes and overwrites are committed';
-  if (!writes) return 'NO: what is written now does not take effect';
+  if (!writes) return 'NO: writes are not being committed';
   if (sinceCommitMs === null) return 'are committed';
   const isLately = sinceCommitMs < 60_000;
   const since = isLately ? `${(sinceCommitMs / 1000).toFixed(1)} s` : spanText(sinceCommitMs);
@@ -136,9 +138,9 @@ function writesText(it: ClusterStatus): string {
 function lossesText(it: ClusterStatus): string {
   const { writes, failureTolerance: count, members } = it;
   const voters = members.filter(({ part }) => part === 'voter' || part === 'leader').length;
-  if (!writes && !isOnlyFull(it)) return 'none: it is down already';
-  if (count === 0) return 'none now: with one voter less nothing is written';
-  return `${count} of ${voters} voters, whichever ${count === 1 ? 'it is' : 'they are'}`;
+  if (!writes && !isOnlyFull(it)) return 'none: the cluster is already unavailable';
+  if (count === 0) return 'none now: writes stop if another voter fails';
+  return `${count} of ${voters} voters`;
 }
 
 function leaderText(it: ClusterStatus): string {

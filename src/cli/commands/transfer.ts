@@ -16,9 +16,9 @@ export const transfer: Verb = {
   name: 'transfer',
   args: ['[node]'],
   flags: [timeoutFlag, forceFlag],
-  summary: 'let another voter lead',
-  help: `Hands leadership to <node>, or to the voter that is furthest, and waits until it leads. Requests wait a moment; none
-is lost.
+  summary: 'transfer leadership to another voter',
+  help: `Transfers leadership to <node>, or to the most up-to-date voter, and waits until that node is the leader. Requests are
+delayed briefly, but none are lost.
 
 ${targetHelp}
 With -json: {"leader": ID, "before": ID, "term": TERM}.`,
@@ -26,11 +26,11 @@ With -json: {"leader": ID, "before": ID, "term": TERM}.`,
     const before = await leadersView(context);
     const target = text === null ? null : memberNamed(text, before.members, isVoting);
     if (target !== null && target.part !== 'voter') {
-      throw new Complaint(`Error: ${target.id} does not vote; only a voter can lead`);
+      throw new Complaint(`Error: ${target.id} is not a voter, so it cannot become the leader`);
     }
     if (target !== null && target.id !== before.nodeId && isSilent(target) && !context.isForced) {
       throw new Complaint(
-        `Error: ${target.id} at ${target.address} is silent; -force tries it all the same`,
+        `Error: ${target.id} at ${target.address} is unresponsive; use -force to try anyway`,
       );
     }
     const isDone = target?.id === before.nodeId;

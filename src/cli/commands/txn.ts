@@ -9,31 +9,32 @@ import type { Verb } from '../verb.ts';
 export const txn: Verb = {
   name: 'txn',
   args: [],
-  summary: 'compare and write several files at once',
-  help: `Reads a transaction from standard input: compares, a line "then", operations, and perhaps a line "else" with other
-operations. If all compares hold, the first operations are done, else the others: at one moment, whole, or, if one
-of them is refused, not at all. One compare or operation a line; "#" begins a comment.
+  summary: 'compare and write several files atomically',
+  help: `Reads a transaction from standard input: comparisons, a line "then", operations, and optionally a line "else" with other
+operations. If all comparisons hold, the "then" operations run; otherwise the "else" operations do. They are applied
+atomically: if one is rejected, none takes effect. Write one comparison or operation per line; "#" starts a comment.
 
-Compares. Of a missing file the revisions are 0 and the lease is 0; its value is only ever !=.
-  exists PATH                absent PATH
-  created PATH RELATION REV  the revision that made the file; RELATION is one of = != < >
+Comparisons. A missing file has revisions 0 and lease 0, and its value satisfies only !=.
+  exists PATH                the file exists
+  absent PATH                the file does not exist
+  created PATH RELATION REV  the revision that created the file; RELATION is one of = != < >
   changed PATH RELATION REV  the revision of its last write
-  value PATH RELATION "TEXT"
-  lease PATH RELATION ID     = or !=
+  value PATH RELATION "TEXT"  its body
+  lease PATH RELATION ID     its lease; RELATION is = or !=
 
-Operations. REV is a guard as of set and del: default -1, whatever is there.
+Operations. REV is a guard, as in the set and del commands. The default, -1, matches any revision.
   set PATH [REV] "TEXT" [lease ID]
   del PATH [REV]
   get PATH
-  create PREFIX "TEXT" [lease ID]  a file with a name that rises, as PREFIX0000000000000042
-  count PATH DIFFERENCE            adds to a whole number; a missing file counts as 0
+  create PREFIX "TEXT" [lease ID]  creates a file with an increasing name, such as PREFIX0000000000000042
+  count PATH DIFFERENCE            adds to an integer; a missing file counts as 0
 
 In a TEXT, \\" \\\\ \\n \\r \\t and \\xNN stand for a quote, a backslash, line feed, carriage return, tab, and any byte.
 
-Prints a line for each operation that was done: its name, the path, the revision the file has now (0: there is
-none; of del, the one it took), and of count the sum, of get the text in quotes. The exit status is 0 if the compares
-held, 1 if not. With -json each is {"operation": NAME, "path": PATH, "revision": REV}, with "sum" of count and "body" or,
-where it is no UTF-8, "bodyBase64" of get.
+Prints one line per executed operation: its name, the path, and the file's revision (0 if it does not exist; for del, the
+revision of the deletion). count adds the sum, and get adds the quoted body. The exit status is 0 if the comparisons
+held, and 1 if not. With -json, each line is {"operation": NAME, "path": PATH, "revision": REV}; count adds "sum", and
+get adds "body", or "bodyBase64" if the body is not UTF-8.
 
   doozer txn <<END
   changed /config/colour = 17
@@ -62,7 +63,7 @@ where it is no UTF-8, "bodyBase64" of get.
 function textOfInput(bytes: Uint8Array): string {
   const text = decodeText(bytes);
   if (text !== null) return text;
-  throw new Complaint('Error: the transaction is no UTF-8 text; write other bytes as \\xNN');
+  throw new Complaint('Error: the transaction is not valid UTF-8; write other bytes as \\xNN');
 }
 
 /** The result of any kind of operation. */

@@ -11,10 +11,10 @@ export const wait: Verb = {
   args: ['glob'],
   flags: [revisionFlag, timeoutFlag],
   summary: 'wait for one change',
-  help: `Prints one record: the first change to a file that matches <glob>, at the current revision or later.
+  help: `Prints one record for the first change to a file that matches <glob>, at the current revision or later. With -r, starts
+at that revision, which may be anywhere in the retained history. With -t, gives up after that time with exit status 2.
 
-With -r, at that revision or later; changes of the past count, as far as the cluster remembers them.
-With -t, gives up after that time, status 2. When the node it is connected to is lost it goes on with another.
+If the connected node fails, the command continues on another one.
 ${goesOnHelp}
 
 ${globAndRecordHelp}`,
@@ -33,7 +33,7 @@ ${globAndRecordHelp}`,
       await print(recordOf(event), recordJson(event));
     } catch (error) {
       if (deadline?.aborted !== true) throw error;
-      const what = isWatched ? 'nothing changed' : 'the cluster did not answer';
+      const what = isWatched ? 'nothing changed' : 'the cluster did not respond';
       throw new Complaint(`Error: wait timeout: ${what} within ${durationText(timeoutMs)}`);
     }
   },

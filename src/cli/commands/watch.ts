@@ -12,13 +12,13 @@ export const watch: Verb = {
   args: ['glob'],
   flags: [revisionFlag],
   summary: 'print changes as they happen',
-  help: `Prints a record for every change to a file that matches <glob>, from the current revision on, until it is
-interrupted. When the node it is connected to is lost it goes on with another, and no record is missing
-or printed twice. ${goesOnHelp}
+  help: `Prints a record for every change to a file that matches <glob>, from the current revision until it is interrupted.
+If the connected node fails, the command continues on another one without missing or repeating a record.
+${goesOnHelp}
 
-With -r, from that revision on; changes of the past count, as far as the cluster remembers them. What it does
-not remember any more ends it with TOO_LATE, also when that was forgotten while no node could be reached: then
-standard error says after which revision, and from where on changes are left. Read the state anew, and watch from there.
+With -r, starts at that revision, which may be anywhere in the retained history. The command fails with TOO_LATE if a
+revision has been compacted, which can also happen while no node is reachable. Standard error then shows the last
+revision printed and the oldest one available. Read the current state again, and watch from there.
 
 ${globAndRecordHelp}`,
   run: async ({ connect, note, print, revision, terminal }, [glob = '']) => {
@@ -37,8 +37,8 @@ ${globAndRecordHelp}`,
     } catch (error) {
       if (last !== null && error instanceof ClusterError && error.code === 'ERR_COMPACTED') {
         const oldest = oldestRevision(error);
-        const left = oldest === null ? '' : `; changes are left from revision ${oldest} on`;
-        note(`doozer: changes after revision ${last} were forgotten meanwhile${left}`);
+        const left = oldest === null ? '' : `; the oldest available revision is ${oldest}`;
+        note(`doozer: changes after revision ${last} have been compacted${left}`);
       }
       throw error;
     }

@@ -15,11 +15,10 @@ export const add: Verb = {
   args: ['path'],
   flags: [leaseFlag],
   summary: 'create a file',
-  help: `Reads the body from standard input, to its end, and writes it to a new file at <path>.
-Fails with REV_MISMATCH, status 1, when there is a file already.
-A body of more than 1 MiB is refused before anything is sent.
-With -lease, the file is deleted when that lease ends.
+  help: `Reads the body from standard input and writes it to a new file at <path>. Fails with REV_MISMATCH and exit status 1 if
+the file exists. A body of more than 1 MiB is rejected before anything is sent.
 
+With -lease, the file is deleted when that lease ends.
 Prints the new revision. With -json: {"path": PATH, "revision": REV}.`,
   run: (context, [path = '']) => write(context, path, 0),
 };
@@ -29,14 +28,15 @@ export const set: Verb = {
   args: ['path', 'rev'],
   flags: [leaseFlag],
   summary: 'write a file',
-  help: `Reads the body from standard input, to its end, and writes it to the file at <path>, if the file's
-revision is <rev> or less. With <rev> 0 there must be no such file; with -1 any revision will do.
-Fails with REV_MISMATCH, status 1, when the file changed since <rev>.
+  help: `Reads the body from standard input and writes it to the file at <path>, if the file's revision is <rev> or less.
+With <rev> 0 the file must not exist; -1 matches any revision. Fails with REV_MISMATCH and exit status 1 if the file
+has changed since <rev>.
+
 An empty body is rejected, with status 2, if the cluster has not reached <rev>: that number was probably meant as the body.
 If an empty body replaces a value and <rev> is not that file's revision, a warning goes to standard error.
-A body of more than 1 MiB is refused before anything is sent.
-With -lease, the file is deleted when that lease ends.
+A body of more than 1 MiB is rejected before anything is sent.
 
+With -lease, the file is deleted when that lease ends.
 Prints the new revision. With -json: {"path": PATH, "revision": REV}.`,
   run: async (context, [path = '', rev = '']) => write(context, path, revisionArgument(rev)),
 };
@@ -86,15 +86,18 @@ export const del: Verb = {
   name: 'del',
   args: ['path', '[rev]'],
   usage: '<path> <rev>',
-  flags: [{ name: 'recursive', value: null, text: 'everything below the path, too' }, yesFlag],
-  summary: 'delete a file, or everything below a folder',
-  help: `Deletes the file at <path>, if its revision is <rev> or less; with -1 any revision will do.
-Fails with REV_MISMATCH, status 1, when the file changed since <rev>. A missing file is no error.
+  flags: [
+    { name: 'recursive', value: null, text: 'also delete everything below the path' },
+    yesFlag,
+  ],
+  summary: 'delete a file or a directory tree',
+  help: `Deletes the file at <path>, if its revision is <rev> or less; -1 matches any revision. Fails with REV_MISMATCH and exit
+status 1 if the file has changed since <rev>. A missing file is not an error.
 
-With -recursive, as in "doozer del -recursive /config/old", everything at and below <path>, but nothing in /ctl. It asks
-before, and says how many files there are; with -yes it does not. <rev> may be left out; if it is given, no file may be newer. Up
-to ${limits.transactionOperationsMax} files go together, at one moment, more of them in steps. What somebody writes meanwhile stays and is named on standard
-error, and the status is 1.
+With -recursive, as in "doozer del -recursive /config/old", deletes everything at and below <path>, except in /ctl. It
+shows the number of files and asks for confirmation, unless -yes is given. <rev> is optional; if given, no file may be
+newer. Up to ${limits.transactionOperationsMax} files are deleted atomically, and more in several steps. Files that are written during the deletion
+are kept and listed on standard error, and the exit status is 1.
 
 With -json, -recursive prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
   run: async (context, [path = '', rev = null]) => {
@@ -119,8 +122,8 @@ export const touch: Verb = {
   name: 'touch',
   args: ['path'],
   summary: 'give a file a new revision',
-  help: `Writes the file at <path> again with the body it has, so that those who watch it are told.
-A missing file is created empty. Fails with REV_MISMATCH, status 1, when somebody else wrote it meanwhile.`,
+  help: `Rewrites the file at <path> with its current body, which notifies its watchers. A missing file is created empty.
+Fails with REV_MISMATCH and exit status 1 if another client writes the file at the same time.`,
   run: async ({ connect }, [path = '']) => {
     pathArgument(path);
     const client = await connect();
@@ -132,8 +135,8 @@ A missing file is created empty. Fails with REV_MISMATCH, status 1, when somebod
 export const nop: Verb = {
   name: 'nop',
   args: [],
-  summary: 'take a revision and change nothing',
-  help: 'Takes one revision and changes nothing. Prints nothing.',
+  summary: 'advance the revision without changing any file',
+  help: 'Advances the revision by one without changing any file. Prints nothing.',
   run: async ({ connect }) => {
     const client = await connect();
     await client.nop();

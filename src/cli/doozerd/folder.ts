@@ -23,7 +23,7 @@ export const folderCommands: ReadonlySet<string> = new Set(['check', 'new-epoch'
 /** The switch that each command accepts, before or after the directory. */
 export const folderOptions: Readonly<Record<string, { name: string; text: string }>> = {
   check: { name: '--json', text: 'print JSON' },
-  'new-epoch': { name: '--yes', text: 'do it' },
+  'new-epoch': { name: '--yes', text: 'start the new epoch instead of only showing the plan' },
 };
 
 /** Resolves with the exit status. */
@@ -34,7 +34,7 @@ export async function runFolderCommand(
   const { words, values } =
     command === 'new-epoch' ? withoutValues(all) : { words: all, values: {} };
   if (words.some((word) => helpWords.has(word))) {
-    await terminal.write(`usage: ${usage}\n"doozerd -h" says what they do.\n`);
+    await terminal.write(`usage: ${usage}\nSee "doozerd -h" for details.\n`);
     return 0;
   }
   const option = folderOptions[command]?.name;
@@ -52,7 +52,7 @@ export async function runFolderCommand(
     return 0;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    const what = error.code === 'ERR_LOCKED' ? `a node runs on "${folder}": ` : '';
+    const what = error.code === 'ERR_LOCKED' ? `a node is running on "${folder}": ` : '';
     terminal.complain(`doozerd: ${what}${error.message}`);
     return checkStatus.unusable;
   }
@@ -108,8 +108,8 @@ async function begin(
   const command = lineForShell(['doozerd', 'new-epoch', '--yes', ...store, ...key, folder]);
   const isRefused = others.some(({ answers }) => answers !== null);
   const last = isSure
-    ? `this node is the cluster now: start it as before, and the others with empty folders and -a`
-    : `no epoch was begun; ${isRefused ? 'once those that answer are stopped, ' : ''}"${command}" does it, for good`;
+    ? `this node is now the only voter; start it as before, and the others with empty data directories and -a`
+    : `no epoch was started; ${isRefused ? 'stop the members that respond, then ' : ''}run "${command}" to start it, which cannot be undone`;
   await terminal.write(`${linesOf([...planLines(plan, others), ['', last]])}`);
 }
 
@@ -135,10 +135,10 @@ function planLines(plan: EpochPlan, others: readonly Answering[]): Line[] {
 }
 
 function holdsOf({ holdsAll, suspect }: EpochPlan): string {
-  if (holdsAll) return 'all that was ever acknowledged: no majority was without this node';
+  if (holdsAll) return 'all acknowledged writes, because every majority included this node';
   return suspect === null
-    ? 'what stands above; what others acknowledged without this node is gone, and nobody knows how much'
-    : `what stands above; this node once held more, up to ${positionOf(suspect)}, and that is gone`;
+    ? 'the log shown above; an unknown number of writes that other nodes acknowledged without this one will be lost'
+    : `the log shown above; this node once had entries up to ${positionOf(suspect)}, which are lost`;
 }
 
 const logEndOf = ({ lastIndex: index, lastTerm: term }: EpochPlan) => ({ index, term });
@@ -148,7 +148,7 @@ const linesOf = (lines: readonly Line[]): string =>
 
 const verdicts = {
   sound: 'sound',
-  damaged: 'damaged, and a node can start on it',
+  damaged: 'damaged, but a node can start on it',
   unusable: 'of no use to a node under this id',
 } as const;
 
@@ -174,12 +174,12 @@ function textOf(report: FolderReport): string {
   }
   for (const snapshot of report.snapshots) {
     const { path, bytes, vouched } = snapshot;
-    const whose = vouched ? 'confirmed by the log' : 'counts once the log was restarted from it';
+    const whose = vouched ? 'confirmed by the log' : 'not used until the log is restarted from it';
     lines.push(['snapshot', `${path}, ${bytes} bytes, ${positionOf(snapshot)}, ${whose}`]);
   }
   if (rejoin !== null) {
     const { clusterName: name, addresses } = rejoin;
-    const to = `comes back to cluster "${name}" as ${rejoin.nodeId} through ${addresses.join(', ')}`;
+    const to = `will rejoin cluster "${name}" as ${rejoin.nodeId} through ${addresses.join(', ')}`;
     lines.push(['rejoin', to]);
   }
   for (const path of [...report.aside, ...report.damagedCopies]) lines.push(['kept', path]);

@@ -47,65 +47,73 @@ export const doozerdDefaults = {
 
 /** Name, value and text of every flag of `doozerd`. */
 const flags: readonly (readonly [name: string, value: string | null, text: string])[] = [
-  ['l', 'addr', 'listen here, HOST or HOST:PORT, for clients and peers'],
+  ['l', 'addr', 'the address to listen on for clients and peers, HOST or HOST:PORT'],
   [
     'a',
     'addr',
-    'attach to the cluster of the node at HOST or HOST:PORT; may be repeated, or a list with commas',
+    'join the cluster of the node at HOST or HOST:PORT; may be repeated or comma-separated',
   ],
   [
     'b',
     'uri',
-    'the cluster in which this one is announced, found, and founded once (default DOOZER_BOOT_URI)',
+    'the boot cluster, in which this cluster is bootstrapped once, announced and looked up (default DOOZER_BOOT_URI)',
   ],
   [
     'seed',
     'addrs',
-    'all first nodes of the cluster, with commas, the same list for each: together they form one cluster, once',
+    'the comma-separated addresses of all initial nodes, identical on each; together they bootstrap one cluster, once',
   ],
   [
     'advertise',
     'addr',
-    'where others reach this node, HOST or HOST:PORT (default: the address of -l)',
+    'the address at which others reach this node, HOST or HOST:PORT (default: the address of -l)',
   ],
   [
     'replica',
     null,
-    'no member: copies what the node of -a has, or any other, answers clients like any node, and counts in no majority',
+    'run as a replica, which copies the data from the node at -a or another node and serves clients, but is not a member and never counts towards a majority',
   ],
   ['c', 'name', 'the name of the cluster'],
   [
     'w',
     'addr',
-    'the web view, HOST or HOST:PORT, or "false" for none (default: the host of -l, port 8000 or the next free)',
+    'the address of the web view, HOST or HOST:PORT, or "false" to disable it (default: the host of -l, port 8000 or the next free one)',
   ],
   [
     'origin',
     'url',
-    'pages from there, such as https://app.example, may use HTTP here; may be repeated, or a list with commas',
+    'allow HTTP requests from web pages of this origin, such as https://app.example; may be repeated or comma-separated',
   ],
   [
     'host',
     'name',
-    'a name of this node that HTTP without a secret may use; may be repeated, or a list with commas',
+    'a host name of this node that HTTP requests without a secret may use; may be repeated or comma-separated',
   ],
   [
     'pulse',
     'seconds',
-    "the least pause between two writes of this node's state, when others write",
+    "the minimum interval between writes of this node's state while other writes occur",
   ],
-  ['fill', 'seconds', 'accepted for the sake of old scripts; has no effect'],
-  ['timeout', 'seconds', 'remove a member that was silent this long; 0: never'],
+  ['fill', 'seconds', 'accepted for compatibility; has no effect'],
+  [
+    'timeout',
+    'seconds',
+    'remove a member that has been unresponsive for this long; 0 disables removal',
+  ],
   [
     'hist',
     'time',
-    `how far back one can look: a time such as 12h or 7d, or a count of revisions (default ${limits.historyRevisions}, and changes for a day)`,
+    `how much history to retain: a duration such as 12h or 7d, or a number of revisions (default ${limits.historyRevisions} revisions, and changes for a day)`,
   ],
-  ['data', 'folder', 'where data is kept, or "none" (default ./CLUSTER.doozer/HOST-PORT)'],
+  [
+    'data',
+    'folder',
+    'the data directory, or "none" to keep data in memory (default ./CLUSTER.doozer/HOST-PORT)',
+  ],
   [
     'log-kept',
     'size',
-    'how much old log stays for backups and others that read it, such as 512M; 0: none. Never more than a tenth of the free disk',
+    'how much old log to retain for backups and other readers, such as 512M, or 0 for none; limited to a tenth of the free disk space',
   ],
   [
     'quota',
@@ -115,35 +123,39 @@ const flags: readonly (readonly [name: string, value: string | null, text: strin
   [
     'backup',
     'store',
-    'copy what is committed to this folder or s3://BUCKET/PREFIX, all the time; marked once by "doozer backup init"',
+    'continuously back up committed data to this directory or s3://BUCKET/PREFIX; initialise it once with "doozer backup init"',
   ],
-  ['backup-every', 'seconds', 'the most that is lost when everything is lost at once'],
+  [
+    'backup-every',
+    'seconds',
+    'the backup interval, which bounds the data lost if all nodes are destroyed at once',
+  ],
   [
     'backup-keep',
     'times',
-    'how far back any moment can be restored, and how far back one state of each day, such as 12h,2w',
+    'how long any moment stays restorable, and how long one state per day does, such as 12h,2w',
   ],
   ['backup-key', 'file', 'encrypt the backup with the key in this file'],
   ['min-voters', 'count', 'never shrink the cluster below this many voters'],
   [
     'clients-per-ip',
     'count',
-    'how many connections clients at one address may have: by default all that a node takes',
+    "the maximum number of client connections from one address; the default is the node's total limit",
   ],
   [
     'audit',
     'glob',
-    "log who changes files that match, such as '/config/**', and at which revision, never what is in them; as often as wanted",
+    "log the client and revision, but never the contents, of each change to matching files, such as '/config/**'; may be repeated",
   ],
-  ['log-level', 'level', 'how much is logged: error, info or debug'],
+  ['log-level', 'level', 'the log level: error, info or debug'],
   [
     'tlscert',
     'file',
-    "speak TLS only, with this certificate (PEM, with those between it and its CA's)",
+    'accept only TLS connections, with this certificate (PEM, including any intermediates)',
   ],
   ['tlskey', 'file', 'the key of -tlscert'],
   ['tlsca', 'file', 'the CA that must have signed the certificate of every node (mutual TLS)'],
-  ['tlsclients', null, 'clients too must show a certificate that -tlsca signed'],
+  ['tlsclients', null, 'require clients to present a certificate signed by -tlsca'],
   ['v', null, 'print the version'],
   ['h', null, 'print this help'],
 ];
@@ -158,32 +170,33 @@ export const doozerdFlagTable: readonly Flag[] = flags.map(([name, value, text])
 export const doozerdFlags: FlagKinds = kindsOf(doozerdFlagTable);
 
 export const doozerdNotes = `
-One dash or two, "-x v" or "-x=v".
+Options take one dash or two, as "-x v" or "-x=v".
 
-Without a node on the folder:
-  doozerd check [--json] DIR  tells what a data folder holds and what is wrong with it, and changes
-                              nothing; status 0: sound, 1: damaged but usable, 2: of no use
+Commands for a data directory that no node is running on:
+  doozerd check [--json] DIR  reports the contents of a data directory and any damage, without changing
+                              it. Exit status 0: intact, 1: damaged but usable, 2: unusable
   doozerd new-epoch [--yes] [-backup STORE [-backup-key FILE]] DIR
-                              gives up for good what is lost with a majority of the voters, or what a
-                              node that alone votes cannot show any more: this node becomes the sole
-                              voter of a new epoch of the cluster. Without "yes" tells what would be.
-                              Refused while another member answers
+                              makes this node the only voter of a new epoch of the cluster. Use it after
+                              losing a majority of the voters, or part of a sole voter's log. Writes that
+                              this node lacks are lost permanently. Without --yes, only shows the plan.
+                              Rejected while another member responds
   doozerd restore DIR -from STORE -c NAME [-at WHEN] [-replace]
-                              makes a data folder from a backup: a copy, a cluster of its own; or, with
-                              "replace", the successor of a cluster that is gone. "doozerd restore -h"
+                              creates a data directory from a backup, for an independent copy of the
+                              cluster or, with -replace, for the successor of a lost cluster.
+                              See "doozerd restore -h"
 
 Signals:
-  SIGTERM, SIGINT  stop in order; the second one at once
-  SIGHUP           with TLS: read the certificates again; without: stop in order if started on a terminal
+  SIGTERM, SIGINT  shut down gracefully; a second signal exits immediately
+  SIGHUP           with TLS, reload the certificates; without TLS, shut down if started on a terminal
   SIGUSR1          ignored: it does not open Node's debugger
-  SIGUSR2          log level debug, and back
+  SIGUSR2          toggle debug logging
 
 Environment:
-  DOOZER_BOOT_URI      see -b, which beats it
+  DOOZER_BOOT_URI      the boot cluster; -b takes precedence
   DOOZER_RWSECRET      the secret that lets a client read and write
-  DOOZER_ROSECRET      the secret that lets a client read; needs the other one
-  DOOZER_RWSECRET_OLD  what DOOZER_RWSECRET replaces: accepted too, while it is changed
-  DOOZER_ROSECRET_OLD  what DOOZER_ROSECRET replaces
+  DOOZER_ROSECRET      the secret that lets a client read; requires DOOZER_RWSECRET
+  DOOZER_RWSECRET_OLD  the previous DOOZER_RWSECRET, which is also accepted during a rotation
+  DOOZER_ROSECRET_OLD  the previous DOOZER_ROSECRET, which is also accepted during a rotation
 `;
 
 /** Returns the output of `doozerd -h`. */

@@ -142,7 +142,7 @@ class Signals {
     if (this.#daemon === null || this.#stopping) process.exit(statusAtOnce);
     this.#stopping = true;
     const impatience = setTimeout(() => {
-      const words = `not stopped within ${limits.stopMs / 1000} s: ended at once, which is safe`;
+      const words = `shutdown did not finish within ${limits.stopMs / 1000} s; exiting immediately, which is safe`;
       process.stderr.write(`doozerd: ${words}\n`);
       process.exit(1);
     }, limits.stopMs);
@@ -156,10 +156,11 @@ class Signals {
 
 /** Formats a fatal error, with its stack trace if the error is unexpected. */
 function lastWords(error: unknown): string {
-  if (error instanceof AssertionError) return oneLine(`doozerd: must hold: ${error.message}`);
+  if (error instanceof AssertionError)
+    return oneLine(`doozerd: assertion failed: ${error.message}`);
   if (!(error instanceof Error)) return oneLine(`doozerd: ${String(error)}`);
   if (error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE')
-    return oneLine(`doozerd: ${error.message}; "ss -ltnp" shows by which process`);
+    return oneLine(`doozerd: ${error.message}; "ss -ltnp" shows which process is using it`);
   // System call errors are expected, for example for a busy port, a missing directory or a denied
   // permission.
   if (error instanceof ClusterError || 'syscall' in error)

@@ -12,12 +12,20 @@ import { tlsVariables, variable } from '../variables.ts';
 import { doozerdDefaults } from './help.ts';
 
 export const restoreFlags: readonly Flag[] = [
-  { name: 'from', value: 'store', text: 'the backup: a folder, or s3://BUCKET/PREFIX' },
-  { name: 'c', value: 'name', text: 'the name of the cluster there, or its id' },
-  { name: 'at', value: 'when', text: 'a time, or a revision; without it the newest state' },
-  { name: 'replace', value: null, text: 'go on as that cluster, which is gone for good' },
-  { name: 'force', value: null, text: 'with -replace: even if it seems to live' },
-  { name: 'l', value: 'addr', text: 'where the node will listen' },
+  { name: 'from', value: 'store', text: 'the backup store: a directory or s3://BUCKET/PREFIX' },
+  { name: 'c', value: 'name', text: 'the name or id of the cluster in the store' },
+  {
+    name: 'at',
+    value: 'when',
+    text: 'the time or revision to restore (default: the latest state)',
+  },
+  { name: 'replace', value: null, text: 'replace the original cluster, which is permanently lost' },
+  {
+    name: 'force',
+    value: null,
+    text: 'with -replace, proceed even if the original cluster appears to be running',
+  },
+  { name: 'l', value: 'addr', text: 'the address that the node will listen on' },
   { name: 'backup-key', value: 'file', text: 'the key that encrypts the backup' },
 ];
 
@@ -35,14 +43,15 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
     return 0;
   }
   const [url, cluster] = [lastGiven(flags, 'from'), lastGiven(flags, 'c')];
-  if (!folder || !url || !cluster) throw wrong('a folder, -from and -c are needed');
+  if (!folder || !url || !cluster) throw wrong('a directory, -from and -c are required');
   const [replaces, isForced] = [isOn(flags, 'replace'), isOn(flags, 'force')];
   // Otherwise a hurried operator could start a second cluster with the same name.
   if (isForced && !replaces) throw wrong('-force needs -replace');
   const tell = (line: string) => terminal.complain(`doozerd: ${line}`);
   const wanted = wantedAt(lastGiven(flags, 'at'), tell, wrong);
   const address = parseAddress(lastGiven(flags, 'l') ?? doozerdDefaults.l);
-  if (address === null) throw wrong(`-l "${lastGiven(flags, 'l')}": HOST or HOST:PORT is wanted`);
+  if (address === null)
+    throw wrong(`invalid -l "${lastGiven(flags, 'l')}": expected HOST or HOST:PORT`);
   const { env } = terminal;
   const tls = tlsVariables(env);
   const { restoreInto } = await import('../../server/daemon/index.ts');
@@ -84,13 +93,13 @@ function textOf(folder: string, done: RestoredFolder, replaces: boolean): string
   const start = lineForShell(['doozerd', '-c', clusterName, '-data', folder]);
   const lines = [
     `restored  cluster "${clusterName}" as of ${new Date(wallMs).toISOString()}, revision ${revision}, ${files} files`,
-    ...damage.map((what) => `damaged   ${what}; gone around`),
+    ...damage.map((what) => `damaged   ${what}; restored without it`),
     replaces
       ? `becomes   epoch ${epoch} of that cluster, from revision ${revisionAfter} on`
-      : `becomes   a cluster of its own, ${clusterId}, from revision ${revisionAfter} on`,
+      : `becomes   an independent cluster, ${clusterId}, from revision ${revisionAfter} on`,
     ...heldLines(done.heldSpaces).map((text) => `keys      ${text}`),
     replaces
-      ? `next      start it as before with ${data}, and the others with empty folders and -a`
+      ? `next      start this node as before with ${data}, and the others with empty data directories and -a`
       : `next      ${start} -l 127.0.0.1:PORT`,
   ];
   return lines.map((line) => `${line}\n`).join('');

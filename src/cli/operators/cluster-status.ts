@@ -128,7 +128,7 @@ export function clusterStatusOf({ best, answers }: Survey): ClusterStatus {
     ...clocksApart(members),
   ];
   const why = [
-    ...(others.length === 0 ? [] : ['there are two clusters of this name']),
+    ...(others.length === 0 ? [] : ['there are two clusters with this name']),
     ...reasons(leads, members, best.emptySlots, alarms),
     ...returning(leads, members, reported).map(({ cause }) => cause),
   ];
@@ -170,8 +170,8 @@ function twoClusters(best: Health, others: readonly Health[]): readonly Problem[
   return [
     {
       name: 'two-clusters',
-      cause: `this cluster is at ${best.address}, and another one called "${best.clusterName}" answers at ${addresses}: clients write to either`,
-      next: 'decide which one stays; stop the nodes of the other, and start them with empty folders and -a',
+      cause: `this cluster is at ${best.address}, and another one called "${best.clusterName}" responds at ${addresses}, so clients may write to either`,
+      next: 'decide which one to keep; stop the nodes of the other, and start them with empty data directories and -a',
       forMs: null,
       at: null,
     },
@@ -211,9 +211,9 @@ function answerOf(
   answers: ReadonlyMap<string, Answer>,
   member: { readonly id: string; readonly address: string },
 ): Answer {
-  const answer = answers.get(member.address) ?? { kind: 'none', reason: 'not asked' };
+  const answer = answers.get(member.address) ?? { kind: 'none', reason: 'not queried' };
   if (answer.kind === 'none' || answer.health.nodeId === member.id) return answer;
-  return { kind: 'none', reason: `${answer.health.nodeId} answers there` };
+  return { kind: 'none', reason: `${answer.health.nodeId} responds at that address` };
 }
 
 /** Returns the clock offset between two nodes, less the uncertainty caused by network delay. */
@@ -239,7 +239,7 @@ const isReplaced = (one: MemberStatus, members: readonly MemberStatus[]): boolea
   );
 
 const kickOf = ({ node }: MemberStatus): string =>
-  `if it is gone for good: \`doozer kick ${node}\``;
+  `if it is permanently lost, run \`doozer kick ${node}\``;
 
 function nextAfter(
   { name, next }: Judged,
@@ -266,7 +266,7 @@ function unanswered(
   const silent = members.filter(({ node, reason }) => reason !== null && !reported.includes(node));
   return silent.map((one) => ({
     name: 'no-answer',
-    cause: `${one.node} at ${one.address} does not answer: ${one.reason}`,
+    cause: `${one.node} at ${one.address} does not respond: ${one.reason}`,
     next: isReplaced(one, members) ? kickOf(one) : nextFor(one),
     forMs: null,
     at: null,
@@ -276,10 +276,10 @@ function unanswered(
 function nextFor(one: MemberStatus): string {
   const { address, part, silentMs } = one;
   if (silentMs !== null && silentMs < limits.memberThereMs) {
-    return 'its leader hears it, so it runs, but its address cannot be reached from here: see there `ip address`, and what its firewall lets through';
+    return 'it is running and reaches the leader, but is unreachable from here; on its machine, check the firewall and `ip address`';
   }
   const isVoter = part === 'leader' || part === 'voter';
-  return isVoter ? bringBack(address) : `${kickOf(one)}; else, ${bringBack(address)}`;
+  return isVoter ? bringBack(address) : `${kickOf(one)}; otherwise, ${bringBack(address)}`;
 }
 
 /**
@@ -303,7 +303,7 @@ const returning = (
     .map(({ address, node }) => ({
       name: 'voter-returns',
       cause: `${node} has not caught up with the leader`,
-      next: 'wait, and stop no other node until it has: `doozer status`',
+      next: 'do not stop another node until it has caught up; check with `doozer status`',
       forMs: null,
       at: address,
     }));
@@ -313,7 +313,7 @@ const unansweredReplicas = (replicas: readonly ReplicaStatus[]): readonly Proble
     .filter(({ reason }) => reason !== null)
     .map(({ address, reason }) => ({
       name: 'no-answer',
-      cause: `the replica at ${address} does not answer: ${reason}`,
+      cause: `the replica at ${address} does not respond: ${reason}`,
       next: bringBack(address),
       forMs: null,
       at: null,
@@ -328,7 +328,7 @@ const isApart = ({ clockAheadMs: ms }: MemberStatus): boolean =>
 const clocksApart = (members: readonly MemberStatus[]): readonly Problem[] =>
   members.filter(isApart).map(({ address, clockAheadMs: ms }) => ({
     name: 'clock-differs',
-    cause: `its clock is ${Math.round(Math.abs(ms ?? 0) / 1000)} s ${(ms ?? 0) > 0 ? 'ahead of' : 'behind'} the leader's: times in logs mislead, and certificates end at another time`,
+    cause: `its clock is ${Math.round(Math.abs(ms ?? 0) / 1000)} s ${(ms ?? 0) > 0 ? 'ahead of' : 'behind'} the leader's, so its log timestamps and certificate expiry checks are off`,
     next: `at ${address}: \`timedatectl status\``,
     forMs: null,
     at: address,
@@ -353,12 +353,12 @@ function reasons(
     .map(({ node, alarms }) => ({ node, names: alarms.filter((alarm) => !isJudged(alarm)) }))
     .filter(({ names }) => names.length > 0);
   return [
-    ...(leads ? [] : ['nobody who answers leads']),
+    ...(leads ? [] : ['no responding node is the leader']),
     ...judged
       .filter(({ name }) => !countedElsewhere.includes(name))
       .map(({ cause }) => cause.split(': ', 1)[0] ?? cause),
-    ...silent.map(({ node }) => `${node} does not answer`),
-    ...unheard.map(({ node }) => `the leader does not hear ${node}`),
+    ...silent.map(({ node }) => `${node} does not respond`),
+    ...unheard.map(({ node }) => `the leader has not heard from ${node}`),
     ...other.map(({ node, state }) => `${node} is ${state}`),
     ...emptySlots.map((slot) => `slot ${slot} is empty`),
     ...own.map(({ node, names }) => `${node} has ${names.map(({ name }) => name).join(', ')}`),

@@ -37,7 +37,7 @@ export async function atAll<T>(
   let isWhole = true;
   const miss = (address: string, reason: string): readonly T[] => {
     isWhole = false;
-    context.note(`doozer: ${address} is not counted: ${reason}`);
+    context.note(`doozer: skipping ${address}: ${reason}`);
     return [];
   };
   const all = [...answers].map(async ([address, answer]) => {
@@ -49,7 +49,8 @@ export async function atAll<T>(
       return await atNode(context, address, (client) => work(client, address));
     } catch (error) {
       if (!(error instanceof ClusterError) || error.code === 'ERR_ACCESS_DENIED') throw error;
-      if (error.code === 'ERR_UNKNOWN_VERB') return miss(address, 'its release is too old to tell');
+      if (error.code === 'ERR_UNKNOWN_VERB')
+        return miss(address, 'its release is too old for this command');
       return miss(address, error.message);
     }
   });

@@ -10,8 +10,8 @@ import { spanText } from './table.ts';
 export type Member = Health['members'][number];
 
 /** Help text for the commands that take a member. */
-export const targetHelp = `A node is its id, the beginning of its id, or its address ("doozer members"). -t bounds the wait (default 15s);
-what has not taken effect by then may yet.
+export const targetHelp = `<node> is an id, an id prefix or an address (see "doozer members"). -t limits the wait (default 15s); after a timeout,
+the change may still take effect.
 `;
 
 /** The directory of voter slots. */
@@ -49,7 +49,7 @@ async function askLeader(context: VerbContext, client: Client): Promise<Health |
   const leader = health.members.find(({ id }) => id === health.leader);
   if (leader === undefined) {
     return new Complaint(
-      'Error: no leader is known: there is no majority; "doozer status" tells who is missing',
+      'Error: no leader is known, because there is no majority; "doozer status" shows which members are down',
     );
   }
   try {
@@ -59,7 +59,7 @@ async function askLeader(context: VerbContext, client: Client): Promise<Health |
     if (error instanceof ClusterError) return error;
     throw error;
   }
-  return new Complaint('Error: the leader changes at this moment; try again');
+  return new Complaint('Error: the leader is changing; try again');
 }
 
 /** An error that may resolve itself soon, so `retryWithLeaderView` retries it. */
@@ -87,16 +87,16 @@ export function memberNamed(
   if (only !== undefined && (like.length === 1 || likely.length === 1) && text !== '') return only;
   const list = (some: readonly Member[]) => some.map(placeOf).join(', ');
   if (like.length > 1) {
-    const line = `Error: "${text}" may be any of ${list(like)}`;
+    const line = `Error: "${text}" is ambiguous: it matches ${list(like)}`;
     throw exact.length > 0 ? new NotYet(`${line}; give the id`) : new Complaint(line);
   }
-  const line = `Error: no member "${text}"; there are ${list(members)} (a replica is no member)`;
+  const line = `Error: no member "${text}"; the members are ${list(members)} (replicas are not members)`;
   throw /[.:]|^.{16}$/.test(text) ? new NotYet(line) : new Complaint(line);
 }
 
 const placeOf = (member: Member): string => {
   const { address, id, silentMs } = member;
-  return `${id} at ${address}${isSilent(member) ? `, silent for ${spanText(silentMs)}` : ''}`;
+  return `${id} at ${address}${isSilent(member) ? `, unresponsive for ${spanText(silentMs)}` : ''}`;
 };
 
 /**
@@ -141,13 +141,13 @@ export const isSilent = ({ silentMs }: Member): boolean =>
  * @throws CliError that names the unresponsive voters.
  */
 export function checkQuorum(what: string, voters: readonly Member[], isForced: boolean): void {
-  if (voters.length === 0) throw new Complaint(`Error: cannot ${what}: nobody would vote any more`);
+  if (voters.length === 0) throw new Complaint(`Error: cannot ${what}: no voters would remain`);
   const answering = voters.filter((voter) => !isSilent(voter));
   const needed = majority(voters.length);
   if (isForced || answering.length >= needed) return;
   const silent = voters.filter(isSilent).map(({ id, address }) => `${id} at ${address}`);
   throw new Complaint(
-    `Error: cannot ${what}: of the ${voters.length} voters then ${needed} must answer, and ${silent.join(', ')} ${silent.length === 1 ? 'is' : 'are'} silent; -force tries it all the same`,
+    `Error: cannot ${what}: ${needed} of the resulting ${voters.length} voters must respond, but ${silent.join(', ')} ${silent.length === 1 ? 'is' : 'are'} unresponsive; use -force to try anyway`,
   );
 }
 
@@ -162,7 +162,7 @@ export async function printChange(
   const voters = votersOf(after).length;
   await print(`${line}\n`, { ...change, voters });
   if (voters === 2 && isOfVoters)
-    note('Two voters survive no loss: without either of them nothing can be written.');
+    note('Two voters cannot tolerate a failure: writes stop if either one is lost.');
 }
 
 /**
@@ -190,7 +190,7 @@ export async function waitUntil(
     }
     if (performance.now() + lookEveryMs >= endMs) {
       throw new Complaint(
-        `Error: ${what} has not taken effect within ${durationText(withinMs)}, and may yet: see "doozer status"`,
+        `Error: ${what} has not taken effect within ${durationText(withinMs)}, but still may; see "doozer status"`,
         undefined,
         { effect: 'unknown' },
       );

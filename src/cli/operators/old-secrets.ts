@@ -47,10 +47,10 @@ export function oldSecretsOfNodes(
  */
 function nextFor(secret: string, behind: readonly string[], isUsed: boolean): string {
   if (behind.length > 0) {
-    return `first start ${behind.join(' and ')} again, with both secrets: until then clients need the old one`;
+    return `first restart ${behind.join(' and ')} with both secrets; until then, clients need the old one`;
   }
-  const once = isUsed ? 'once all of them show the new one: ' : '';
-  return `${once}start the nodes again without ${secret}, one after the other`;
+  const once = isUsed ? 'once all of them use the new one, ' : '';
+  return `${once}restart the nodes without ${secret}, one at a time`;
 }
 
 /** Merges duplicates, since one program may connect to several nodes. */
@@ -77,7 +77,7 @@ function statusOf({ name, seen }: NamedClient): OldSecretStatus {
   return {
     secret: name,
     users: old === null ? [] : [{ program: '', address: old.address, connections: 0, agoMs }],
-    next: `once its clients show the new one: \`doozer access drop-old ${name}\``,
+    next: `once its clients use the new one, run \`doozer access drop-old ${name}\``,
   };
 }
 

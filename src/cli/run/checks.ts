@@ -31,10 +31,10 @@ export async function checksOf(
   if (port === null) {
     const stray = check ? '-check' : alive ? '-alive' : null;
     if (stray === null) return { watchHealth: null, hangSigns, port: null };
-    throw misused(`${stray} needs the port where the program answers, as in: -port 8080`);
+    throw misused(`${stray} needs the program's port, such as -port 8080`);
   }
   if (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535) {
-    throw misused(`-port ${shown(port)}: a number from 1 to 65535 is wanted, such as 8080`);
+    throw misused(`invalid -port ${shown(port)}: expected a number from 1 to 65535, such as 8080`);
   }
   // Imported lazily, because it is slow to load.
   const { keepChecking, parseCheck, runCheck } = await import('../../agent/registration/index.ts');
@@ -66,5 +66,5 @@ function durationOf(flags: Pick<ParsedFlags, 'given'>, name: string): number | n
   const text = lastGiven(flags, name);
   const ms = text === null ? null : parseDuration(text);
   if (text === null || (ms !== null && ms > 0)) return ms;
-  throw misused(`-${name} ${shown(text)}: a duration is wanted, such as 30s`);
+  throw misused(`invalid -${name} ${shown(text)}: expected a duration, such as 30s`);
 }

@@ -33,7 +33,7 @@ export async function clusterOf(
   const port = mainPort(flags);
   if (port === null && !isOne) {
     throw misused(
-      `others find "${name}" by a port, as in: -port 8080; to keep it alive on this machine alone, use -local`,
+      `registering "${name}" needs a port, such as -port 8080; to supervise it on this machine only, use -local`,
     );
   }
   const registrar = await import('../../agent/registration/index.ts');
@@ -46,7 +46,7 @@ export async function clusterOf(
   const beside: RegisterPlan['beside'] = (client, id, over) =>
     void obeyRestarts(client, { name, id }, restart, over);
   if (!isOne) {
-    if (service === null) throw new Error('a service has a port');
+    if (service === null) throw new Error('a run without -one must have a port');
     return { place, join: (note) => registered({ ...service, cluster, beside, note }), env };
   }
   const plan = {
@@ -78,8 +78,8 @@ export async function checkCluster({
     await client.close();
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    const way = '-a or DOOZER_URI says where it is; -local needs none';
-    throw new Complaint(`Error: -one needs a cluster, and none answers here; ${way}`);
+    const way = 'set its address with -a or DOOZER_URI, or use -local';
+    throw new Complaint(`Error: -one needs a cluster, but none responds on this machine; ${way}`);
   }
 }
 

@@ -21,7 +21,9 @@ export async function keptOf(
   const copied = allGiven(flags, 'from');
   const given = [...allGiven(flags, 'keep'), ...copied];
   if (copied.length > 0 && (given.length > copied.length || !isOn(flags, 'local'))) {
-    throw misused('-from starts one more beside the others: it needs -local, and no -keep');
+    throw misused(
+      '-from starts an additional instance, so it needs -local and cannot be combined with -keep',
+    );
   }
   const commands = commandsOf(flags, given.length > 0);
   const beforeSave = lastGiven(flags, 'before-save');
@@ -54,7 +56,7 @@ export async function keptOf(
       const [, path, url] = /^([^=]+)=(.+)$/s.exec(text) ?? [];
       if (path === undefined || url === undefined) {
         throw misused(
-          `-${copied.length > 0 ? 'from' : 'keep'} ${shown(text)}: a folder and a store are wanted, as in: ${example}`,
+          `invalid -${copied.length > 0 ? 'from' : 'keep'} ${shown(text)}: expected a directory and a store, as in: ${example}`,
         );
       }
       // A relative store path is also resolved against the original working directory.
@@ -84,7 +86,7 @@ function parseExcluded(text: string): string {
   const path = normalize(text).replace(/\/+$/, '');
   if (isAbsolute(text) || ['.', '..'].includes(path.split('/')[0] ?? '') || /[*?]/.test(path)) {
     throw misused(
-      `-exclude ${shown(text)}: expected a relative path inside the kept folder, without wildcards`,
+      `-exclude ${shown(text)}: expected a relative path inside the kept directory, without wildcards`,
     );
   }
   return Buffer.from(path).toString('latin1');
@@ -94,12 +96,14 @@ function parseExcluded(text: string): string {
 function commandsOf(flags: VerbContext['flags'], isStored: boolean) {
   const [save, load] = ['save', 'load'].map((name) => lastGiven(flags, name) || null);
   if (!save && !load) return null;
-  if (isStored) throw misused('-save and -load stand instead of -keep and -from: use either');
+  if (isStored) throw misused('-save and -load cannot be combined with -keep or -from');
   if (load && !isOn(flags, 'one')) {
-    throw misused('-load needs -one: else nobody knows which machine has the newest data');
+    throw misused('-load needs -one, which records the machine that has the latest data');
   }
   if (!save || (!load && isOn(flags, 'one'))) {
-    throw misused('-save and -load belong together: what one machine saves the next one loads');
+    throw misused(
+      '-save and -load must be used together, so that the next machine can load the saved data',
+    );
   }
   return { save, load: load ?? null };
 }
@@ -113,21 +117,19 @@ function checkPlaces(places: readonly KeptPlace[], folder: RunFolder): void {
   for (const [i, { root, store }] of places.entries()) {
     if (isWithin(notes, root)) {
       throw misused(
-        `-keep ${root}: what is noted of this machine lies in it, ${notes}; take another folder, or -state`,
+        `-keep ${root}: contains the run's state directory, ${notes}; choose another directory, or use -state`,
       );
     }
     if (isWithin(realOf(store.name), root)) {
-      throw misused(`-keep ${root}: its own store lies in it, ${store.name}`);
+      throw misused(`-keep ${root}: contains its own store, ${store.name}`);
     }
     for (const other of places.slice(i + 1)) {
       if (isWithin(root, other.root) || isWithin(other.root, root)) {
-        throw misused(
-          `-keep: of ${root} and ${other.root} one lies in the other: keep the outer one`,
-        );
+        throw misused(`-keep: ${root} and ${other.root} are nested; keep only the outer one`);
       }
       if (store.name === other.store.name) {
         throw misused(
-          `-keep: ${root} and ${other.root} need a store each, such as ${store.name}/2`,
+          `-keep: ${root} and ${other.root} need separate stores, such as ${store.name}/2`,
         );
       }
     }

@@ -26,7 +26,7 @@ export const lastStartOf =
             compares: [when.created(lock, '=', turn.token)],
             ifTrue: [put(path, whoAmI())],
           });
-          if (!done.succeeded) throw new Error(`the lock of ${name} is lost`);
+          if (!done.succeeded) throw new Error(`the lock of ${name} was lost`);
           return noteOf((await client.members()).lineage, done.results[0].revision);
         }),
     };

@@ -27,7 +27,7 @@ export function wishOf(
   const given = new Set(flags.given.flatMap(([name, value]) => (value === 'false' ? [] : [name])));
   const [order, other] = (['stop', 'restart'] as const).filter((name) => isOn(flags, name));
   const start = ofStart.find((name) => given.has(name));
-  if (other !== undefined) throw misused('-stop and -restart exclude each other');
+  if (other !== undefined) throw misused('-stop and -restart cannot be combined');
   if (flags.given.some(([name]) => name === 'choose')) {
     const stray = order ?? start;
     if (stray === undefined) return 'choose';
@@ -37,18 +37,18 @@ export function wishOf(
   }
   if (order !== undefined && start !== undefined) {
     throw misused(
-      `-${order} takes no -${start}: to change how it runs, stop it, and type the new line`,
+      `-${order} takes no -${start}; to change the options, stop the run and start it again`,
     );
   }
   if (isOn(flags, 'local')) {
     if (isOn(flags, 'one')) {
       throw misused(
-        '-one lets one of several machines run it, -local asks nobody: use one of them',
+        '-one and -local cannot be combined: -one needs a cluster, and -local uses none',
       );
     }
     const stray = ofOthers.find((name) => given.has(name));
     if (stray !== undefined) {
-      throw misused(`-${stray} is for other machines, which -local tells nothing: use one of them`);
+      throw misused(`-${stray} needs a cluster, so it cannot be combined with -local`);
     }
   }
   return order ?? (start === undefined ? 'look' : 'start');

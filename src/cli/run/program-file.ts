@@ -28,7 +28,7 @@ export function checkProgram(program: string, path: string | undefined, cwd: str
   }
   const here = isPath ? 'none' : kindOf(resolve(cwd, program));
   if (isPath && kinds.includes('folder')) {
-    throw new Complaint(`${start}: it is a folder`, status.cannotRun);
+    throw new Complaint(`${start}: it is a directory`, status.cannotRun);
   }
   if (!kinds.includes('file') && here === 'none') {
     throw new Complaint(`${start}: no such program${wayFor(program)}`, status.notFound);
@@ -40,23 +40,23 @@ export function checkProgram(program: string, path: string | undefined, cwd: str
     throw new Complaint(`${start}: it is not in PATH; ${instead}`, status.notFound);
   }
   const way = interpreter === undefined ? `chmod +x ${shown(program)}` : instead;
-  throw new Complaint(`${start}: it has no execute bit; ${way}`, status.cannotRun);
+  throw new Complaint(`${start}: it is not executable; ${way}`, status.cannotRun);
 }
 
 /** Suggests a fix if the program name contains shell syntax. */
 function wayFor(program: string): string {
   if (/^[\w.-]+=/.test(program)) return `; use "env ${shown(program)}"`;
-  return /\s/.test(program) ? '; leave out the quotes, or use "sh -c" before them' : '';
+  return /\s/.test(program) ? '; remove the quotes, or put "sh -c" before them' : '';
 }
 
 /** Returns the problem with a script's shebang line, or `null` if it is valid or absent. */
 function whyNoInterpreter(file: string): string | null {
   const [, interpreter = ''] = /^#![ \t]*([^ \t\n]+)/.exec(beginningOf(file)) ?? [];
   if (/^#![^\n]*\r\n/.test(beginningOf(file))) {
-    return `its lines end as on Windows, and so its interpreter is not found; use "sed -i 's/\\r$//' ${shown(file)}"`;
+    return `it has Windows line endings, so its interpreter is not found; use "sed -i 's/\\r$//' ${shown(file)}"`;
   }
   if (interpreter === '' || kindOf(interpreter) !== 'none') return null;
-  return `its first line asks for ${shown(interpreter)}, which is not there`;
+  return `its interpreter ${shown(interpreter)} does not exist`;
 }
 
 /** Reads the start of a file, as much as the kernel reads to find the interpreter. */

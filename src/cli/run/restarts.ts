@@ -70,7 +70,7 @@ async function wish(
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;
     // Earlier instances may already have been restarted.
-    throw new Complaint(`Error: ${name} is being restarted by somebody else`, status.not, {
+    throw new Complaint(`Error: ${name} is being restarted by another command`, status.not, {
       effect: 'unknown',
     });
   }
@@ -112,24 +112,24 @@ export async function restartAll(
   const all = instances.map(({ id }) => id);
   const strangers = queue.length > 0 ? [] : await withoutKeeper(client, name, all, lease);
   for (const id of strangers) {
-    note(`${name} ${id} is left as it is: no "doozer run" that answers keeps it alive`);
+    note(`skipping ${name} ${id}: it has no responding "doozer run" supervisor`);
   }
   const ids = queue.length > 0 ? [onlyId] : all.filter((id) => !strangers.includes(id));
   if (ids.length === 0) {
-    throw new Complaint(`Error: no "doozer run" keeps an instance of ${name} alive`, status.not);
+    throw new Complaint(`Error: no instance of ${name} is supervised by "doozer run"`, status.not);
   }
   for (const [i, id] of ids.entries()) {
     await wish(client, { id, name }, whoAmI(), lease);
     const why = await whyNotDone(client, { id, name }, stopMs);
     if (why !== null) {
-      const rest = i === ids.length - 1 ? '' : '; the others were left as they are';
+      const rest = i === ids.length - 1 ? '' : '; the remaining instances were not restarted';
       throw new Complaint(
-        `Error: ${name} ${id} is not well after its restart: ${why}${rest}`,
+        `Error: ${name} ${id} is unhealthy after its restart: ${why}${rest}`,
         status.failed,
         { effect: 'unknown' },
       );
     }
-    note(`${name} ${id} was started anew`);
+    note(`${name} ${id} was restarted`);
   }
   return ids;
 }
@@ -151,5 +151,5 @@ async function whyNotDone(
   }
   const { instances } = await othersOf(client, name);
   const reason = instances.find((one) => one.id === id)?.reason;
-  return reason || `nothing was heard of it for ${durationText(stopMs)}`;
+  return reason || `no response within ${durationText(stopMs)}`;
 }

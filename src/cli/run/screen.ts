@@ -30,7 +30,7 @@ export function screenOf(it: Shown, listChoices: typeof choicesOf): string {
   rows.push(['died', last === null ? 'never' : deathText(last, record?.deaths ?? 0)]);
   if (last !== null) rows.push(['because', `it ${last.why}`]);
   if (it.isDiskFull) {
-    rows.push(['disk', `FULL: what it says may be lost; make room for ${folder}`]);
+    rows.push(['disk', `FULL: output may be lost; free up space for ${folder}`]);
   }
   for (const one of it.kept) {
     rows.push(['data', keptText(one)]);
@@ -53,38 +53,38 @@ export function stateText({ keepers, kept, program, record, stopped }: RunView):
   if (program !== null) {
     const how = stopped.includes(program.pid) ? 'STANDS STILL' : 'runs';
     const is = `${how} for ${spanText(program.ageMs)}, process ${program.pid}`;
-    if (keepers.length === 0) return `${is}, and NOBODY watches over it`;
+    if (keepers.length === 0) return `${is}, and has NO SUPERVISOR`;
     return record?.state === 'stopping' ? `is being stopped, process ${program.pid}` : is;
   }
   if (keepers.length > 0) {
     if (record?.state === 'standby') return 'stands by: another machine may run it';
     const next = record?.nextStart ?? null;
     if (next === null && kept.some(({ problem }) => problem !== null)) {
-      return 'DOES NOT RUN: it waits for its data';
+      return 'DOES NOT RUN: waiting for its data';
     }
     const inMs = next === null ? 0 : -sinceMs(next);
-    return `DOES NOT RUN, and is started again ${inMs < 1000 ? 'now' : `in ${spanText(inMs)}`}`;
+    return `DOES NOT RUN, and will restart ${inMs < 1000 ? 'now' : `in ${spanText(inMs)}`}`;
   }
   if (record?.state === 'misconfigured') return 'was GIVEN UP: its configuration is wrong';
-  return record?.state === 'ended' ? 'was stopped' : 'DOES NOT RUN, and nobody watches over it';
+  return record?.state === 'ended' ? 'was stopped' : 'DOES NOT RUN, and has no supervisor';
 }
 
 function nextText({ keepers, kept, name, others, program, record, stopped }: Shown): string {
   if (stopped.length > 0) {
-    return `somebody has stopped ${stopped.length} of its processes: \`kill -CONT ${stopped.join(' ')}\``;
+    return `resume its suspended processes (${stopped.length}): \`kill -CONT ${stopped.join(' ')}\``;
   }
   if (keepers.length > 0) {
     if (kept.some(({ question }) => question)) return 'see the choices above';
     if (record?.state === 'standby') {
       return typeof others === 'string'
-        ? `see why the cluster does not answer: without it no machine starts ${name}`
-        : 'nothing here; its last words are where it runs';
+        ? `find out why the cluster does not respond, since no machine can start ${name} without it`
+        : 'nothing on this machine; the output is on the machine that runs it';
     }
     if (program === null && record?.lastDeath?.lines.some(isPortTaken) === true) {
-      return 'another program has its port; this shows which: `sudo ss -ltnp`';
+      return 'another program is using its port; to find it, run `sudo ss -ltnp`';
     }
     if (record?.health?.state === 'failing' || program === null) {
-      return `see below why; after a change \`doozer run -restart ${name}\``;
+      return `check the output below, fix the cause, then run \`doozer run -restart ${name}\``;
     }
     if (kept.some(({ isConsistent }) => !isConsistent))
       return 'start it with -before-save, to get consistent saves';
@@ -92,12 +92,12 @@ function nextText({ keepers, kept, name, others, program, record, stopped }: Sho
       ? 'fix the problem with its data'
       : 'nothing';
   }
-  const first = record?.state === 'misconfigured' ? 'mend its configuration, then ' : '';
+  const first = record?.state === 'misconfigured' ? 'fix its configuration, then ' : '';
   if (record?.unit) return `${first}start its unit: \`sudo systemctl start ${record.unit}\``;
   const line = lineForShell(record?.line ?? ['run', '-local', name, '--', 'PROGRAM']);
   // A backquote would break the formatting of the command.
-  const typed = line.includes('`') ? `the line of ${name}` : `\`doozer ${line}\``;
-  return `${first}type again, in its folder: ${typed}`;
+  const typed = line.includes('`') ? `the original command of ${name}` : `\`doozer ${line}\``;
+  return `${first}start it again from its directory: ${typed}`;
 }
 
 const isPortTaken = (line: string): boolean => /EADDRINUSE|address already in use/i.test(line);
@@ -108,7 +108,7 @@ const healthText = ({
   state,
 }: NonNullable<NonNullable<RunView['record']>['health']>): string => {
   const span = spanText(sinceMs(since));
-  if (state === 'unknown') return `not well yet, for ${span}${reason && `: ${reason}`}`;
+  if (state === 'unknown') return `not healthy yet, for ${span}${reason && `: ${reason}`}`;
   return state === 'passing' ? `well, for ${span}` : `FAILS, for ${span}: ${reason}`;
 };
 
@@ -126,7 +126,7 @@ function keptText({
   const fallback = consistentAt
     ? `the last consistent save is ${spanText(sinceMs(consistentAt))} old`
     : 'there is no consistent save';
-  const torn = isConsistent ? '' : `, NOT CONSISTENT: too much changes in it at once; ${fallback}`;
+  const torn = isConsistent ? '' : `, NOT CONSISTENT: the directory changes too fast; ${fallback}`;
   const trouble = problem === null ? '' : `; PROBLEM: ${problem}`;
   if (isCopy) return `${folder}, a copy from ${store}; it is not saved`;
   if (isCommand) return `${age} by -save${trouble}`;
@@ -134,8 +134,8 @@ function keptText({
 }
 
 function deathText({ at, ranMs }: Death, count: number): string {
-  const ran = ranMs === null ? '' : `, when it had run for ${spanText(ranMs)}`;
-  const times = count < 2 ? '' : `; ${count} times since the run was begun`;
+  const ran = ranMs === null ? '' : `, after running for ${spanText(ranMs)}`;
+  const times = count < 2 ? '' : `; ${count} times since the run started`;
   return `${spanText(sinceMs(at))} ago${ran}${times}`;
 }
 

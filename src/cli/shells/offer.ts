@@ -73,7 +73,9 @@ export function offerDoozerd(words: readonly string[]): Offer {
   const before = parseGoFlags(words.slice(0, -1), kindsOf(doozerdFlagTable));
   if (before.kind === 'bad') return offerValue(before, doozerdFlagTable, typed);
   if (typed.startsWith('-')) return beginning(typed, flagWords(doozerdFlagTable, '-'));
-  const commands = [...folderCommands, 'restore'].map((name): Candidate => [name, 'a data folder']);
+  const commands = [...folderCommands, 'restore'].map(
+    (name): Candidate => [name, 'operate on a data directory'],
+  );
   return before.given.length === 0 ? beginning(typed, commands) : nothing;
 }
 
