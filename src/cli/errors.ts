@@ -102,13 +102,20 @@ export function errorText(error: ClusterError, isSeen: boolean): string {
 const refusalIn = (message: string): string =>
   /permission denied.*/s.exec(message)?.[0] ?? 'permission denied';
 
+/**
+ * Errors in the caller's path, which get a description in the legacy form `NAME: detail`. The other names stay bare,
+ * because scripts branch on them and may compare the whole line.
+ */
+const explainedNames: ReadonlySet<DoozerName> = new Set(['BAD_PATH', 'ISDIR', 'NOTDIR']);
+
 function plainText(error: ClusterError): string {
   const name = doozerNames[error.code];
   if (name === null) return error.message;
   if (error.code === 'ERR_ACCESS_DENIED') return `OTHER: ${refusalIn(error.message)}`;
   if (name === 'OTHER') return `OTHER: ${error.message}`;
   const path = pathOf(error);
-  return path === null ? name : `${name}: ${path}`;
+  if (path !== null) return `${name}: ${path}`;
+  return explainedNames.has(name) ? `${name}: ${sentenceOf(error)}` : name;
 }
 
 function sentenceOf({ code, message: given }: ClusterError): string {

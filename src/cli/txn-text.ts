@@ -106,7 +106,7 @@ class Line {
 
   #take(wanted: string): Word {
     const word = this.#words[this.#next];
-    if (word === undefined) return this.#wrongAt(this.#endColumn, `${wanted} is wanted here`);
+    if (word === undefined) return this.#wrongAt(this.#endColumn, `expected ${wanted}`);
     this.#next += 1;
     return word;
   }

@@ -118,7 +118,7 @@ describe('doozer access add', () => {
     expect(first.errors).toContain('quote it so that the shell does not expand it');
     expect(first.errors).toContain('clients without a secret no longer have access');
     const second = await access('add', 'b', '-read', '/**');
-    expect(second.errors).not.toMatch(/quotes|first/);
+    expect(second.errors).not.toMatch(/quote|first/);
     expect((await access('remove', 'a')).errors).toBe('');
     expect((await access('remove', 'b')).errors).toContain('can read again');
   });
@@ -184,7 +184,7 @@ describe('doozer access renew and drop-old', () => {
     };
     seen(300_000);
     expect((await access('drop-old', 'deploy')).errors).toMatch(
-      /was used 5m\ds ago from 10.0.0.7: /,
+      /was used 5m\ds ago from 10.0.0.7; /,
     );
     expect(secretsOf('deploy')).toHaveLength(2);
     expect(await access('drop-old', 'deploy', '-force')).toMatchObject({ status: 0 });

@@ -173,7 +173,7 @@ describe('doozer backup', () => {
   it('reports the assumed time zone if none was given', async () => {
     const { errors } = await run('get -at 2025-01-03 :one /made');
     expect(errors).toMatch(
-      /2025-01-03 is taken for 2025-01-03[+-]\d\d:\d\d, as this machine has it/,
+      /interpreting 2025-01-03 as 2025-01-03[+-]\d\d:\d\d, in this machine's time zone/,
     );
   });
 });
@@ -200,7 +200,7 @@ describe('doozerd restore', () => {
     const terminal = new FakeTerminal();
     const words = ['restore', name, '-from', join(folder, 'one'), '-c', 'prod'];
     expect(await doozerd(words, terminal, async () => {})).toBeGreaterThan(0);
-    expect(terminal.errors).toMatch(/a folder, -from and -c are needed|correct the name/);
+    expect(terminal.errors).toMatch(/a directory, -from and -c are required|correct the name/);
   });
 
   it('rejects -force without -replace', async () => {

@@ -57,7 +57,7 @@ describe('doozer del -recursive', () => {
     const refused = await run(['/d']);
     expect(refused).toMatchObject({ status: 2, output: '' });
     expect(refused.errors).toMatch(
-      /^Error: 300 files at \/d would be deleted, in 3 steps; .* -yes /,
+      /^Error: 300 files at \/d would be deleted, in 3 steps, .*; add -yes/,
     );
     expect((await run(['-yes', '-json', '/d'])).output).toBe(
       '{"path":"/d","deleted":300,"changed":[]}\n',
@@ -76,7 +76,9 @@ describe('doozer del -recursive', () => {
       return 'yes';
     });
     expect(left).toMatchObject({ status: 1 });
-    expect(left.errors).toMatch(/4 files deleted; .*\n.*somebody wrote it meanwhile: \/d\/3\/3\n/);
+    expect(left.errors).toMatch(
+      /4 files deleted; .*\n.*because of a concurrent write: \/d\/3\/3\n/,
+    );
     expect(cluster.textAt('/d/3/3')).toBe('new');
     const added = await run(['/d'], () => {
       cluster.set('/d/later');

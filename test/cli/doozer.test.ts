@@ -294,7 +294,7 @@ describe('connecting to a cluster', () => {
     const { errors, status } = await run(['-a', 'doozer:?cn=none', '-b', boot, 'rev']);
     expect([status, errors]).toEqual([
       2,
-      'Error: No cluster "none" is announced in the boot cluster; -a or DOOZER_URI says where the cluster is (ERR_UNREACHABLE)\n',
+      'Error: No cluster "none" is announced in the boot cluster; set the cluster\'s address with -a or DOOZER_URI (ERR_UNREACHABLE)\n',
     ]);
   });
 

@@ -32,7 +32,7 @@ describe('doozer history', () => {
     cluster.oldest = 3;
     expect(await run(['history', '/ab'])).toMatchObject({
       errors: expect.stringMatching(
-        /no such change to \/ab is remembered\n.*before revision 3 are forgotten/,
+        /no matching changes to \/ab in the retained history\n.*starts at revision 3/,
       ),
     });
   });
@@ -56,7 +56,7 @@ describe('doozer history', () => {
     expect(await bodies('-since', '2000-01-01')).toEqual(['ann', 'bob', 'eve']);
     expect((await run(['history', '-since', 'noon', '/a'])).errors).toContain('-since "noon"');
     cluster.oldest = 2;
-    expect((await run(['history', '/a'])).errors).toMatch(/revision 2 are forgotten: 3h0m ago, at/);
+    expect((await run(['history', '/a'])).errors).toMatch(/starts at revision 2: 3h0m ago, at/);
   });
 
   it('prints past versions of files, and the command that restores deleted ones', async () => {

@@ -140,7 +140,7 @@ describe('the program under a lock', () => {
     for await (const { path } of client.walk('/lock/a/*')) await client.delete(path, -1);
     const { errors, status } = await ended;
     expect(status).toBe(123);
-    expect(errors).toMatch(/^doozer: lock "\/lock\/a" is lost: .*; ending "sh"\n$/);
+    expect(errors).toMatch(/^doozer: lock "\/lock\/a" was lost: .*; terminating "sh"\n$/);
     await until(() => !both.some(isAlive), 'the exit of both processes');
   });
 });

@@ -176,8 +176,8 @@ describe('doozer lock', () => {
     await server.stop();
     expect(await ended).toBe(123);
     expect(signalledAt['SIGTERM']).toBeLessThan(goneAt + 1000);
-    expect(terminal.errors).toMatch(/ends in [0-9]+ ms, since the cluster does not answer/);
-    expect(terminal.errors).toMatch(/could not be let go .* it ends within 1 s\n$/);
+    expect(terminal.errors).toMatch(/expires in [0-9]+ ms because the cluster does not respond/);
+    expect(terminal.errors).toMatch(/could not be released .* it will expire within 1 s\n$/);
   });
 
   it('releases the lock if the program cannot be started', async () => {

@@ -83,7 +83,9 @@ describe('cluster status', () => {
       const found = clusterStatusOf(surveyOf(health(0, { members }), health(1), health(2)));
       expect(found.verdict).toBe('degraded');
       expect(found.why).toEqual([`${idC} has not caught up with the leader`]);
-      expect(found.problems).toMatchObject([{ at: 'n2:1', next: expect.stringContaining('wait') }]);
+      expect(found.problems).toMatchObject([
+        { at: 'n2:1', next: expect.stringContaining('do not stop') },
+      ]);
     },
   );
 

@@ -38,7 +38,8 @@ afterAll(async () => {
 });
 
 /** Matches warnings, which may accompany an error. */
-const notes = /doozer: (-\S+ has no effect on|waiting for|nobody leads|"[^\n]*" names no file)/;
+const notes =
+  /doozer: (-\S+ has no effect on|waiting for|[^\n]* has no leader|"[^\n]*" cannot match a file)/;
 
 /** Counts the exit statuses, which are printed after a long run. */
 class Tally {

@@ -95,7 +95,7 @@ describe('watch and wait during node failures', () => {
     left.node.mood = 'up';
     expect(await watching).toBe(2);
     expect(terminal.errors).toMatch(
-      /^doozer: changes after revision 1 were forgotten meanwhile; changes are left from revision 4 on\nError: .*: it is forgotten; .* \(TOO_LATE\)\n$/,
+      /^doozer: changes after revision 1 have been compacted; the oldest available revision is 4\nError: .*: it has been compacted; .* \(TOO_LATE\)\n$/,
     );
   });
 });

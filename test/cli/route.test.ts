@@ -59,7 +59,7 @@ it.each([
   ['/api web', 'the host name is invalid'],
   ['shop.example/a/../b web', 'segments'],
   ['shop.example', 'missing service'],
-  ['shop.example Web_1', 'is no name of a service: it may contain only a-z'],
+  ['shop.example Web_1', 'invalid service name "Web_1": it may contain only a-z'],
   ['-remove shop.example web', '-remove takes only a host and path'],
 ])('rejects "%s" and explains why', async (line, why) => {
   const { errors, status } = await run(line);
@@ -70,6 +70,6 @@ it.each([
 it('does not overwrite an invalid route file', async () => {
   cluster.set('/route/shop.example', 'mine');
   const { errors } = await run('shop.example web');
-  expect(errors).toContain('/route/shop.example holds no routes: it is not valid JSON');
+  expect(errors).toContain('/route/shop.example is not a valid route file: it is not valid JSON');
   expect((await run('')).errors).toContain('is not a valid route file');
 });

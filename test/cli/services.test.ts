@@ -59,7 +59,7 @@ b         10.0.0.3:80  failing  -    100     -          a b
   });
 
   it.each([
-    [['Web'], 2, '"Web" is no name: it may contain only a-z, 0-9 and "-", as in "web"'],
+    [['Web'], 2, 'invalid name "Web": it may contain only a-z, 0-9 and "-", as in "web"'],
     [['wep'], 1, 'there is no service "wep"'],
     [['web', 'c'], 1, '"web" has no instance "c"; available: a, b'],
     [['-weight', '0', 'web', 'c'], 1, 'available: a, b'],

@@ -15,12 +15,12 @@ operations. If all comparisons hold, the "then" operations run; otherwise the "e
 atomically: if one is rejected, none takes effect. Write one comparison or operation per line; "#" starts a comment.
 
 Comparisons. A missing file has revisions 0 and lease 0, and its value satisfies only !=.
-  exists PATH                the file exists
-  absent PATH                the file does not exist
-  created PATH RELATION REV  the revision that created the file; RELATION is one of = != < >
-  changed PATH RELATION REV  the revision of its last write
+  exists PATH                 the file exists
+  absent PATH                 the file does not exist
+  created PATH RELATION REV   the revision that created the file; RELATION is one of = != < >
+  changed PATH RELATION REV   the revision of its last write
   value PATH RELATION "TEXT"  its body
-  lease PATH RELATION ID     its lease; RELATION is = or !=
+  lease PATH RELATION ID      its lease; RELATION is = or !=
 
 Operations. REV is a guard, as in the set and del commands. The default, -1, matches any revision.
   set PATH [REV] "TEXT" [lease ID]

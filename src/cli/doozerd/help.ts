@@ -178,7 +178,7 @@ Commands for a data directory that no node is running on:
   doozerd new-epoch [--yes] [-backup STORE [-backup-key FILE]] DIR
                               makes this node the only voter of a new epoch of the cluster. Use it after
                               losing a majority of the voters, or part of a sole voter's log. Writes that
-                              this node lacks are lost permanently. Without --yes, only shows the plan.
+                              this node lacks are lost permanently. Without -yes, only shows the plan.
                               Rejected while another member responds
   doozerd restore DIR -from STORE -c NAME [-at WHEN] [-replace]
                               creates a data directory from a backup, for an independent copy of the
