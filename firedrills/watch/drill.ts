@@ -52,7 +52,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   expect(wait.child.exitCode === 0, `wait ends well: ${wait.err()}`);
   expect(wait.out().includes(`"revision":${end},`), `wait tells revision ${end}: ${wait.out()}`);
   // It looks every five seconds, so its word may come after what it waited for.
-  const isBack = () => (/a node answers again/.test(watch.err()) ? true : null);
+  const isBack = () => (/reconnected to the cluster/.test(watch.err()) ? true : null);
   await until('the watch to say that a node is there again', awayMs, isBack);
   story.figure(
     `watch over ${rounds * places.length} kills and the loss of all nodes: ${revisions.length} records, each revision from ${from} to ${from + revisions.length - 1} once`,

@@ -288,7 +288,12 @@ describe('doozer lease', () => {
     for (const act of ['show', 'revoke', 'keep']) {
       const { errors, status } = await said('lease', act, id);
       expect(status).toBe(1);
-      expect(errors).toMatch(/^Error: .*[Ll]ease [0-9]+ is not there: it ended, or never was\n$/);
+      // Only `revoke` reports the state machine's own text.
+      const reason =
+        act === 'revoke'
+          ? 'is not there: it ended, or never was'
+          : 'does not exist: it has ended or was never granted';
+      expect(errors).toMatch(new RegExp(`^Error: .*[Ll]ease ${id} ${reason}\n$`));
     }
   });
 

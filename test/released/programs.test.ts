@@ -127,7 +127,7 @@ describe.each(
   if (node === '0.1.0') {
     it('reports that the node is too old to list its connections', async () => {
       const { code, err, out } = await doozer('clients');
-      expect(err).toBe(`doozer: ${address} is not counted: its release is too old to tell\n`);
+      expect(err).toBe(`doozer: skipping ${address}: its release is too old for this command\n`);
       expect([code, out]).toEqual([2, expect.stringMatching(/^ADDRESS .*\n$/)]);
     });
   }

@@ -14,7 +14,7 @@ it('adopts a program that 0.2.0 started, and prints its output', async () => {
   const line = [...'doozer run -local -state state web -- sh -c'.split(' '), script];
   const old = sandbox.start('0.2.0', line);
   await eventually(() => expect(old.output).toContain('before\n'));
-  expect((await sandbox.run('current', line)).err).toContain('web runs already');
+  expect((await sandbox.run('current', line)).err).toContain('web is already running');
   const { keepers, lines, program } = await status();
   expect(lines).toContain('before');
   for (const signal of ['SIGSTOP', 'SIGKILL']) for (const pid of keepers) process.kill(pid, signal);

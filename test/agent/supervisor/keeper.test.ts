@@ -59,7 +59,7 @@ describe('a supervised program', () => {
     expect(run.pid()).toBe(pid);
     const other = run.start(sleeper);
     expect((await other.exit).code).toBe(2);
-    expect(other.said.errors).toContain('web runs already on this machine');
+    expect(other.said.errors).toContain('web is already running on this machine');
     await until(() => said.output.includes('now supervises web'), 'the takeover message');
   });
 
@@ -122,7 +122,7 @@ describe('a supervised program', () => {
     writeFileSync(file, '');
     const restart = run.doozer('-restart', '-stop-time', '1h', 'web');
     expect((await restart.exit).code).toBe(2);
-    expect(restart.said.errors).toContain('web is not well after its restart: ');
+    expect(restart.said.errors).toContain('web is unhealthy after its restart: ');
     expect(restart.said.errors).toContain(why);
   });
 });

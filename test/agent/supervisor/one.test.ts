@@ -78,7 +78,7 @@ describe('a program that one of several machines runs', () => {
     await until(() => one.now()?.kept.some(({ problem }) => problem) === true, 'the load to fail');
     const { exit, said } = one.doozer('shop');
     expect((await exit).code).toBe(1);
-    expect(said.output).toContain('DOES NOT RUN: it waits for its data');
+    expect(said.output).toContain('DOES NOT RUN: waiting for its data');
   });
 
   it('resumes under its old lock after an outage longer than the lease', async () => {
@@ -141,16 +141,18 @@ it('registers a program that runs on every machine, and drains it before stoppin
   cluster.set('/run/shop/restart/stranger', 'vm 7');
   const second = elsewhere.doozer('-restart', 'shop');
   expect((await second.exit).code).toBe(1);
-  expect(second.said.errors).toContain('shop is being restarted by somebody else');
+  expect(second.said.errors).toContain('shop is being restarted by another command');
   cluster.delete('/run/shop/restart/stranger');
   const restart = elsewhere.doozer('-restart', 'shop');
   expect((await restart.exit).code).toBe(0);
-  expect(restart.said.errors).toContain('shop stranger is left as it is');
+  expect(restart.said.errors).toContain('skipping shop stranger');
   expect([isThere(pid), one.pid() > 0]).toEqual([false, true]);
   writeFileSync(broken, '');
   const failing = elsewhere.doozer('-restart', '-stop-time', '1h', 'shop');
   expect((await failing.exit).code).toBe(2);
-  expect(failing.said.errors).toContain(`shop ${id} is not well after its restart: it exited with`);
+  expect(failing.said.errors).toContain(
+    `shop ${id} is unhealthy after its restart: it exited with`,
+  );
   expect((await one.doozer('-stop', 'shop').exit).code).toBe(0);
   expect(instance(id)).toBe(null);
   const states = cluster.events.map(({ body }) => Buffer.from(body).toString());

@@ -23,7 +23,7 @@ it.runIf(canHideProc)('starts once, is recognised, taken over, restarted and sto
 
   const both = [start(), start()];
   const refused = await Promise.race(both.map((one) => one.exit.then(() => one)));
-  expect(refused.said.errors).toContain('web runs already on this machine');
+  expect(refused.said.errors).toContain('web is already running on this machine');
   const winner = both.find((one) => one !== refused);
   await until(() => winner?.said.output.includes('up\n') === true, 'the program');
 

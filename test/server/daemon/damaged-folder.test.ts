@@ -122,7 +122,9 @@ describe('a sole voter that lost acknowledged entries', () => {
     expect(checked.output).toMatch(/suspect up to index \d+ of term \d+/);
     const given = await inFolder('new-epoch', '--yes', town.data('0'));
     expect(given.status).toBe(0);
-    expect(given.output).toMatch(/^holds .*once held more, up to index \d+ of term \d+, and that/m);
+    expect(given.output).toMatch(
+      /^holds .*once had entries up to index \d+ of term \d+, which are lost/m,
+    );
     const again = await town.start('0');
     // The revision is beyond any that a client saw for the lost writes.
     expect(await (await town.client(again)).set('/after', 'x', 0)).toBeGreaterThan(1e9);
@@ -177,7 +179,9 @@ describe('doozerd check', () => {
     expect(await inFolder('check', town.data('0'))).toMatchObject({
       status: 2,
       output: '',
-      errors: expect.stringMatching(/a node runs on .*process \d+ holds it, on host .*; stop /),
+      errors: expect.stringMatching(
+        /a node is running on .*process \d+ holds it, on host .*; stop /,
+      ),
     });
   });
 

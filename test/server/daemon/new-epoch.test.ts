@@ -32,10 +32,12 @@ test('one of three nodes continues with all its data, and new members can join',
   expect(told).toMatchObject({ status: 0, errors: '' });
   expect(told.output).toMatch(/^voters {4}3 at the end of the log/m);
   expect(told.output).toMatch(
-    /^holds {5}what stands above; what others acknowledged without this node is gone/m,
+    /^holds {5}the log shown above; an unknown number of writes .* will be lost/m,
   );
   expect(told.output.match(/does not answer$/gm)).toHaveLength(2);
-  expect(told.output).toMatch(/no epoch was begun; "doozerd new-epoch --yes \S+" does it/);
+  expect(told.output).toMatch(
+    /no epoch was started; run "doozerd new-epoch --yes \S+" to start it/,
+  );
 
   const done = await newEpoch('--yes', town.data('0'));
   expect(done).toMatchObject({ status: 0, errors: '' });
@@ -63,7 +65,7 @@ test('reports that the survivor of two voters has every acknowledged write', asy
   await client.set('/x', 'y', 0);
   await ended(daemons);
   expect((await newEpoch(town.data('1'))).output).toMatch(
-    /^holds {5}all that was ever acknowledged: no majority was without this node$/m,
+    /^holds {5}all acknowledged writes, because every majority included this node$/m,
   );
 });
 
@@ -118,7 +120,7 @@ test('two survivors that use the same backup store start different epochs', asyn
   await initStore({ store: await openStore(folder, {}), key: null }, true);
   const told = await newEpoch('-backup', folder, town.data('0'));
   const command = `doozerd new-epoch --yes -backup '${folder}' ${town.data('0')}`;
-  expect(told.output).toContain(`no epoch was begun; "${command}" does it`);
+  expect(told.output).toContain(`no epoch was started; run "${command}" to start it`);
   const begin = (name: string) => newEpoch('--yes', '-backup', folder, town.data(name));
   expect((await begin('0')).output).toMatch(/^becomes {3}epoch 2 /m);
   expect((await begin('1')).output).toMatch(/^becomes {3}epoch 3 /m);
@@ -153,13 +155,13 @@ test('changes nothing while another member responds or a node is using the direc
   const [first, second, third] = await town.voters(3);
   const running = await newEpoch('--yes', town.data('0'));
   expect(running).toMatchObject({ status: 2, output: '' });
-  expect(running.errors).toMatch(/a node runs on/);
+  expect(running.errors).toMatch(/a node is running on/);
   await ended([first, third]);
   const refused = await newEpoch('--yes', town.data('0'));
   expect(refused).toMatchObject({ status: 2, output: '' });
   expect(refused.errors).toContain(`other members are running: ${second.address} (`);
   expect((await newEpoch(town.data('0'))).output).toMatch(
-    /ANSWERS: .*; once those that answer are stopped, "doozerd new-epoch --yes/s,
+    /ANSWERS: .*; stop the members that respond, then run "doozerd new-epoch --yes/s,
   );
   const back = await town.start('0');
   const client = await town.client(back, second);
