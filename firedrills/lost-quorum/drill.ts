@@ -68,7 +68,7 @@ async function ofThree(scratch: Scratch, story: Story): Promise<void> {
   expect(watch.status !== 0, `a watch from revision ${seen} does not go on (${watch.stderr})`);
   story.tell(`the third goes on alone: revision ${seen}, then ${rev}`);
   const again = cluster.start(1);
-  const advice = `start ${await cluster.id(1)} with an empty folder`;
+  const advice = `start ${await cluster.id(1)} with an empty data directory`;
   await until('the second to hear that it is of an epoch that is over', 10_000, () =>
     again.tail(10_000).includes(advice) ? true : null,
   );

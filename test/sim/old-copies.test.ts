@@ -237,7 +237,7 @@ describe('a voter on an older copy of its data directory', () => {
     hand.putBack('A', copy);
     hand.start('B');
     hand.start('A');
-    await hand.until(() => hand.lines.some((line) => / A error this data folder is/.test(line)));
+    await hand.until(() => hand.lines.some((line) => / A error this data directory is/.test(line)));
     expect(hand.leader).toBe(null);
     expect(hand.cluster.oldCopies.loss).toBe(null);
   });

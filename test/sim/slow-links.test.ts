@@ -66,7 +66,7 @@ test('closes a link that stalls or trickles in the middle of a message', async (
     if (!trickles) hand.cut('AB', 'C');
     const from = hand.lines.length;
     await hand.pass((limits.peerQuietTimesMax + 1) * limits.peerQuietMs);
-    expect(hand.lines.slice(from).join('\n')).toMatch(/C info link down.*silent through/);
+    expect(hand.lines.slice(from).join('\n')).toMatch(/C info link down.*no response to/);
   }
 });
 

@@ -178,7 +178,7 @@ export class MembershipController {
       case 'transfer':
         this.#handingOver();
         await node.transferLeadership(decision.to);
-        logger.info({ to: decision.to, why: decision.why }, 'leadership handed over');
+        logger.info({ to: decision.to, why: decision.why }, 'leadership transferred');
         return;
       case 'markDown':
         if (this.#unmarkable.has(decision.id)) return;
@@ -228,7 +228,7 @@ export class MembershipController {
     this.#lastRefusal = text;
     this.#parts.logger.debug(
       { decision: decision.kind, why: decision.why, error: error.message },
-      'step refused',
+      'membership step rejected',
     );
   }
 }

@@ -81,10 +81,10 @@ function takeVote(view: MembershipView, out: NodeId, successor: NodeId | null): 
   if (successor !== null) {
     return change(
       { kind: 'replace', out, in: successor, keep: true },
-      `the slot of ${out} goes to ${successor}`,
+      `the slot of ${out} is reassigned to ${successor}`,
     );
   }
-  return change({ kind: 'demote', id: out, park: true }, `${out} holds no slot any more`);
+  return change({ kind: 'demote', id: out, park: true }, `${out} no longer has a slot`);
 }
 
 /**
@@ -95,7 +95,7 @@ function leaveOffice(view: MembershipView, successor: NodeId | null): Decision |
   if (successor !== null) {
     return change(
       { kind: 'promote', id: successor },
-      `the slot of the leader goes to ${successor}`,
+      `the slot of the leader is reassigned to ${successor}`,
     );
   }
   const held = holders(view);
@@ -105,12 +105,14 @@ function leaveOffice(view: MembershipView, successor: NodeId | null): Decision |
   // Rotate through the candidates, because a voter with a full disk ignores the transfer.
   const next = able[view.handOvers % able.length];
   if (next === undefined) return null;
-  return { kind: 'transfer', to: next, why: 'the leader holds no slot any more' };
+  return { kind: 'transfer', to: next, why: 'the leader no longer has a slot' };
 }
 
 function promoteNamed(view: MembershipView, options: ControllerOptions): Decision | null {
   const named = namedLearners(view).find((id) => keepsUp(view, id, options));
-  return named === undefined ? null : change({ kind: 'promote', id: named }, 'a slot names it');
+  return named === undefined
+    ? null
+    : change({ kind: 'promote', id: named }, 'the spare is named in a slot');
 }
 
 function fillEmptySlot(view: MembershipView, options: ControllerOptions): Decision | null {
@@ -178,7 +180,8 @@ function unmark(view: MembershipView, options: ControllerOptions): Decision | nu
     const member = view.others.get(id);
     const isBack =
       acknowledges(view, id) && member !== undefined && !isSilent(view, member, options);
-    if (id === view.self || isBack) return { kind: 'clearMark', id, why: 'it is heard again' };
+    if (id === view.self || isBack)
+      return { kind: 'clearMark', id, why: 'the voter responds again' };
   }
   return null;
 }
@@ -191,7 +194,7 @@ function dropSilentLearner(view: MembershipView, options: ControllerOptions): De
   for (const id of view.learners) {
     const member = view.others.get(id);
     if (member === undefined || !isSilent(view, member, options)) continue;
-    return change({ kind: 'remove', id }, 'a silent spare');
+    return change({ kind: 'remove', id }, 'the spare is unresponsive');
   }
   return null;
 }

@@ -117,10 +117,10 @@ export class Applier {
    * is empty.
    */
   run(isLate: () => boolean): boolean {
-    assert(!this.#isFrozen, 'C2: a diverged state is not built upon');
+    assert(!this.#isFrozen, 'C2: no entry is applied to a diverged state');
     let count = 0;
     while (this.pendingCount > 0) {
-      this.#apply(must(this.#queue.shift(), 'the queue holds what its count says'));
+      this.#apply(must(this.#queue.shift(), 'the queue has an entry while its count is positive'));
       if ((++count & 63) === 0) this.#forgetOutrun();
       // Check after every entry, since a single entry can take milliseconds.
       if (!isLate()) continue;
@@ -135,7 +135,10 @@ export class Applier {
    * compaction instead of skipping them.
    */
   install(state: TreeState, meta: SnapshotMeta): void {
-    assert(meta.index > this.#applied.index, 'a snapshot only goes forward');
+    assert(
+      meta.index > this.#applied.index,
+      'an installed snapshot is newer than the applied state',
+    );
     this.#queue = new Ring(nextIndex(meta.index));
     this.#begin(state, meta);
   }
@@ -155,14 +158,17 @@ export class Applier {
    */
   replace(state: TreeState, meta: SnapshotMeta): void {
     assert(this.#isFrozen, 'C2: only a diverged state is replaced');
-    assert(meta.index >= this.#applied.index, 'C2: what was applied stays applied');
-    assert(meta.index <= this.takenIndex, 'C2: the log goes on where the state ends');
+    assert(
+      meta.index >= this.#applied.index,
+      'C2: the replacement is not older than the applied state',
+    );
+    assert(meta.index <= this.takenIndex, 'C2: the log continues from the replacement state');
     while (this.#queue.first <= meta.index) this.#queue.shift();
     this.#begin(state, meta);
   }
 
   #begin(state: TreeState, meta: SnapshotMeta): void {
-    assert(state.appliedIndex === meta.index, 'a snapshot is the state at its index');
+    assert(state.appliedIndex === meta.index, 'the state of a snapshot matches its index');
     this.#isFrozen = false;
     this.#state = state;
     this.#workRevision = state.revision;

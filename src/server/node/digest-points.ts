@@ -86,6 +86,6 @@ class LatePoint {
   get noted(): DigestPoint {
     if (this.#state !== null) this.#noted = pointOf(this.#state);
     this.#state = null;
-    return must(this.#noted, 'a point has its tree or its digest');
+    return must(this.#noted, 'a lazy point has either its tree or its digest');
   }
 }

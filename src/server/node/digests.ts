@@ -136,11 +136,14 @@ export class Digests {
     const { logger } = this.#parts;
     if (dispute !== null) {
       const held = [...dispute.groups].map(([digest, holders]) => `${holders.join()}: ${digest}`);
-      logger.error({ index: dispute.index, held }, 'voters differ and no majority agrees');
+      logger.error(
+        { index: dispute.index, held },
+        'voters have different states and no majority agrees',
+      );
     } else if (outvoted.length > 0) {
       logger.error({ nodes: outvoted }, 'the state of these nodes differs from that of a majority');
     } else {
-      logger.info({}, 'the nodes agree again');
+      logger.info({}, 'all nodes have the same state again');
     }
   }
 }

@@ -71,10 +71,10 @@ export class DiskRoom {
     const { isFull, freeBytes } = room;
     if (isFull && !wasFull) {
       const advice =
-        'sets are refused while this node leads and nobody else can; make room on the disk, or delete files';
+        'writes are rejected while this node is leader and no other voter can take over; free disk space or delete files';
       logger.error({ freeBytes, lowBytes: limits.diskLowBytes, advice }, 'disk is full');
     } else if (wasFull && !isFull) {
-      logger.info({ freeBytes }, 'disk has room again');
+      logger.info({ freeBytes }, 'disk has free space again');
       this.#handOverAtMs = 0;
       this.#isAlone = false;
     }
@@ -100,11 +100,11 @@ export class DiskRoom {
       if (to === id || this.#stopped || !this.isFull || core.role !== 'leader') continue;
       try {
         await owner.transferLeadership(to);
-        logger.info({ to }, 'leadership was handed over: the disk here is full');
+        logger.info({ to }, 'transferred leadership because the disk is full');
         this.#isAlone = false;
         return;
       } catch (error) {
-        logger.debug({ to, error: String(error) }, 'leadership was not taken over');
+        logger.debug({ to, error: String(error) }, 'leadership transfer failed');
       }
     }
     this.#isAlone = this.isFull && core.role === 'leader';

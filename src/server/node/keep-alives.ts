@@ -58,7 +58,7 @@ export class KeepAlives {
     const { core, boot, outbox } = this.#parts;
     if (core.role === 'leader') return this.#parts.leases.keepAlive(leases, renew, waiter);
     if (this.#asked.size >= limits.keepAlivesMax) {
-      return waiter.failed(overloaded('signs of life', limits.keepAlivesMax));
+      return waiter.failed(overloaded('keep-alives', limits.keepAlivesMax));
     }
     this.#count = (this.#count + 1) % perBoot;
     const n = boot * perBoot + this.#count;

@@ -381,4 +381,4 @@ const unrecorded = (error: ClusterError): ClusterError =>
       );
 
 const leaderChanged = (): ClusterError =>
-  new ClusterError('ERR_NO_LEADER', 'The leader changed while leases were kept alive; ask again');
+  new ClusterError('ERR_NO_LEADER', 'The leader changed during the keep-alive; retry');

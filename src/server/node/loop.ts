@@ -133,7 +133,7 @@ export class Loop {
   }
 
   async #run(): Promise<void> {
-    assert(!this.#isTurning, 'N1: turns never overlap');
+    assert(!this.#isTurning, 'N1: loop iterations never overlap');
     this.#isScheduled = false;
     if (this.#isStopped) return;
     this.#isTurning = true;

@@ -103,7 +103,10 @@ export class MembershipChanges {
       if (kind !== 'transfer' || !underWay) continue;
       this.#waiting.delete(ref);
       if (led === 'no more') resolve();
-      else reject(new ClusterError('ERR_TIMEOUT', 'No voter took leadership over in time'));
+      else
+        reject(
+          new ClusterError('ERR_TIMEOUT', 'Leadership transfer timed out: no voter took over'),
+        );
     }
   }
 
@@ -115,7 +118,11 @@ export class MembershipChanges {
   expire(nowMs: number): void {
     this.#end(
       ({ deadlineMs }) => deadlineMs <= nowMs,
-      () => new ClusterError('ERR_TIMEOUT', 'The change was not begun within its time'),
+      () =>
+        new ClusterError(
+          'ERR_TIMEOUT',
+          'The membership change could not be started in time; nothing was changed',
+        ),
     );
   }
 
@@ -142,5 +149,5 @@ export class MembershipChanges {
 const unknownOutcome = () =>
   new ClusterError(
     'ERR_OUTCOME_UNKNOWN',
-    'The change of members was begun and its outcome is not known',
+    'The membership change was started, but its outcome is unknown',
   );

@@ -294,7 +294,8 @@ export class Node {
    * leader.
    */
   async transferLeadership(to: NodeId | null): Promise<void> {
-    if (to === this.id) throw new ClusterError('ERR_BAD_ARGUMENT', 'A node succeeds another one');
+    if (to === this.id)
+      throw new ClusterError('ERR_BAD_ARGUMENT', 'A node cannot transfer leadership to itself');
     await this.#openChange('transfer', (ref) => ({ kind: 'transfer', ref, to }));
   }
 
@@ -430,7 +431,7 @@ export class Node {
   #openChange(kind: 'change' | 'transfer', inputOf: (ref: number) => Input): Promise<void> {
     if (this.#end === 'stopped') throw unserved('stopped');
     const { changes } = this.#parts;
-    if (changes.full) throw overloaded('changes of members', limits.changesMax);
+    if (changes.full) throw overloaded('membership changes', limits.changesMax);
     const { done } = changes.open(kind, this.#deadlineMs(), inputOf);
     this.#loop.wake();
     return done;
@@ -459,7 +460,7 @@ export class Node {
    */
   #fatal(error: unknown): void {
     const text = errorMessage(error);
-    this.#parts.logger.error({ error: text }, 'this node cannot go on');
+    this.#parts.logger.error({ error: text }, 'node stopped after a fatal error');
     if (this.#end === 'stopped') return;
     this.#end = 'stopped';
     this.#ticker?.cancel();

@@ -57,7 +57,7 @@ export class Notifications {
       case 'aloneInDoubt':
         return logger.error(
           { suspectIndex: notice.suspect.index, suspectTerm: notice.suspect.term },
-          'not serving: this node is the only voter it knows, and its log is damaged. Start the other voters, if there are any; else give up what is lost with `doozerd new-epoch` (docs/operations/troubleshooting.md, "Loss of the quorum")',
+          'not serving: this node is the only voter it knows, and its log is damaged. Start the other voters if there are any; otherwise accept the data loss with `doozerd new-epoch` (docs/operations/troubleshooting.md, "Loss of the quorum")',
         );
     }
   }
@@ -143,11 +143,11 @@ export class Notifications {
       suspectTerm: through.term,
     };
     if (neverHeld) {
-      logger.info(fields, 'doubt given up: a quorum never held what is lost here');
+      logger.info(fields, 'suspect entries discarded: they never reached a quorum');
     } else {
       logger.error(
         fields,
-        'doubt given up: no voter can show what may have followed this log. Power cuts tear what nobody was promised; if disks rotted, acknowledged writes are lost',
+        'suspect entries discarded: no voter has the entries that may have followed this log. After a power failure they were never acknowledged; after disk corruption, acknowledged writes may be lost',
       );
     }
   }

@@ -30,7 +30,10 @@ export class OpenStates {
   async open(isWaiting: () => boolean): Promise<SnapshotSource> {
     const { feedStatesMax: most } = limits;
     if (this.#open >= most) {
-      throw new ClusterError('ERR_OVERLOADED', `${most} readers have a snapshot open already`);
+      throw new ClusterError(
+        'ERR_OVERLOADED',
+        `${most} readers already have a snapshot open; retry later`,
+      );
     }
     this.#open += 1;
     try {
@@ -63,7 +66,9 @@ export class OpenStates {
         snapshotWriter.writeAgain();
       }
       if (!isWaiting() || clock.now() >= endMs) {
-        throw new ClusterError('ERR_TIMEOUT', 'This node has no snapshot to give', { cause });
+        throw new ClusterError('ERR_TIMEOUT', 'This node could not write a snapshot in time', {
+          cause,
+        });
       }
       await new Promise<void>((resolve) => clock.after(lookMs, resolve));
     }

@@ -82,7 +82,10 @@ export class Proposals {
     this.#bounds = bounds;
     this.#unsentFrom = firstN;
     const before = boot * batchesPerBoot;
-    assert(Number.isSafeInteger(before + batchesPerBoot), 'batches are numbered by boot');
+    assert(
+      Number.isSafeInteger(before + batchesPerBoot),
+      'the batch numbers of this boot are safe integers',
+    );
     this.#batches = new Ring(before + 1);
   }
 

@@ -84,7 +84,7 @@ export class Quarantine {
     if (this.#divergence === null) return;
     this.#divergence = null;
     this.#bar(false);
-    logger.info({ index: applier.applied.index }, 'the condemned state is replaced');
+    logger.info({ index: applier.applied.index }, 'replaced the condemned state');
   }
 
   #begin(divergence: Divergence): void {
@@ -94,7 +94,10 @@ export class Quarantine {
     this.#leaderlessBeats = 0;
     const { index, digest, majority, agree } = divergence;
     const fields = { index, digest, majority, agree };
-    logger.error(fields, 'this node holds another state than a majority: it is condemned');
+    logger.error(
+      fields,
+      "the state of this node differs from the majority's: it is condemned and stops serving",
+    );
     applier.freeze();
     snapshotSender.endAll();
     snapshotWriter.diverge();

@@ -4,7 +4,7 @@ import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
 import type { Command } from '../../core/tree/index.ts';
 
 export const overloaded = (what: string, max: number): ClusterError =>
-  new ClusterError('ERR_OVERLOADED', `Too many ${what} wait on this node: the limit is ${max}`);
+  new ClusterError('ERR_OVERLOADED', `Too many pending ${what} on this node: the limit is ${max}`);
 
 export const leaderOverloaded = (): ClusterError =>
   new ClusterError(
@@ -21,14 +21,14 @@ export const unserved = (why: 'stopped' | 'quorum' | 'empty'): ClusterError =>
 const noLeaderReasons = {
   quorum: 'No quorum: this node found no leader with a majority',
   empty:
-    'This node has nothing of the cluster yet: it was just taken in, or its log says what it waits for',
+    'This node has no cluster data yet: it has just joined, or is waiting for something that its log explains',
 } as const;
 
 /** Creates the error for a node whose state has diverged. The client should use another node. */
 export const diverged = (): ClusterError =>
   new ClusterError(
     'ERR_CONDEMNED',
-    'This node holds another state than a majority and fetches theirs; ask another node',
+    "The state of this node differs from the majority's and is being replaced; use another node",
   );
 
 /** Creates the error for a proposal that timed out. */
@@ -36,11 +36,11 @@ export const outcomeError = (sent: boolean, timeoutMs: number): ClusterError =>
   sent
     ? new ClusterError(
         'ERR_OUTCOME_UNKNOWN',
-        `outcome unknown: the write was handed on and not decided within ${timeoutMs} ms`,
+        `outcome unknown: the write was submitted but not confirmed within ${timeoutMs} ms`,
       )
     : new ClusterError(
         'ERR_NO_LEADER',
-        `No quorum: no leader was found within ${timeoutMs} ms; the write was not taken`,
+        `No quorum: no leader was found within ${timeoutMs} ms; the write was not applied`,
       );
 
 /**
@@ -77,7 +77,7 @@ export const isLargeBatch = (sizes: readonly number[]): boolean =>
 export const diskFull = (): ClusterError =>
   new ClusterError(
     'ERR_DISK_FULL',
-    "disk full: the leader's disk has no room and no other voter took over; deletes are taken",
+    'disk full: the leader has no free disk space and no other voter took over; deletes are still accepted',
   );
 
 /**

@@ -224,14 +224,14 @@ export class Replica extends Node {
 const behind = (revision: number): ClusterError =>
   new ClusterError(
     'ERR_TIMEOUT',
-    `This replica is behind: the cluster is at revision ${revision}, which did not come here in time`,
+    `This replica is behind: it did not reach the cluster's revision ${revision} in time`,
   );
 
 function readAnswer(bytes: Uint8Array): Reply {
   try {
     return decodeReply(bytes);
   } catch (error) {
-    const words = `The cluster's answer is not known to this release: ${String(error)}`;
+    const words = `This release cannot decode the cluster's response: ${String(error)}`;
     throw new ClusterError('ERR_OUTCOME_UNKNOWN', words, { cause: error });
   }
 }

@@ -58,5 +58,5 @@ export class RevisionWaiters {
 
 function answer(waiter: ViewWaiter, revision: Revision, view: ReturnType<ViewAt>): void {
   if (typeof view !== 'string') waiter.ready(view);
-  else waiter.failed(new ClusterError('ERR_COMPACTED', `Revision ${revision} is forgotten`));
+  else waiter.failed(new ClusterError('ERR_COMPACTED', `Revision ${revision} has been compacted`));
 }

@@ -117,7 +117,7 @@ export class SnapshotReceiver {
    * installed.
    */
   take(): Input | null {
-    assert(!this.#isStepped, 'a snapshot is settled in the turn in which it was stepped');
+    assert(!this.#isStepped, 'a snapshot is settled in the iteration that stepped it');
     const input = this.#input;
     this.#input = null;
     this.#isStepped = input !== null;
@@ -127,8 +127,11 @@ export class SnapshotReceiver {
   /** Returns the received snapshot, which the core has decided to install at `index`. */
   install(index: LogIndex): Received {
     const received = this.#received;
-    assert(received !== null && this.#isStepped, 'the core installs what has arrived');
-    assert(received.meta.index === index, 'the core installs what it was told of');
+    assert(received !== null && this.#isStepped, 'the core installs only a received snapshot');
+    assert(
+      received.meta.index === index,
+      'the core installs the snapshot that was announced to it',
+    );
     const { snapshotWriter, counters, logger } = this.#parts;
     snapshotWriter.installed();
     counters.snapshotsInstalled += 1;
@@ -190,7 +193,7 @@ export class SnapshotReceiver {
     if (!isDiskFull(error)) return owner.failed(error);
     logger.error(
       { index: this.#transfer?.meta.index ?? null },
-      'disk is full: no room for the snapshot of the leader',
+      "disk is full: cannot store the leader's snapshot",
     );
     await this.#abort().catch(owner.failed);
     this.#active = false;
@@ -243,7 +246,7 @@ export class SnapshotReceiver {
       const { from, meta } = transfer;
       this.#parts.logger.error(
         { from, index: meta.index, error: error.message },
-        'snapshot received cannot be read',
+        'cannot decode the received snapshot',
       );
       await this.#abort();
       return false;
@@ -304,10 +307,10 @@ export class SnapshotReceiver {
 
 /** Verifies that the decoded state has the index and term that the sender announced. */
 function checkPlace(state: TreeState, meta: SnapshotMeta): void {
-  assert(meta.index > 0, 'a snapshot stands for something');
+  assert(meta.index > 0, 'a snapshot has a positive index');
   if (state.appliedIndex === meta.index && state.appliedTerm === meta.term) return;
   throw new ClusterError(
     'ERR_DISK_CORRUPT',
-    `The snapshot is of index ${state.appliedIndex}, not ${meta.index}`,
+    `The snapshot has index ${state.appliedIndex}, expected ${meta.index}`,
   );
 }

@@ -199,7 +199,7 @@ export class SnapshotSender {
     } catch (error) {
       // Not fatal: the follower can use the next snapshot, or another leader's.
       const text = errorMessage(error);
-      logger.error({ to, error: text }, 'snapshot cannot be read');
+      logger.error({ to, error: text }, 'cannot read the snapshot to send');
       snapshotWriter.writeAgain();
       return false;
     }

@@ -259,7 +259,7 @@ export class SnapshotWriter {
       if (tries < triesMax && ((await log.upkeep?.spendReserve()) ?? false)) continue;
       this.#index = noIndex;
       this.#retryAtMs = clock.now() + limits.diskRetryMs;
-      logger.error({ index: meta.index }, 'disk is full: no room for a snapshot');
+      logger.error({ index: meta.index }, 'disk is full: cannot write a snapshot');
       return null;
     }
   }
@@ -291,10 +291,10 @@ export class SnapshotWriter {
       sink = (await snapshotStore.setAside?.(meta)) ?? null;
       if (sink === null) return;
       const figures = await writeState(state, sink, clock, () => this.#isStopped);
-      if (figures !== null) logger.info({ index }, 'the condemned state is kept in "damaged"');
+      if (figures !== null) logger.info({ index }, 'saved the condemned state in "damaged"');
     } catch (error) {
       const text = errorMessage(error);
-      logger.error({ index, error: text }, 'the condemned state cannot be kept');
+      logger.error({ index, error: text }, 'cannot save the condemned state');
       await sink?.abort().catch(() => {});
     }
   }

@@ -114,26 +114,30 @@ export class Starts {
     const newest = report?.own.at(-1);
     if (report !== null && newest !== undefined) {
       if (report.yours !== null && lacks(this.#history.own, report.yours)) {
-        this.#foundOlder('this data folder is an older copy: the node ran on since');
+        this.#foundOlder(
+          'this data directory is an older copy: the node has run since the copy was made',
+        );
       }
       if (this.#hasForgottenVoters(report)) {
-        this.#foundOlder('this data folder is an older copy: the node took in other voters since');
+        this.#foundOlder(
+          'this data directory is an older copy: the node has added other voters since the copy was made',
+        );
       }
       const known = this.#history.peers.get(peer);
       // Skip the check for the same start, since a later heartbeat may have arrived first on
       // another link.
       if (known !== undefined && newest.nonce !== known.nonce && lacks(report.own, known)) {
         this.#olderPeers.set(peer, false);
-        return `data folder: that of ${peer} is an older copy, without its start ${known.boot}`;
+        return `data directory: node ${peer} runs on an older copy, which lacks its start ${known.boot}`;
       }
     }
-    if (this.isOlderCopy) return "data folder: this node's is an older copy";
-    if (isElsewhere) return `data folder: a node on a copy of that of ${peer} is linked`;
+    if (this.isOlderCopy) return 'data directory: this node runs on an older copy';
+    if (isElsewhere) return `data directory: a duplicate of node ${peer} is already connected`;
     if (report?.isElsewhere === true) {
       this.#confirmation.revoke(peer);
-      return "data folder: a node on a copy of this node's is linked there";
+      return 'data directory: a duplicate of this node is already connected to the peer';
     }
-    if (report?.isOlderCopy === true) return `data folder: that of ${peer} is an older copy`;
+    if (report?.isOlderCopy === true) return `data directory: node ${peer} runs on an older copy`;
     this.#confirmation.confirm(peer);
     this.#olderPeers.delete(peer);
     if (newest !== undefined) {
@@ -167,7 +171,7 @@ export class Starts {
     // directory it copied.
     const isNew = this.#parts.core.term === 0;
     if ((this.#confirmation.isUnconfirmed || isNew) && this.#duplicates.isCertain) {
-      this.#foundOlder('a node on a copy of this data folder runs elsewhere');
+      this.#foundOlder('another node is running on a copy of this data directory');
       return null;
     }
     if (!this.#confirmation.isUnconfirmed) return null;
@@ -231,7 +235,7 @@ export class Starts {
    * without them.
    */
   overruled(): void {
-    this.#foundOlder('the other voters have given up entries that are committed here', {
+    this.#foundOlder('the other voters have discarded entries that are committed on this node', {
       isOverruled: true,
     });
   }
@@ -301,7 +305,10 @@ export class Starts {
 
   #foundOlder(why: string, { isOverruled = false } = {}): void {
     if (!this.#confirmation.markOlderCopy(isOverruled)) return;
-    this.#parts.logger.error({}, `${why}. It takes no part until it has a new id`);
+    this.#parts.logger.error(
+      {},
+      `${why}. This node stays out of the cluster until it has a new id`,
+    );
     this.#parts.owner.olderCopy();
   }
 

@@ -66,7 +66,7 @@ export class Dialler {
     });
     if (link === null) {
       this.#again();
-      this.#parts.unusable(`"${address}" is no address`);
+      this.#parts.unusable(`"${address}" is not a valid address`);
     }
     this.#link = link;
   }

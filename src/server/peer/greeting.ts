@@ -36,7 +36,7 @@ export function refusalOf(mine: PeerHello, theirs: PeerHello): string | null {
   if (theirs.oldestVersion > mine.version || theirs.version < mine.oldestVersion) {
     const their = `${theirs.oldestVersion} to ${theirs.version}`;
     const words = `version: peer speaks ${their}, this node ${mine.oldestVersion} to ${mine.version}`;
-    return `${words}; the older one needs the release of the newer one`;
+    return `${words}; upgrade the older node to the release of the newer one`;
   }
   if (theirs.clusterName !== mine.clusterName) {
     return `cluster name: peer has "${theirs.clusterName}", this node "${mine.clusterName}"`;
@@ -60,10 +60,10 @@ function lineageRefusal(mine: PeerHello, theirs: PeerHello): string | null {
     return `epoch: peer has ${epochText(other)}, this node ${epochText(ours)}`;
   }
   const [old, current] = other.epoch < ours.epoch ? [theirs, mine] : [mine, theirs];
-  const epochs = `${old.nodeId} has ${old.lineage?.epoch}, ${current.nodeId} ${current.lineage?.epoch}`;
+  const epochs = `${old.nodeId} has ${old.lineage?.epoch}, ${current.nodeId} has ${current.lineage?.epoch}`;
   // Name the node explicitly: both ends log this, and emptying the wrong data directory would lose
   // the cluster. A close reason is limited to 123 bytes.
-  return `epoch: ${epochs}; start ${old.nodeId} with an empty folder`;
+  return `epoch: ${epochs}; start ${old.nodeId} with an empty data directory`;
 }
 
 const hasSecret = (hello: PeerHello): boolean => hello.nonce.length > 0;

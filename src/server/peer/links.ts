@@ -108,7 +108,7 @@ export class Links implements PeerLinks {
       // Reject a duplicate only after its report was processed, so that the node on the copied data
       // directory can yield.
       const isCopy = peer.nodeId === nodeId;
-      return why ?? (isCopy ? `node id: peer says it is ${nodeId}, as this node is` : null);
+      return why ?? (isCopy ? `node id: peer has the same id as this node, ${nodeId}` : null);
     },
   };
 
@@ -180,9 +180,11 @@ export class Links implements PeerLinks {
       ...this.#sharedEvents,
       up: (link) => {
         const hello = link.peer;
-        assert(hello !== null, 'a link that is up has heard a hello');
+        assert(hello !== null, 'an established link has the hello of its peer');
         // The peer has opened a new link, so its previous one is obsolete.
-        this.#inboundOf.get(hello.nodeId)?.close(closeCodes.replaced, 'another link', true);
+        this.#inboundOf
+          .get(hello.nodeId)
+          ?.close(closeCodes.replaced, 'replaced by another link', true);
         this.#inboundOf.set(hello.nodeId, link);
         this.#heardOf(hello);
         this.#onUp(hello.nodeId, link);
@@ -293,7 +295,10 @@ export class Links implements PeerLinks {
       if (bytes.length <= limits.frameBytesMax) this.#sendBytes(link, bytes);
       else {
         this.#framesDropped++;
-        this.#parts.logger.error({ peer: to, bytes: bytes.length }, 'message exceeds a frame');
+        this.#parts.logger.error(
+          { peer: to, bytes: bytes.length },
+          'message is too large for a frame',
+        );
       }
     }
   }
@@ -341,7 +346,7 @@ export class Links implements PeerLinks {
         ...this.#sharedEvents,
         up: (link) => {
           const peer = link.peer?.nodeId;
-          assert(peer !== undefined, 'a link that is up has heard a hello');
+          assert(peer !== undefined, 'an established link has the hello of its peer');
           this.#dialledOf.set(peer, link);
           this.#onUp(peer, link);
         },
@@ -364,7 +369,7 @@ export class Links implements PeerLinks {
   #drop(dialler: Dialler): void {
     const { address, peer } = dialler;
     this.#diallers.delete(address);
-    dialler.stop(closeCodes.replaced, 'no longer dialled here');
+    dialler.stop(closeCodes.replaced, 'this address is no longer dialled');
     if (!dialler.isIdle) this.#leaving.add(dialler);
     if (peer !== null) this.news.forget(peer.nodeId);
   }
@@ -385,7 +390,7 @@ export class Links implements PeerLinks {
     // All members that this node knew may be gone, and their successors may not know its address.
     if (this.#isSearching && this.#parts.elsewhere().includes(address)) return null;
     const member = this.#memberAt(address);
-    return `node id: ${address} is ${nodeId}, ${member === null ? 'no member' : `not ${member}`}`;
+    return `node id: ${address} is ${nodeId}, ${member === null ? 'not a member' : `not ${member}`}`;
   }
 
   /**
@@ -413,7 +418,7 @@ export class Links implements PeerLinks {
     this.#framesReceived++;
     this.#bytesReceived += bytes.length;
     const boot = link.peer?.boot;
-    assert(boot !== undefined, 'a frame comes after a hello');
+    assert(boot !== undefined, 'frames arrive only after the hello');
     let frame: PeerFrame;
     try {
       frame = decodePeerFrame(bytes);

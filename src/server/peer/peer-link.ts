@@ -132,7 +132,7 @@ export class PeerLink implements Link {
     this.#quietTimes = this.#heard ? 0 : this.#quietTimes + 1;
     this.#heard = false;
     if (this.#quietTimes >= limits.peerQuietTimesMax) {
-      this.end(`silent through ${this.#quietTimes} signs of life asked for`);
+      this.end(`no response to ${this.#quietTimes} heartbeats`);
     } else {
       // Ping even while messages arrive: a peer that is sending a lot may receive nothing else from
       // this node for a while.
@@ -186,7 +186,7 @@ export class PeerLink implements Link {
     this.#heard = true;
     // Ignore messages that arrive after this end has closed.
     if (!this.#parts.wire.isOpen) return;
-    if (bytes === null) this.close(closeCodes.badFrame, 'a text message', false);
+    if (bytes === null) this.close(closeCodes.badFrame, 'unexpected text message', false);
     else if (this.#peer !== null) this.#parts.events.frame(this, bytes);
     else if (this.#unreported !== null) this.#onReport(bytes, this.#unreported);
     else if (this.#unproven !== null) this.#onProof(bytes, this.#unproven);
@@ -225,7 +225,7 @@ export class PeerLink implements Link {
     const theirs = this.#decoded(decodePeerHello, bytes);
     if (theirs === null) return;
     const mine = this.#parts.hello();
-    if (isSelf(mine, theirs)) return this.close(closeCodes.replaced, 'this node itself', true);
+    if (isSelf(mine, theirs)) return this.close(closeCodes.replaced, 'connected to itself', true);
     const refusal = refusalOf(mine, theirs) ?? this.#parts.expect(theirs);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
     this.#theirs = bytes.slice();
@@ -262,7 +262,8 @@ export class PeerLink implements Link {
     }
     this.#refused = true;
     this.#deadline.cancel();
-    const refuse = () => this.close(closeCodes.refused, 'secret: peer has another', false);
+    const refuse = () =>
+      this.close(closeCodes.refused, 'secret: peer has a different secret', false);
     if (this.dialled) refuse();
     else this.#deadline = clock.after(wrongProof(), refuse);
   }

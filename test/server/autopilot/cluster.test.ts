@@ -29,7 +29,7 @@ test('removes an unresponsive voter, empties its slot, deletes its files, and no
   const alarms = 'AB'.split('').flatMap((letter) => cluster.life(letter).logged);
   expect(alarms.some((line) => line.startsWith('error the cluster is smaller'))).toBe(true);
   cluster.board.heal();
-  await cluster.until(() => cluster.life('C').toldRemovedBy.length > 0, 'C is told');
+  await cluster.until(() => cluster.life('C').toldRemovedBy.length > 0, 'C is notified');
   await cluster.run(2000);
   expect(cluster.voters()).toBe('AB');
 });
@@ -109,7 +109,7 @@ test('reassigning the slot of a sole voter moves the cluster to the spare', asyn
   await cluster.write('A', '/ctl/cal/0', idOf('B'));
   await cluster.until(
     () => cluster.voters() === 'B' && cluster.learners() === 'A',
-    'B alone votes',
+    'B is the only voter',
   );
   expect(cluster.slots()).toEqual({ 0: 'B' });
 });

@@ -120,8 +120,8 @@ const { raft } = steady;
 test.each<[string, NodeStatus]>([
   ['follows', { ...steady, raft: { ...raft, role: 'follower' } }],
   ['has committed nothing in its term', { ...steady, raft: { ...raft, established: false } }],
-  ['has a change under way', { ...steady, raft: { ...raft, changePending: true } }],
-  ['hands leadership over', { ...steady, raft: { ...raft, transferring: true } }],
+  ['has a change pending', { ...steady, raft: { ...raft, changePending: true } }],
+  ['is transferring leadership', { ...steady, raft: { ...raft, transferring: true } }],
   ['has not applied its own no-op', { ...steady, raft: { ...raft, term: term(4) } }],
   ['has slots older than the membership', { ...steady, appliedIndex: logIndex(8) }],
   ['goes', { ...steady, life: 'draining' }],
@@ -141,7 +141,7 @@ test('does not promote a lagging spare', async () => {
 async function handOvers(answer: () => Promise<void>) {
   const c = idOf('C');
   const all = { ...membership, voters: [a, b, c], learners: [] };
-  const progress = [b, c].map((id) => ({ ...must(raft.progress[0], 'B has some'), id }));
+  const progress = [b, c].map((id) => ({ ...must(raft.progress[0], 'the progress of B'), id }));
   const peers = [b, c].map((id) => ({ id, address: `${id}:1`, silentMs: 0 }));
   const status: NodeStatus = {
     ...steady,
@@ -171,8 +171,8 @@ async function handOvers(answer: () => Promise<void>) {
 }
 
 test.each([
-  ['was handed over and came back', () => Promise.resolve()],
-  ['nobody took over', () => Promise.reject(new ClusterError('ERR_TIMEOUT', 'No voter did'))],
+  ['leadership returns after a transfer', () => Promise.resolve()],
+  ['no voter takes over', () => Promise.reject(new ClusterError('ERR_TIMEOUT', 'No voter did'))],
 ])('backs off and alternates targets when %s', async (_what, answer) => {
   const { to, pauses } = await handOvers(answer);
   expect(pauses).toEqual([5, 10, 20, 40, 60, 60]);

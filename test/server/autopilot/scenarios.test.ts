@@ -71,11 +71,11 @@ function tell(decision: Decision | null): string {
     case 'demote':
       return `demote ${letterOf(change.id)}${change.park ? ', parked' : ''}${why}`;
     case 'replace': {
-      const rest = change.keep ? ', who stays as a spare' : ', who is gone';
+      const rest = change.keep ? ', which stays as a spare' : ', which is removed';
       return `replace ${letterOf(change.out)}${rest}, by ${letterOf(change.in)}${why}`;
     }
     default:
-      throw new Error(`the membership controller never asks for ${change.kind}`);
+      throw new Error(`the membership controller never requests ${change.kind}`);
   }
 }
 
@@ -166,7 +166,7 @@ function note(story: Story, line: string): void {
   const fact = factOf(line);
   const [name = '', what = ''] = fact.words;
   const act = facts[name];
-  assert(act !== undefined, `nothing is known of "${name}"`);
+  assert(act !== undefined, `unknown directive "${name}"`);
   act(story, what, fact);
 }
 

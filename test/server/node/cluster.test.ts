@@ -40,7 +40,7 @@ test('all writes of one loop iteration are forwarded in one message', async () =
   const cluster = await Cluster.of('ABC', byHand);
   cluster.board.recording = true;
   const outcomes = Array.from({ length: 100 }, (_, i) => cluster.set('B', `/n/${i}`, 'x'));
-  await cluster.until(() => outcomes.every(({ calls }) => calls === 1), 'all are answered');
+  await cluster.until(() => outcomes.every(({ calls }) => calls === 1), 'all writes complete');
   const forwards = cluster.board.sent.flatMap(({ frame }) =>
     frame.nodeMessages.filter(({ kind }) => kind === 'forward'),
   );

@@ -76,7 +76,10 @@ async function leadsA(): Promise<void> {
 async function recovered(letter: string): Promise<void> {
   await cluster.until(() => serves(letter), `${letter} serves again`);
   const isAccused = (by: string) => digestsOf(by).outvoted.includes(idOf(letter));
-  await cluster.until(() => !cluster.running().some(isAccused), 'the others have heard of it');
+  await cluster.until(
+    () => !cluster.running().some(isAccused),
+    'the other nodes no longer report it',
+  );
   cluster.wrong.delete(letter);
   await cluster.converge();
   const others = cluster.running().filter((other) => !cluster.wrong.has(other));
@@ -149,7 +152,7 @@ test('a diverged node acknowledges and votes, never campaigns, and does not serv
   await cluster.until(() => {
     roles += ` ${cluster.status('B').raft.role}`;
     return cluster.leader() === 'C';
-  }, 'C leads by the vote of B');
+  }, 'C is elected with the vote of B');
   expect(roles).not.toContain('andidate');
   const write = await cluster.write('C', '/x', 'y');
   expect(write.value?.kind).toBe('applied');
@@ -169,7 +172,10 @@ test('a leader with a corrupt tree transfers leadership, and no other node is ma
   expect(serves('A')).toBe(true);
   await diverged('A');
   expect(cluster.node('A').leads()).toBe(false);
-  await cluster.until(() => cluster.leader() !== 'A' && cluster.leader() !== null, 'another leads');
+  await cluster.until(
+    () => cluster.leader() !== 'A' && cluster.leader() !== null,
+    'another node is leader',
+  );
   await onlyDiverged('A', 3000);
   await recovered('A');
   const write = await cluster.write('A', '/x', 'y');
@@ -190,7 +196,7 @@ test('a diverged leader that cannot transfer leadership stays leader but does no
   expect(cluster.node('A').leads()).toBe(false);
   expect(cluster.read('A').error?.code).toBe('ERR_CONDEMNED');
   cluster.board.rules.length = 0;
-  await cluster.until(() => cluster.leader() !== 'A', 'another leads');
+  await cluster.until(() => cluster.leader() !== 'A', 'another node is leader');
   await recovered('A');
 });
 
@@ -310,9 +316,9 @@ test('a diverged node that is the only electable one is eventually elected and t
   cluster.board.cut(idOf(leader), idOf(other));
   const { index } = cluster.status('B').raft.last;
   const write = cluster.set(leader, '/only/here', 'x');
-  await cluster.until(() => cluster.status('B').raft.last.index > index, 'B holds it');
+  await cluster.until(() => cluster.status('B').raft.last.index > index, 'B has the entry');
   await cluster.kill(leader);
-  await cluster.until(() => cluster.leader() === other, 'the other one leads', 60_000);
+  await cluster.until(() => cluster.leader() === other, 'the other node is leader', 60_000);
   expect(write.calls).toBe(1);
   expect(serves('B')).toBe(false);
   cluster.board.rules.length = 0;
@@ -322,7 +328,7 @@ test('a diverged node that is the only electable one is eventually elected and t
 test('divergence fails pending waits, and no watch receives events from the corrupt tree', async () => {
   await make('ABC');
   await rot('B');
-  await cluster.until(() => cluster.status('B').life === 'ready', 'B is there');
+  await cluster.until(() => cluster.status('B').life === 'ready', 'B is ready');
   let told = '';
   let heard = 0;
   const far = cluster.node('B').view().revision + 1000;

@@ -72,16 +72,16 @@ test('when all disks are full, every node rejects sets but accepts deletes and s
   const leader = await cluster.newLeader();
   const { term } = cluster.status(leader).raft;
   await cluster.run(2 * limits.diskTransferMs);
-  expect([cluster.leader(), cluster.status(leader).raft.term], 'nobody full takes over').toEqual([
-    leader,
-    term,
-  ]);
+  expect(
+    [cluster.leader(), cluster.status(leader).raft.term],
+    'no node with a full disk takes over',
+  ).toEqual([leader, term]);
   for (const letter of 'ABC') {
     const outcome = await cluster.write(letter, `/${letter}`, 'x');
     expect(outcome.error, letter).toMatchObject({
       code: 'ERR_DISK_FULL',
       effect: 'none',
-      message: expect.stringContaining('deletes are taken'),
+      message: expect.stringContaining('deletes are still accepted'),
     });
     expect(cluster.body(leader, `/${letter}`)).toBeNull();
   }
@@ -95,7 +95,7 @@ test('when all disks are full, every node rejects sets but accepts deletes and s
   ] as const) {
     const set = cluster.set(letter, '/together', 'x');
     const gone = cluster.propose(letter, { kind: 'delete', path: pathOf(path), guard: -1 });
-    await cluster.until(() => set.calls > 0 && gone.calls > 0, `answers to ${letter}`);
+    await cluster.until(() => set.calls > 0 && gone.calls > 0, `responses to ${letter}`);
     expect(set.error?.code).toBe('ERR_DISK_FULL');
     expect(gone.error).toBeNull();
     expect(gone.value).not.toBeNull();
@@ -129,7 +129,7 @@ test('logs once when the disk fills up and once when space is freed', async () =
   const said = cluster.life('B').logged.filter((line) => line.includes('disk'));
   expect(said).toHaveLength(2);
   expect(said[0]).toContain('disk is full');
-  expect(said[1]).toContain('disk has room again');
+  expect(said[1]).toContain('disk has free space again');
 });
 
 test('a failing disk space check is fatal', async () => {
@@ -159,7 +159,7 @@ test('corruption in old data triggers an immediate snapshot, even at the same in
   const through = logIndex(cluster.status('A').appliedIndex);
   gauges.get('A')?.rotten(through);
   await cluster.until(() => store.snapshotsWritten === before + 1, 'a snapshot is written');
-  await cluster.until(() => compacted.includes(through), 'the log is dropped');
+  await cluster.until(() => compacted.includes(through), 'the log is compacted');
   gauges.get('A')?.rotten(through);
   await cluster.until(() => store.snapshotsWritten === before + 2, 'the snapshot is written again');
   // The snapshot waits until the index is applied.
@@ -167,7 +167,7 @@ test('corruption in old data triggers an immediate snapshot, even at the same in
   await cluster.run(3 * limits.diskLookMs);
   expect(store.snapshotsWritten).toBe(before + 2);
   await cluster.write('A', '/b', 'x');
-  await cluster.until(() => store.snapshotsWritten === before + 3, 'a newer one is written');
+  await cluster.until(() => store.snapshotsWritten === before + 3, 'a newer snapshot is written');
   await cluster.run(5 * limits.diskLookMs);
   expect(store.snapshotsWritten).toBe(before + 3);
 });

@@ -22,7 +22,7 @@ async function grant(cluster: Cluster, letter: string, at = '/mine'): Promise<nu
     guard: -1,
     lease,
   });
-  await cluster.until(() => put.calls > 0, 'the file is there');
+  await cluster.until(() => put.calls > 0, 'the file exists');
   return lease;
 }
 
@@ -31,7 +31,7 @@ const isThere = (cluster: Cluster, letter: string, at = '/mine'): boolean =>
 
 async function keep(cluster: Cluster, letter: string, lease: number): Promise<number> {
   const kept = cluster.keepAlive(letter, [lease]);
-  await cluster.until(() => kept.calls > 0, 'the sign of life is answered');
+  await cluster.until(() => kept.calls > 0, 'the keep-alive is answered');
   return kept.value?.[0] ?? -1;
 }
 
@@ -53,7 +53,11 @@ describe('a lease', () => {
       await cluster.run(lengthMs - 500);
       expect(await keep(cluster, letter, lease)).toBeGreaterThan(lengthMs - 200);
     }
-    await cluster.until(() => !isThere(cluster, 'A'), 'it ends when they stop', lengthMs + 500);
+    await cluster.until(
+      () => !isThere(cluster, 'A'),
+      'it expires when the keep-alives stop',
+      lengthMs + 500,
+    );
     expect(await keep(cluster, 'B', lease)).toBe(0);
   });
 
@@ -62,10 +66,10 @@ describe('a lease', () => {
     const lease = await grant(cluster, 'A');
     await cluster.run(lengthMs / 2);
     const asked = cluster.keepAlive('C', [lease, 999], false);
-    await cluster.until(() => asked.calls > 0, 'the question is answered');
+    await cluster.until(() => asked.calls > 0, 'the query is answered');
     expect(asked.value?.[0]).toBeLessThan(lengthMs / 2 + 100);
     expect(asked.value?.[1]).toBe(0);
-    await cluster.until(() => !isThere(cluster, 'A'), 'it ends all the same', lengthMs / 2 + 500);
+    await cluster.until(() => !isThere(cluster, 'A'), 'it expires anyway', lengthMs / 2 + 500);
   });
 
   test('gets its full length again under a new leader', async () => {
@@ -78,7 +82,7 @@ describe('a lease', () => {
     expect(isThere(cluster, next)).toBe(true);
     const other = next === 'B' ? 'C' : 'B';
     expect(await keep(cluster, other, lease)).toBeGreaterThan(lengthMs - 200);
-    await cluster.until(() => !isThere(cluster, next), 'it ends', lengthMs + 500);
+    await cluster.until(() => !isThere(cluster, next), 'it expires', lengthMs + 500);
   });
 
   test('for a single file expires early if the file is never written', async () => {
@@ -93,7 +97,7 @@ describe('a lease', () => {
     await cluster.run(10_000);
     expect(cluster.node('A').view().leases.size).toBe(2);
     const isOver = () => cluster.node('A').view().leases.size === 1;
-    await cluster.until(isOver, 'one is ended', 60_000);
+    await cluster.until(isOver, 'the unused lease expires', 60_000);
   });
 
   test('cannot be renewed by a leader that may be deposed', async () => {
@@ -104,7 +108,7 @@ describe('a lease', () => {
     const next = await cluster.newLeader('A');
     await cluster.until(() => asked.calls > 0, 'the old leader gives up');
     expect(asked.error?.code).toBe('ERR_NO_LEADER');
-    await cluster.until(() => !isThere(cluster, next), 'it ends where the majority is', 9000);
+    await cluster.until(() => !isThere(cluster, next), 'it expires on the majority side', 9000);
   });
 
   test('is extended by the time its leader stalls', async () => {
@@ -114,7 +118,7 @@ describe('a lease', () => {
     // The leader's ticker is late by far more than the lease's length.
     await cluster.clock.stall(3 * lengthMs);
     expect(isThere(cluster, 'A')).toBe(true);
-    await cluster.until(() => !isThere(cluster, 'A'), 'it ends in time', lengthMs);
+    await cluster.until(() => !isThere(cluster, 'A'), 'it expires on time', lengthMs);
   });
 
   test('expires together with a thousand others, in several batched entries', async () => {
@@ -133,7 +137,7 @@ describe('a lease', () => {
     const before = cluster.status('A').raft.last.index;
     await cluster.until(
       () => cluster.node('A').view().leases.size === 0,
-      'all end',
+      'all expire',
       lengthMs + 1000,
     );
     const entries = cluster.status('A').raft.last.index - before;
@@ -149,7 +153,7 @@ test('a keep-alive fails early if there is no leader', async () => {
   await cluster.kill('C');
   const asked = cluster.keepAlive('B', [lease]);
   // Failing early lets the client try another node.
-  await cluster.until(() => asked.calls > 0, 'it gives up', 2000);
+  await cluster.until(() => asked.calls > 0, 'the keep-alive fails', 2000);
   expect(asked.error?.code).toBe('ERR_NO_LEADER');
 });
 

@@ -37,10 +37,10 @@ test('pauses for fifteen slice lengths on a busy node, however short its iterati
   expect(at.ms).toBe(others);
   at.roundMs = 12;
   await pause.run(false);
-  expect(at.ms, 'rounds that took longer are enough').toBe(others + 36);
+  expect(at.ms, 'slow iterations already cover the pause').toBe(others + 36);
   at.roundMs = 0.5;
   await pause.run(true);
-  expect(at.ms, 'and three times while somebody waits for it').toBe(others + 36 + 6);
+  expect(at.ms, 'three slice lengths if the work is awaited').toBe(others + 36 + 6);
 });
 
 test('a brief lull on a busy node does not count as idle, but a longer one does', async () => {
@@ -52,5 +52,5 @@ test('a brief lull on a busy node does not count as idle, but a longer one does'
   expect(at.ms).toBe(2 * others);
   at.ms += 10;
   await pause.run(false);
-  expect(at.ms, 'it waits for nothing again').toBe(2 * others + 10);
+  expect(at.ms, 'no pause once the node is idle again').toBe(2 * others + 10);
 });

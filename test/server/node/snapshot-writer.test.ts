@@ -107,7 +107,7 @@ test('retries a snapshot on a full disk after releasing the reserve', async () =
 test('postpones a snapshot if the disk stays full, without stopping the node', async () => {
   const { clock, writer, written, lines } = writerOf({ failures: 2, reserve: 1 });
   expect(await written()).toBe(undefined);
-  expect(lines).toEqual([expect.stringContaining('disk is full: no room for a snapshot')]);
+  expect(lines).toEqual([expect.stringContaining('disk is full: cannot write a snapshot')]);
   expect(writer.due).toBe(false);
   await clock.advance(limits.diskRetryMs);
   expect(writer.due).toBe(true);

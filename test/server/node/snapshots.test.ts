@@ -92,7 +92,7 @@ test('a snapshot that skips entries notifies the watches and requests that waite
   const cluster = await Cluster.of('ABC', longWaits);
   const leader = await cluster.newLeader();
   const [away] = ['A', 'B', 'C'].filter((letter) => letter !== leader);
-  if (away === undefined) throw new Error('one of three does not lead');
+  if (away === undefined) throw new Error('no follower among three nodes');
   const node = cluster.node(away);
   const at = cluster.status(away).revision;
   const told: string[] = [];

@@ -73,7 +73,7 @@ class Desk {
     );
     this.submit('follower');
     const forward = this.sent.at(-1);
-    if (forward?.kind !== 'forward') throw new Error('it was handed on');
+    if (forward?.kind !== 'forward') throw new Error('the write was not forwarded');
     return forward;
   }
 }
@@ -90,7 +90,8 @@ test('the rejection of a batch from an earlier boot does not fail a batch of the
   lead.writes.arrived(asker, after.boot, forward);
   lead.submit('leader');
   const [first, second] = lead.proposed;
-  if (first === undefined || second === undefined) throw new Error('both are proposed');
+  if (first === undefined || second === undefined)
+    throw new Error('expected both batches to be proposed');
   const refused = { kind: 'refused', reason: 'overloaded', detail: '' } as const;
   lead.writes.receipt({ ref: first.ref, ...refused }, 0);
   lead.writes.receipt(

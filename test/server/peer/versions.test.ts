@@ -19,7 +19,7 @@ const released: PeerHello = {
 
 test('both ends reject a link if one release does not support the behaviour version of the cluster', () => {
   expect(refusalOf(helloAt(2), released)).toBeNull();
-  const why = 'version: peer speaks 2 to 3, this node 4 to 5; the older one needs the release';
+  const why = 'version: peer speaks 2 to 3, this node 4 to 5; upgrade the older node';
   expect(refusalOf(helloAt(3), released)).toContain(why);
   expect(refusalOf(released, helloAt(3))).toContain('peer speaks 4 to 5, this node 2 to 3');
 });
@@ -63,5 +63,5 @@ test('closes an existing link to an older release when the behaviour version is 
   expect(closed).toEqual([]);
   rules = 3;
   link.beat();
-  expect(closed).toEqual([expect.stringContaining('the older one needs the release')]);
+  expect(closed).toEqual([expect.stringContaining('upgrade the older node')]);
 });

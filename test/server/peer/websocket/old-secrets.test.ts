@@ -10,11 +10,11 @@ const both: Secrets = { secret: 'new', oldSecret: 'old' };
 const after: Secrets = { secret: 'new' };
 
 const cases: [string, Secrets, Secrets, isOld: boolean][] = [
-  ['one that knows both dials one that knows the old one', both, before, true],
-  ['one that knows the old one dials one that knows both', before, both, true],
-  ['two that know both', both, both, false],
-  ['one that knows both dials one that knows the new one', both, after, false],
-  ['one that knows the new one dials one that knows both', after, both, false],
+  ['a node with both secrets dials a node with the old one', both, before, true],
+  ['a node with the old secret dials a node with both', before, both, true],
+  ['both nodes have both secrets', both, both, false],
+  ['a node with both secrets dials a node with the new one', both, after, false],
+  ['a node with the new secret dials a node with both', after, both, false],
 ];
 
 test.each(cases)('connects when %s', async (_, dialling, dialled, isOld) => {
@@ -34,7 +34,7 @@ test('stops reporting a peer that restarts with the new secret', async () => {
   a.links.setPeers(peersOf(b));
   // `b` has rejected the new secret, so `a` uses the old one on its next attempt, even if `b` has
   // restarted by then.
-  await until(() => b.log.some((line) => line.includes('secret: peer has another')));
+  await until(() => b.log.some((line) => line.includes('secret: peer has a different secret')));
   await b.stop();
   const again = await new Station(nodeB, both).start(b.port);
   again.links.setPeers(peersOf(a));
@@ -46,7 +46,7 @@ test('rejects a node with neither secret, and sends it the reason', async () => 
   const a = await new Station(nodeA, { secret: 'other', oldSecret: 'another' }).start();
   const b = await new Station(nodeB, both).start();
   a.links.setPeers(peersOf(b));
-  await until(() => a.log.some((line) => line.includes('secret: peer has another')));
+  await until(() => a.log.some((line) => line.includes('secret: peer has a different secret')));
   expect([...a.links.linked(), ...b.links.linked()]).toEqual([]);
-  expect(a.links.troubleWith(nodeB)).toContain('secret: peer has another');
+  expect(a.links.troubleWith(nodeB)).toContain('secret: peer has a different secret');
 });

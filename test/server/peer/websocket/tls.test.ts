@@ -64,7 +64,7 @@ test('without a CA, nodes trust only the certificate that they share', async () 
 // line of each.
 test.each<[string, string | null, string, string, string, RegExp, RegExp | null]>([
   [
-    'of another CA',
+    'with a certificate from another CA',
     'node2',
     'both-cas',
     'node',
@@ -83,7 +83,7 @@ test.each<[string, string | null, string, string, string, RegExp, RegExp | null]
   ],
   ['without TLS', null, 'ca', 'node', 'ca', /hang up|closed|disconnected/, null],
   [
-    'somewhere else',
+    'with a certificate for another address',
     'elsewhere',
     'ca',
     'node',

@@ -60,7 +60,7 @@ describe('frames', () => {
     a.links.send(nodeB, largeFrame(limits.snapshotPieceBytesMax));
     await until(() => b.heard.length === 1);
     const message = b.heard[0]?.frame.nodeMessages[0];
-    if (message?.kind !== 'snapshotPiece') throw new Error('no piece');
+    if (message?.kind !== 'snapshotPiece') throw new Error('expected a snapshot chunk');
     expect(message.bytes.length).toBe(limits.snapshotPieceBytesMax);
     expect(message.bytes.constructor).toBe(Uint8Array);
   });
@@ -207,7 +207,7 @@ describe('links', () => {
     const [a, b] = [await station(nodeA), await station(nodeB)];
     a.links.setPeers(new Map([[nodeB, 'no address']]));
     await until(() => a.log.length > 0);
-    expect(a.log[0]).toContain('\\"no address\\" is no address');
+    expect(a.log[0]).toContain('\\"no address\\" is not a valid address');
     a.links.setPeers(peersOf(b));
     await until(() => linked(a, b));
   });
@@ -227,7 +227,7 @@ describe('links', () => {
     const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`, { autoPong: false });
     socket.on('open', () => socket.send(encodePeerHello(helloOfC)));
     await until(() => a.closed.includes(nodeC));
-    expect(a.log.join('\n')).toContain('silent through 3 signs of life asked for');
+    expect(a.log.join('\n')).toContain('no response to 3 heartbeats');
     socket.terminate();
   });
 
@@ -338,9 +338,9 @@ describe('hellos', () => {
         'another epoch',
         { lineage: () => one },
         { lineage: () => lineageOf('CLUSTERAAAAAAAAA', 2) },
-        `epoch: ${nodeA} has 1, ${nodeB} 2; start ${nodeA} with an empty folder`,
+        `epoch: ${nodeA} has 1, ${nodeB} has 2; start ${nodeA} with an empty data directory`,
       ],
-      ['another secret', { secret: 'a' }, { secret: 'b' }, 'secret: peer has another'],
+      ['another secret', { secret: 'a' }, { secret: 'b' }, 'secret: peer has a different secret'],
     ];
   const oneSided: [string, string, string][] = [
     ['a', '', 'secret: peer has one, this node has none'],
@@ -393,9 +393,9 @@ describe('hellos', () => {
     const replayed = dialTcp(b.port, '127.0.0.1', () => replayed.write(Buffer.concat(said)));
     const answers: Buffer[] = [];
     replayed.on('data', (bytes) => answers.push(bytes));
-    await until(() => Buffer.concat(answers).includes('secret: peer has another'));
+    await until(() => Buffer.concat(answers).includes('secret: peer has a different secret'));
     replayed.destroy();
-    await until(() => b.log.some((line) => line.includes('secret: peer has another')));
+    await until(() => b.log.some((line) => line.includes('secret: peer has a different secret')));
     expect(linked(a, b)).toBe(true);
     await c.links.stop();
     tap.close();
@@ -457,7 +457,7 @@ describe('hellos', () => {
     const [a, twin] = [await station(nodeA), await station(nodeA)];
     twin.links.setPeers(new Map([[nodeB, a.address]]));
     await until(() => a.log.length > 0);
-    expect(a.log[0]).toContain('node id: peer says it is NODEAAAAAAAAAAAA, as this node is');
+    expect(a.log[0]).toContain('node id: peer has the same id as this node, NODEAAAAAAAAAAAA');
   });
 
   test('that time out close the link, at either end', async () => {
