@@ -1,4 +1,4 @@
-// The HTTP interface from a page in a real browser: see docs/guides/http.md, "Browsers".
+// The HTTP API from a page in a real browser. See "Browsers" in docs/guides/http.md.
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -15,7 +15,7 @@ const docs = readFileSync(
   'utf8',
 );
 
-/** A page of another server, and where it is from. */
+/** Opens a page from a different origin. */
 async function otherPage(): Promise<{ page: Page; origin: string }> {
   const server = createServer((_, response) => void response.end('a page'));
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve));
@@ -29,7 +29,10 @@ async function otherPage(): Promise<{ page: Page; origin: string }> {
   return { page, origin };
 }
 
-/** Writes and reads from a page: the statuses, and whether the tag is the same; `null` where the browser says nothing. */
+/**
+ * Writes and reads a file from the page. Returns both statuses (`null` if the browser blocked the
+ * request), and the ETag if both responses have the same one.
+ */
 const putAndGet = (page: Page, url: string) =>
   page.evaluate(async (at) => {
     const put = { method: 'PUT', body: 'x', headers: { 'if-none-match': '*' } };
@@ -41,7 +44,7 @@ const putAndGet = (page: Page, url: string) =>
 describe.runIf(hasBrowser)('HTTP in a browser', () => {
   chromium.runForTests();
 
-  test('a page of the same host follows files with EventSource, and misses nothing when that breaks', async () => {
+  test('a same-origin page watches files with EventSource and misses nothing after a disconnect', async () => {
     const served = await Served.open();
     served.node.found(2);
     const { cut, port } = await startProxy(served, {});
@@ -65,14 +68,14 @@ describe.runIf(hasBrowser)('HTTP in a browser', () => {
     expect(await putAndGet(page, '/v1/tree/new')).toEqual([201, 200, expect.any(String)]);
   });
 
-  test('a page of another server can do nothing, unless it is allowed', async () => {
+  test('a cross-origin page has no access unless its origin is allowed', async () => {
     const { origin, page } = await otherPage();
     const { port } = new URL(origin);
     const none = { origins: [], hosts: [], webPort: () => null };
     const refusing = await Served.open({ browsers: none });
     const at = (served: Served) => `http://127.0.0.1:${served.port}/v1/tree/a`;
     expect(await putAndGet(page, at(refusing))).toEqual([null, null, undefined]);
-    // What a form could send too, without a question before it.
+    // A simple request, such as a form could send, which has no preflight.
     const words = '{"ifTrue":[{"operation":"set","path":"/a","body":""}]}';
     const status = await page.evaluate(
       ([url = '', body = '']) =>

@@ -1,4 +1,4 @@
-// The services in the web view, in a real browser.
+// The services page of the web view, in a real browser.
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { path } from '../../src/core/paths/index.ts';
@@ -28,7 +28,7 @@ function register(node: FakeNode): void {
   set('web/b', instance(2, { state: 'failing', reason: 'GET /health: 503' }));
 }
 
-/** When the files above were written, and two minutes more. */
+/** Two minutes after the files above were written. */
 const clockMs = 1_798_034_707_000 + 120_000;
 
 async function look(place: string, options: Parameters<Chromium['page']>[0] = null) {
@@ -43,7 +43,7 @@ async function look(place: string, options: Parameters<Chromium['page']>[0] = nu
 describe.runIf(hasBrowser)('in a browser', () => {
   chromium.runForTests();
 
-  test('services are listed with their health, open by keyboard, and show each instance with why and for how long', async () => {
+  test('lists services with their health, expands them by keyboard, and shows the reason and duration for each instance', async () => {
     const { node, page, at } = await look('/');
     await page.click('nav >> text=Services');
     await page.waitForSelector(item('web'));
@@ -73,7 +73,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector(`${item('web/a')} .state`);
   });
 
-  test('a link leads to one service; what it says of itself stays text', async () => {
+  test('a link opens one service, and its self-reported text is escaped', async () => {
     const evil = '<img src=x onerror="globalThis.hit=1">';
     const { node, page } = await look('/$services/web/');
     node.set('/service/web/c', instance(3, { tags: [evil], state: 'failing', reason: evil }));
@@ -85,10 +85,10 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await page.evaluate(() => 'hit' in globalThis)).toBe(false);
   });
 
-  test('axe-core finds nothing serious, in the light and in the dark, and nothing is cut off at 400 pixels', async () => {
+  test('has no serious axe-core findings in light or dark mode, and fits a width of 400 pixels', async () => {
     for (const colorScheme of ['light', 'dark'] as const) {
       const viewport = colorScheme === 'dark' ? { width: 400, height: 700 } : null;
-      // Only colours differ.
+      // Dark mode differs only in its colours.
       const rules = colorScheme === 'dark' ? ['color-contrast'] : null;
       const { node, page } = await look('/$services/web/b/', { colorScheme, viewport });
       node.set('/service/web/a.weight', '0');

@@ -21,14 +21,14 @@ const item = (at: string) => `.item[data-path="${at}"]`;
 const remove = (node: FakeNode, at: string) =>
   node.apply({ kind: 'delete', path: path(at), guard: -1 });
 
-/** Its tree has the members that its log has, so that slots may name them. */
+/** Copies the members from the node's log into its tree, so that slots can refer to them. */
 function withMembers(node: FakeNode): void {
   node.found(2);
   const { members } = node.status();
   node.state = { ...node.state, membership: members, membershipInForce: members };
 }
 
-/** Follows the tree of `node` at a place of its page. */
+/** Starts a node with sample files, and opens its web view at `urlPath`. */
 async function look(place = '/', options: Parameters<Chromium['page']>[0] = null) {
   const { served, at } = await openWeb();
   withMembers(served.node);
@@ -43,7 +43,7 @@ async function look(place = '/', options: Parameters<Chromium['page']>[0] = null
 }
 
 const textAt = (page: Page, selector: string) => page.locator(selector).first().textContent();
-/** Once the body is shown so. */
+/** Waits until the displayed body starts with this text. */
 const bodyIs = (page: Page, wanted: string) =>
   page.waitForFunction(
     (text) => document.querySelector('.body')?.textContent?.startsWith(text),
@@ -54,7 +54,7 @@ const pathsShown = (page: Page) =>
   page.locator('.item').evaluateAll((items) => items.map((each) => each.getAttribute('data-path')));
 
 test.runIf(mustHaveBrowser)(
-  'a browser is there: apt-get install chromium, or CHROMIUM=/its/path',
+  'a browser is installed (apt-get install chromium, or set CHROMIUM to its path)',
   () => {
     expect(hasBrowser).toBe(true);
   },
@@ -63,7 +63,7 @@ test.runIf(mustHaveBrowser)(
 describe.runIf(hasBrowser)('in a browser', () => {
   chromium.runForTests();
 
-  test('a change lights up and fades, a new file appears, a deleted one is shown and then goes', async () => {
+  test('highlights changed and new files, and fades out deleted ones', async () => {
     const { node, page } = await look('/svc/web/');
     await page.waitForSelector(item('/svc/web/2'));
     expect(await page.locator('.lit').count()).toBe(0);
@@ -77,14 +77,14 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector(`${item('/svc/web/2')}.gone`);
     expect(await textAt(page, `${item('/svc/web/2')} .size`)).toBe('deleted');
     await page.waitForSelector(item('/svc/web/2'), { state: 'detached' });
-    // A directory that holds nothing any more goes with its last file.
+    // A directory disappears with its last file.
     remove(node, '/svc/web/1');
     remove(node, '/svc/web/3');
     await page.waitForSelector(item('/svc'), { state: 'detached' });
     expect(await pathsShown(page)).toEqual(['/config', '/ctl']);
   });
 
-  test('a link leads to a file: its body as JSON, text and bytes, its revisions, its lease', async () => {
+  test('a link to a file shows its body as JSON, text and hex, with its revisions and lease', async () => {
     const { node, page, at } = await look('/config/');
     await page.waitForSelector('.body');
     expect(await textAt(page, '.body')).toBe('{\n  "a": 1,\n  "b": [\n    2\n  ]\n}');
@@ -101,14 +101,14 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await bodyIs(page, 'new');
     expect((await texts(page, '.facts dd')).at(-1)).toContain('9.0 s beyond each sign of life');
     expect(await texts(page, '.past tbody td.n:first-child')).toEqual(['5', '3']);
-    // A file is no directory: nothing is open but the way to it.
+    // A link to a file expands only its ancestors.
     await page.goto(`${at}/svc/web/2/`);
     await page.waitForSelector('text=10.0.0.2:80');
     expect(await page.getAttribute(item('/svc/web/2'), 'aria-selected')).toBe('true');
     expect(page.url()).toBe(`${at}/svc/web/2/`);
   });
 
-  test('the tree opens and closes, by mouse and by keyboard, and /ctl is explained in place', async () => {
+  test('expands and collapses the tree by mouse and keyboard, and explains /ctl', async () => {
     const { page } = await look();
     await page.click(item('/ctl'));
     expect(await textAt(page, '.words')).toContain('What the cluster keeps about itself');
@@ -140,7 +140,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await page.locator('[role=treeitem][tabindex="0"]').count()).toBe(1);
   });
 
-  test('a filter finds files by a part of their path or a glob, and follows them', async () => {
+  test('a filter finds files by substring or glob, and tracks their changes', async () => {
     const { node, page, at } = await look();
     await page.keyboard.press('/');
     await page.keyboard.type('web');
@@ -181,7 +181,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect([await page.inputValue('#filter'), page.url()]).toEqual(['', `${at}/`]);
   });
 
-  test('a large directory shows its first names and more when asked, and draws only what is in sight', async () => {
+  test('pages through a large directory and renders only the visible rows', async () => {
     const { node, page } = await look();
     for (let i = 0; i < 1000; i++) node.set(`/many/${String(i).padStart(4, '0')}`, '');
     await page.waitForSelector(item('/many'));
@@ -200,7 +200,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector('text=600 more');
   });
 
-  test('a script in a body or a path stays text, and one in the page is refused', async () => {
+  test('escapes scripts in bodies and paths, and blocks inline scripts', async () => {
     const { node, page, at } = await look();
     const evil = '<img src=x onerror="globalThis.hit=1"><script>globalThis.hit=1</script>';
     node.set('/evil', evil);
@@ -242,11 +242,11 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await page.evaluate(() => 'hit' in globalThis)).toBe(false);
   });
 
-  test('where a secret is set the page asks for it, and lives with it', async () => {
+  test('requires the secret if one is set, and then shows live updates', async () => {
     const { served, at } = await openWeb({ secrets: { rw: 'w:1', ro: 'r' } });
     served.node.set('/hidden', 'x');
     const stranger = await chromium.page();
-    // Chromium without a person to ask gives up.
+    // Headless Chromium cannot prompt for credentials, so the navigation fails.
     await expect(stranger.goto(`${at}/`)).rejects.toThrow('ERR_INVALID_AUTH_CREDENTIALS');
     expect(await stranger.locator(item('/hidden')).count()).toBe(0);
     const client = await chromium.page({ httpCredentials: { username: 'me', password: 'r' } });
@@ -256,7 +256,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await client.waitForSelector(`${item('/hidden')}.lit`);
   });
 
-  test('a banner says at once that nobody leads, that this node is cut off, that its state is condemned', async () => {
+  test('shows a banner when there is no leader, the node is partitioned or its state is condemned', async () => {
     const { node, page } = await look();
     const title = () => textAt(page, '.banner strong');
     const says = (text: string) => page.waitForSelector(`.banner strong:has-text("${text}")`);
@@ -277,7 +277,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await says('The state of this node is condemned.');
   });
 
-  test('the cluster: members, who leads, what happened, three charts, alarms with the command to type next', async () => {
+  test('the cluster page shows members, the leader, the timeline, three charts and alarms with their next command', async () => {
     const alarms = new Alarms();
     const host = { ...quietHost(), alarms, backup: () => ({ newestMs: 1000, behindMs: 0 }) };
     const { served, at } = await openWeb({ host });
@@ -311,7 +311,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector(item('/ctl'));
   });
 
-  test('the node is killed: a banner at once; when it is back the page goes on where it was', async () => {
+  test('shows a banner when the node is killed, and resumes when it restarts', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'doozer-browser-'));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
     const [address, web] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
@@ -336,9 +336,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await before.kill();
     await page.waitForSelector('.banner.bad:has-text("No connection to this node.")');
     expect(await textAt(page, '.banner .detail')).toMatch(/Shown is revision \d+, as of .* Trying/);
-    // What was shown is still there.
+    // The page keeps its data.
     expect(await pathsShown(page)).toContain('/f/deleted');
-    // It stays away while the node is back and goes on, and finds all that it missed.
+    // The page stays offline while the restarted node accepts writes, and then catches up.
     await page.context().setOffline(true);
     const { client, kill } = await start();
     await client.delete('/f/deleted', -1);
@@ -355,9 +355,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await kill();
   });
 
-  test('axe-core finds nothing serious, in the light and in the dark, in the tree, the cluster and the banner', async () => {
+  test('the tree, cluster and banner have no serious axe-core findings in light or dark mode', async () => {
     for (const colorScheme of ['light', 'dark'] as const) {
-      // Only colours differ.
+      // Dark mode differs only in its colours.
       const rules = colorScheme === 'dark' ? ['color-contrast'] : null;
       const { node, page, at } = await look('/config/', { colorScheme });
       await page.waitForSelector('.body');
@@ -371,7 +371,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     }
   });
 
-  test('on a page 400 pixels wide nothing is cut off', async () => {
+  test('fits a width of 400 pixels', async () => {
     const { page, at } = await look('/svc/web/1/', { viewport: { width: 400, height: 700 } });
     const overflow = () =>
       page.evaluate(

@@ -3,23 +3,26 @@ import axe from 'axe-core';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
 
-/** Debian's package `chromium`; another place may be named. */
+/** Defaults to Debian's `chromium` package. Set CHROMIUM to use another path. */
 const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium';
 
 export const hasBrowser = existsSync(executablePath);
-/** Where nobody looks at what was left out, nothing is. */
+/** In CI, skipped tests would go unnoticed, so a missing browser is a failure. */
 export const mustHaveBrowser = process.env['CI'] !== undefined;
 
-/** Waits of a test in the browser end after this: a machine may be busy. */
+/** The timeout for browser waits. It is generous, because the machine may be busy. */
 const patienceMs = 30_000;
 
-/** One browser for a file of tests, and what its pages said that they should not. */
+/** One browser per test file. It collects page errors and requests to other hosts. */
 export class Chromium {
   readonly #complaints: string[] = [];
   #browser: Browser | null = null;
   #usual: Page | null = null;
 
-  /** It runs while the tests of this `describe` do. A test fails when a page of it complained. */
+  /**
+   * Runs the browser for the tests of the current `describe`. A test fails if one of its pages had
+   * an error.
+   */
   runForTests(): void {
     beforeAll(async () => {
       this.#browser = await chromium.launch({
@@ -34,7 +37,7 @@ export class Chromium {
     });
   }
 
-  /** A page with a memory of its own; without options the same one again, which costs less. */
+  /** Returns a page in a new context. Without options, it reuses one page, which is faster. */
   async page(options: BrowserContextOptions | null = null): Promise<Page> {
     if (this.#browser === null) throw new Error('the browser was not launched');
     if (options === null && this.#usual !== null) return this.#usual;
@@ -53,7 +56,7 @@ export class Chromium {
     return page;
   }
 
-  /** Nobody looks at anything any more. */
+  /** Blanks the shared page and closes all other contexts. */
   async #closePages(): Promise<void> {
     await this.#usual?.goto('about:blank');
     const others = this.#browser?.contexts() ?? [];
@@ -67,12 +70,12 @@ type Finding = {
   readonly nodes: { readonly target: unknown; readonly failureSummary?: string }[];
 };
 
-/** What axe-core finds that is serious, or worse; by all of its rules, or by `rules`. */
+/** Returns the serious and critical axe-core findings, for all rules or only for `rules`. */
 export async function seriousFindings(
   page: Page,
   rules: readonly string[] | null,
 ): Promise<string[]> {
-  // Runs outside of the page's policy, which refuses scripts that stand in a page.
+  // `evaluate` is not subject to the page's content security policy, which blocks inline scripts.
   await page.evaluate(axe.source);
   const violations = await page.evaluate(async (runOnly) => {
     const { axe } = globalThis as unknown as {

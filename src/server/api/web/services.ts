@@ -13,27 +13,36 @@ import {
 import type { Scan, View } from '../../../core/tree/index.ts';
 import type { Row } from './messages.ts';
 
-/** What an instance says of itself is shown in its row up to here. */
+/** The maximum displayed length of an instance's self-reported text. */
 const wordCharactersMax = 200;
 /** The cost of parsing one file, in steps of a scan. */
 const fileSteps = 4;
 
-/** The services, as those may see them who look: read in slices when the first one does, then kept up to date. */
+/**
+ * The services that one audience may read. They are loaded in slices when a page first opens them,
+ * and then kept up to date.
+ */
 export class Services {
   readonly #errors: InternalErrors;
   #table: ServiceTable;
-  /** Files that changed and were not looked up yet, and when last. */
+  /** Changed files that have not been read yet, each with its latest revision. */
   readonly #changed = new Map<Path, number>();
-  /** Where the reading goes on; `null`: everything was read. */
+  /** The position from which loading resumes, or `null` if it has finished. */
   #next: Path | null = servicesFolder;
-  /** Services that will answer otherwise although no file changes, and when. */
+  /**
+   * Services whose endpoints will change without any file changing, each with the time of the
+   * change.
+   */
   readonly #due = new Map<string, number>();
-  /** The newest change of each service since somebody looks. */
+  /** The revision of each service's latest change since loading. */
   readonly #touched = new Map<string, number>();
-  /** Rows of services, until they change. */
+  /** Cached service rows. */
   readonly #rows = new Map<string, Row>();
   #nowMs = 0;
-  /** Counts the changes; which was the last of each service, and of the others. */
+  /**
+   * Counts changes. `#versions` has the count at each service's last change, and `#loadedVersion`
+   * applies to unchanged services.
+   */
   #version = 0;
   readonly #versions = new Map<string, number>();
   #readAt = 0;
@@ -47,7 +56,10 @@ export class Services {
     return this.#next === null;
   }
 
-  /** Another one: the service is not as it was. `null`: one of them. */
+  /**
+   * Returns a number that changes whenever the service changes, or whenever any service changes if
+   * `service` is `null`.
+   */
   versionOf(service: string | null): number {
     return service === null ? this.#version : (this.#versions.get(service) ?? this.#readAt);
   }
@@ -58,7 +70,7 @@ export class Services {
     else this.forget();
   }
 
-  /** What was known is not to be relied on. */
+  /** Discards all state, so that the services are loaded again. */
   forget(): void {
     this.#table = new ServiceTable(this.#errors);
     this.#next = servicesFolder;
@@ -66,13 +78,14 @@ export class Services {
     for (const known of all) known.clear();
   }
 
-  /** Reads on, or looks up what changed. */
+  /** Continues loading, or applies the recorded changes. */
   *settle(view: View, nowMs: number): Scan<void> {
     this.#nowMs = nowMs;
     const table = this.#table;
     if (this.#next !== null) yield* this.#read(view, this.#next);
     if (this.#next !== null) return;
-    // A change that was noted while this scan paused is newer than `view`, and waits for the next one.
+    // A change that was recorded while this scan was paused is newer than `view`, so it waits for
+    // the next scan.
     const files = [...this.#changed].filter(([, revision]) => revision <= view.revision);
     for (const [file] of files) this.#changed.delete(file);
     const changed = new Set<string>();
@@ -91,13 +104,13 @@ export class Services {
     }
   }
 
-  /** The first services by name, and how many there are. */
+  /** Returns the first services in name order, and the total count. */
   services(max: number): { readonly rows: readonly Row[]; readonly count: number } {
     const names = [...this.#table.names()].sort();
     return { rows: names.slice(0, max).map((name) => this.#serviceRow(name)), count: names.length };
   }
 
-  /** The first instances of one, as `services`. */
+  /** Returns the first instances of a service, and the total count. */
   instances(view: View, service: string, max: number): ReturnType<Services['services']> {
     const all = this.#table.instances(service);
     const rows = all.slice(0, max).map((each) => this.#instanceRow(view, service, each));
@@ -110,7 +123,7 @@ export class Services {
     let before: string | null = null;
     for (const file of view.files.scan(from, false, `${servicesFolder}/`)) {
       yield fileSteps;
-      // `forget` was called meanwhile.
+      // The cache was invalidated while this scan was paused.
       if (table !== this.#table) return;
       if (file === null || file === servicesFolder) continue;
       if (!file.startsWith(`${servicesFolder}/`)) break;
@@ -120,7 +133,7 @@ export class Services {
         return;
       }
       const name = this.#take(view, file);
-      // Its instances are read: its row is made now, not with all others at once.
+      // The previous service is complete. Build its row now, to spread the work over the scan.
       if (name !== before && before !== null) this.#serviceRow(before);
       before = name;
     }

@@ -1,23 +1,23 @@
 import { limits } from '../../../base/index.ts';
 import type { TimelineEntry } from './messages.ts';
 
-/** What the timeline tells the changes of. */
+/** The cluster state whose changes the timeline records. */
 export type Scene = {
   readonly leader: string | null;
   readonly term: number;
-  /** By id. */
+  /** Keyed by node id. */
   readonly members: ReadonlyMap<
     string,
     { readonly part: 'voter' | 'spare' | 'parked'; readonly address: string }
   >;
-  /** Who stands in each slot; `''`: nobody. */
+  /** The node id in each slot, or an empty string for an empty slot. */
   readonly slots: ReadonlyMap<string, string>;
   readonly alarms: readonly string[];
 };
 
 type Noted = Omit<TimelineEntry, 'agoMs'> & { readonly atMs: number };
 
-/** What happened to the cluster as this node saw it, by comparing one look with the next. */
+/** Records cluster events as this node sees them, by comparing consecutive states. */
 export class Timeline {
   readonly #startedMs: number;
   readonly #entries: Noted[] = [];
@@ -28,7 +28,7 @@ export class Timeline {
     this.#startedMs = nowMs;
   }
 
-  /** True: something is told that was not before. */
+  /** Compares `scene` with the previous state, and returns true if that added an entry. */
   look(scene: Scene, nowMs: number): boolean {
     const before = this.#scene;
     const count = this.#n;
@@ -106,7 +106,7 @@ export class Timeline {
 const leads = (scene: Scene, leader: string): string =>
   `${named(scene, leader)} leads, term ${scene.term}`;
 
-/** A member as people tell it from others: its address and its id. */
+/** Formats a member as its address and the start of its id. */
 function named({ members }: Scene, id: string): string {
   const address = members.get(id)?.address;
   return address === undefined ? id : `${address} (${id.slice(0, 4)})`;

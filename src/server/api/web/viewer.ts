@@ -3,39 +3,39 @@ import type { Path } from '../../../core/paths/index.ts';
 import type { List, Lists } from './lists.ts';
 import type { ListName, WebMessage } from './messages.ts';
 
-/** The way to one page. */
+/** The output side of the connection to one page. */
 export type WebSink = {
-  /** One frame, whole. */
+  /** Sends one complete frame. */
   readonly send: (frame: Uint8Array) => void;
-  /** Given to `send` and not yet taken by the network. */
+  /** Returns the number of bytes passed to `send` that are still buffered. */
   readonly unsentBytes: () => number;
-  /** Ends it; `why` is for people. */
+  /** Closes the connection with a human-readable reason. */
   readonly close: (why: string) => void;
 };
 
-/** A message as it leaves: made once for all pages that get it. */
+/** Encodes a message, so that it can be serialised once for all pages. */
 export const encoded = (message: WebMessage): string => JSON.stringify(message);
 
 type Opened = { readonly name: ListName; readonly pages: number; readonly list: List };
 
-/** What one page has open, and what it is still owed. */
+/** The subscriptions and pending output of one page. */
 export class Viewer {
   readonly #sink: WebSink;
   readonly #lists: Lists;
   readonly #open = new Map<string, Opened>();
-  /** Lists that it has to be told whole. */
+  /** The lists for which the page needs a full listing. */
   readonly #owed = new Set<string>();
-  /** It said hello. */
+  /** True once the page has sent `hello`. */
   greeted = false;
-  /** It has seen this revision: nothing older is shown to it. */
+  /** The page has already seen this revision, so it is sent nothing older. */
   from = 0;
   looksAt: Path | null = null;
-  /** The file it looks at has to be told. */
+  /** True if the selected file must be sent. */
   owedFile = false;
   showsCluster = false;
-  /** Leaves with the next frame. */
+  /** The messages for the next frame. */
   #pending: string[] = [];
-  /** Since when there is no room. */
+  /** Since when the send buffer has been full, or `null`. */
   #fullSinceMs: number | null = null;
   #requests = 0;
   #requestsSinceMs = 0;
@@ -45,12 +45,12 @@ export class Viewer {
     this.#lists = lists;
   }
 
-  /** Whether it reads what it is sent. */
+  /** False while the send buffer is full. */
   get room(): boolean {
     return this.#sink.unsentBytes() <= limits.webUnsentBytesMax;
   }
 
-  /** Ends the stream of a page that has not read for too long. */
+  /** Closes the stream if the page has not read for too long. */
   check(nowMs: number): void {
     if (this.room) this.#fullSinceMs = null;
     else this.#fullSinceMs ??= nowMs;
@@ -58,7 +58,7 @@ export class Viewer {
     if (nowMs - sinceMs > limits.webUnreadMs) this.end('it does not read');
   }
 
-  /** False: it asks too much. */
+  /** Counts a request, and returns false if the page exceeds the rate limit. */
   mayAsk(nowMs: number): boolean {
     if (nowMs - this.#requestsSinceMs > 1000) {
       this.#requestsSinceMs = nowMs;
@@ -68,12 +68,12 @@ export class Viewer {
     return this.#requests <= limits.webRequestsMax;
   }
 
-  /** Leaves with `flush`. */
+  /** Queues a message until `flush`. */
   send(message: WebMessage | string): void {
     this.#pending.push(typeof message === 'string' ? message : encoded(message));
   }
 
-  /** Everything since the last time in one frame: a list of messages. True: there was something. */
+  /** Sends all queued messages as a JSON array in one frame. Returns whether there were any. */
   flush(): boolean {
     if (this.#pending.length === 0) return false;
     this.#sink.send(utf8(`[${this.#pending.join(',')}]`));
@@ -89,7 +89,7 @@ export class Viewer {
     this.#sink.close(why);
   }
 
-  /** Why not; `null`: it is open. */
+  /** Subscribes to a list. Returns `null` on success, or the reason for the rejection. */
   open(name: ListName, pages: number): string | null {
     const before = this.#open.get(name.id);
     if (before === undefined) {
@@ -120,7 +120,7 @@ export class Viewer {
     this.#lists.close(before.name, before.pages);
   }
 
-  /** Closes `list`, if this page has it open, and tells the page why. */
+  /** Closes `list` if this page has it open, and sends the page an error. */
   fail(list: List): void {
     const opened = this.#open.get(list.id);
     if (opened?.list !== list) return;
@@ -132,7 +132,10 @@ export class Viewer {
     for (const { name } of [...this.#open.values()]) this.close(name);
   }
 
-  /** Told what became of one of its lists, if it is one of its, and if it has what came before. */
+  /**
+   * Queues a change if the page has the list open and is up to date with it. If the buffer is full,
+   * the page gets a full listing later instead.
+   */
   tell(list: List, change: string): void {
     const { id } = list;
     if (this.#open.get(id)?.list !== list || this.#owed.has(id)) return;
@@ -140,7 +143,10 @@ export class Viewer {
     else this.#owed.add(id);
   }
 
-  /** Returns the lists among `updated` that it is owed, if it has room for them. */
+  /**
+   * Returns the lists in `updated` that need a full listing and marks them as sent. Returns none
+   * while the buffer is full.
+   */
   owed(updated: ReadonlySet<List>): readonly List[] {
     if (this.#owed.size === 0 || !this.room) return [];
     const lists = [...this.#owed]

@@ -1,4 +1,4 @@
-// What a page shows of a list is what the tree holds, however it came there.
+// A page's lists must converge to the contents of the tree after any sequence of changes.
 import { expect, test } from 'vitest';
 import { limits, prng } from '../../../../src/base/index.ts';
 import { compileGlob, path } from '../../../../src/core/paths/index.ts';
@@ -8,12 +8,12 @@ import { namesShown, newModel, type PageModel } from './support/shown.ts';
 
 const rows = limits.webRows;
 
-/** Gives the page's model what the page was told since the last time. */
+/** Applies the page's new messages to its model. */
 function read(page: Page, model: PageModel): void {
   for (const message of page.told.splice(0)) model.take(message, 0);
 }
 
-test('an open directory is told whole, then only what changes, once a tick', async () => {
+test('sends an open directory in full, and then only its changes, once per tick', async () => {
   const served = new Gallery();
   served.node.set('/svc/a', '1');
   served.node.set('/svc/b/c', '22');
@@ -54,7 +54,7 @@ test('an open directory is told whole, then only what changes, once a tick', asy
   expect(page.all('changes')).toEqual([]);
 });
 
-test('what is deleted is told as gone, also a directory that is empty now', async () => {
+test('reports deleted files and emptied directories as gone', async () => {
   const served = new Gallery();
   served.node.set('/a/x', '');
   served.node.set('/b', '');
@@ -68,7 +68,7 @@ test('what is deleted is told as gone, also a directory that is empty now', asyn
   expect(page.last('changes')).toMatchObject({ gone: ['a', 'b'], set: [], more: 0 });
 });
 
-test('a large directory sends its first names and how many more there are, and more when asked', async () => {
+test('sends the first names of a large directory with the remaining count, and more on request', async () => {
   const served = new Gallery();
   const name = (i: number) => String(i).padStart(5, '0');
   for (let i = 0; i < 3 * rows; i++) served.node.set(`/n/${name(i)}`, '');
@@ -78,12 +78,12 @@ test('a large directory sends its first names and how many more there are, and m
   expect(page.last('listing').rows).toHaveLength(rows);
   expect(page.last('listing').more).toBe(2 * rows);
   page.forget();
-  // Beyond what is sent: nothing but the count.
+  // Changes after the last row only update the count.
   served.node.set(`/n/${name(2 * rows)}`, 'changed');
   served.node.set('/n/z', '');
   await served.pass();
   expect(page.last('changes')).toMatchObject({ set: [], more: 2 * rows + 1 });
-  // One goes, the next one comes up.
+  // Deleting a row brings the next one into range.
   served.node.apply({ kind: 'delete', path: path(`/n/${name(5)}`), guard: -1 });
   await served.pass();
   expect(page.last('changes')).toMatchObject({ gone: [name(5)], set: [{ name: name(rows) }] });
@@ -92,14 +92,14 @@ test('a large directory sends its first names and how many more there are, and m
   expect(page.last('listing').rows).toHaveLength(2 * rows);
 });
 
-test('a filter lists the files that match, wherever they are, and follows them', async () => {
+test('a filter lists the matching files in all directories and tracks their changes', async () => {
   const served = new Gallery();
   for (let i = 0; i < 3 * limits.webScanFiles; i++) served.node.set(`/many/${i}`, '');
   served.node.set('/z/found/1', 'x');
   const page = served.page();
   page.ask({ kind: 'open', list: 'g/**found**', pages: 1 });
   await served.pass();
-  // The files are looked through in slices.
+  // The files are scanned in slices.
   expect(page.last('listing')).toMatchObject({ rows: [], more: 'looking' });
   served.node.set('/a/found', 'y');
   await served.pass(300);
@@ -114,7 +114,7 @@ test('a filter lists the files that match, wherever they are, and follows them',
   expect(page.last('changes')).toMatchObject({ gone: ['/z/found/1'], set: [{ name: '/a/found' }] });
 });
 
-test('whatever happens, and however slowly a page reads, it shows what there is', async () => {
+test('a page converges to the tree after random changes and read stalls', async () => {
   for (let seed = 1; seed <= 6; seed++) {
     const random = prng(seed);
     const served = new Gallery();
@@ -126,7 +126,7 @@ test('whatever happens, and however slowly a page reads, it shows what there is'
       page.ask({ kind: 'open', list, pages: 1 });
     }
     for (let step = 0; step < 40; step++) {
-      // The page stops reading now and then.
+      // The page sometimes stops reading.
       page.unsentBytes = random.below(4) === 0 ? limits.webUnsentBytesMax + 1 : 0;
       for (let i = 0, count = random.below(80); i < count; i++) {
         const name = `${random.below(3) === 0 ? '/m/d' : '/m'}/${random.below(2 * rows)}`;
@@ -159,7 +159,7 @@ test('whatever happens, and however slowly a page reads, it shows what there is'
   }
 });
 
-test('a page that does not read gets nothing, and all of it once it reads again', async () => {
+test('sends nothing to a stalled page, and a full listing when it reads again', async () => {
   const served = new Gallery();
   served.node.set('/a', '');
   const page = served.page();
@@ -183,7 +183,7 @@ test('a page that does not read gets nothing, and all of it once it reads again'
   expect(page.closedFor).toBe('it does not read');
 });
 
-test('a page that reads slowly, but reads, stays however much there is for it', async () => {
+test('keeps a slow page connected as long as it reads', async () => {
   const served = new Gallery();
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
@@ -196,14 +196,14 @@ test('a page that reads slowly, but reads, stays however much there is for it', 
   expect(page.closedFor).toBeNull();
 });
 
-test('two pages that show the same are told the same, and one that leaves takes nothing from the other', async () => {
+test('pages share a list, and closing one page does not affect the other', async () => {
   const served = new Gallery();
   served.node.set('/a', '');
   const [one, other] = [served.page(), served.page()];
   one.ask({ kind: 'open', list: 'd/', pages: 1 });
   await served.pass();
   served.node.set('/b', '');
-  // It comes while a change waits to be told.
+  // The second page opens the list while a change is pending.
   other.ask({ kind: 'open', list: 'd/', pages: 1 });
   await served.pass();
   expect(one.last('changes')).toMatchObject({ set: [{ name: 'b' }] });

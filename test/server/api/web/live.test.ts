@@ -3,7 +3,7 @@ import { limits, utf8 } from '../../../../src/base/index.ts';
 import { path } from '../../../../src/core/paths/index.ts';
 import { Gallery } from './support/page.ts';
 
-test('a page is welcomed and told how things stand, four times a second and at once on news', async () => {
+test('sends a welcome, then the status four times per second and immediately on a leader change', async () => {
   const served = new Gallery();
   served.node.set('/a', '');
   const page = served.page();
@@ -20,7 +20,7 @@ test('a page is welcomed and told how things stand, four times a second and at o
   expect(page.last('now')).toMatchObject({ leader: null, role: 'follower' });
 });
 
-test('however fast the tree changes, a page is told something at most twenty times a second', async () => {
+test('sends a page at most twenty frames per second, however fast the tree changes', async () => {
   const served = new Gallery();
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
@@ -34,7 +34,7 @@ test('however fast the tree changes, a page is told something at most twenty tim
   expect(page.all('changes').length).toBeGreaterThan(30);
 });
 
-test('what changes after a quiet while is told at once', async () => {
+test('sends the first change after an idle period immediately', async () => {
   const served = new Gallery();
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
@@ -43,7 +43,7 @@ test('what changes after a quiet while is told at once', async () => {
   served.node.set('/a', '');
   await served.pass(1);
   expect(page.last('changes')).toMatchObject({ set: [{ name: 'a' }] });
-  // The next one waits its turn.
+  // The next change waits for the next tick.
   served.node.set('/b', '');
   await served.pass(10);
   expect(page.all('changes')).toHaveLength(1);
@@ -51,7 +51,7 @@ test('what changes after a quiet while is told at once', async () => {
   expect(page.last('changes')).toMatchObject({ set: [{ name: 'b' }] });
 });
 
-test('a page that comes back goes on where it was, and is shown nothing older than it saw', async () => {
+test('a reconnecting page resumes and is sent nothing older than it has seen', async () => {
   const served = new Gallery();
   served.node.found(2);
   for (let i = 0; i < 5; i++) served.node.set('/a', `${i}`);
@@ -68,14 +68,14 @@ test('a page that comes back goes on where it was, and is shown nothing older th
   await served.pass();
   expect(ahead.last('listing').revision).toBe(revision + 3);
   expect(ahead.last('file').path).toBe('/a');
-  // Another cluster's revisions mean nothing here.
+  // Revisions from another cluster are ignored.
   const stranger = served.page(1_000_000, 'another');
   stranger.ask({ kind: 'open', list: 'd/', pages: 1 });
   await served.pass();
   expect(stranger.all('listing')).toHaveLength(1);
 });
 
-test('a file is shown with its body, revisions and lease, and again when it changes', async () => {
+test('sends a file with its body, revisions and lease, and again when it changes', async () => {
   const served = new Gallery();
   served.node.found(3);
   const author = { name: 'deploy', address: '10.0.0.7' };
@@ -112,7 +112,7 @@ test('a file is shown with its body, revisions and lease, and again when it chan
   expect(page.all('past')).toEqual([]);
 });
 
-test('of a long body only the beginning is sent', async () => {
+test('truncates a long body', async () => {
   const served = new Gallery();
   const body = utf8('x'.repeat(limits.webBodyBytesMax + 10));
   served.node.apply({ kind: 'set', path: path('/f'), body, guard: -1 });
@@ -123,7 +123,7 @@ test('of a long body only the beginning is sent', async () => {
   expect(page.last('file').file?.body).toHaveLength(limits.webBodyBytesMax);
 });
 
-test('who looks at the cluster is told its members, what happened, and the charts of the last two minutes', async () => {
+test('sends the cluster view its members, timeline and two minutes of samples', async () => {
   const served = new Gallery();
   await served.pass(5000);
   for (let i = 0; i < 10; i++) served.node.set('/a', `${i}`);
@@ -151,7 +151,7 @@ test('who looks at the cluster is told its members, what happened, and the chart
   expect(page.all('cluster').length + page.all('samples').length).toBe(0);
 });
 
-test('a diverged state is shown to nobody', async () => {
+test('never shows a diverged state', async () => {
   const served = new Gallery();
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
@@ -167,7 +167,7 @@ test('a diverged state is shown to nobody', async () => {
   expect(page.last('now')).toMatchObject({ serves: false, files: 0 });
 });
 
-test('what is no request, comes too early or is too much is refused in words', async () => {
+test('rejects invalid and excessive requests with a reason', async () => {
   const served = new Gallery();
   const page = served.page();
   for (const wrong of [
@@ -197,7 +197,7 @@ test('what is no request, comes too early or is too much is refused in words', a
   expect(page.closedFor).toBe('too many requests');
 });
 
-test('all pages together have a bound too', async () => {
+test('limits the open lists across all pages', async () => {
   const served = new Gallery();
   const count = limits.webListsAllMax / limits.webListsMax;
   const pages = Array.from({ length: count }, () => served.page());
@@ -210,20 +210,20 @@ test('all pages together have a bound too', async () => {
   const last = served.page();
   last.ask({ kind: 'open', list: 'd/x', pages: 1 });
   expect(last.last('refused').why).toContain('in all pages of this node');
-  // What another page has open costs nothing more.
+  // A list that another page has open does not count again.
   last.ask({ kind: 'open', list: 'd/0/0', pages: 1 });
   await served.pass();
   expect(last.last('listing').list).toBe('d/0/0');
 });
 
-test('changes that were missed are made up for by reading anew', async () => {
+test('reloads a list after missing changes', async () => {
   const served = new Gallery();
   served.node.set('/a', '');
   const page = served.page();
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
   await served.pass();
   page.forget();
-  // As when another node's snapshot is installed: the watch ends, and what happened is not known.
+  // As when a snapshot is installed: the watch ends, and the missed changes are unknown.
   for (const { watcher } of served.node.watches) watcher.compacted(served.node.oldestRevision());
   served.node.watches.clear();
   served.node.set('/b', '');

@@ -6,7 +6,7 @@ import { FakeNode } from '../rpc/support/fake-node.ts';
 
 const id = idOf('B');
 
-test('a member that has nothing new to say is not late, however long it is silent', () => {
+test('a member with nothing new to report is never overdue', () => {
   const node = new FakeNode();
   const pulses = new Pulses();
   const look = (nowMs: number, work: number) => {
@@ -24,6 +24,6 @@ test('a member that has nothing new to say is not late, however long it is silen
   expect(look(3_600_000, 3)).toEqual({ sinceMs: 3_598_500, lateMs: 0 });
   node.set('/a', 'z');
   expect(look(3_600_100, 5)?.lateMs).toBe(0);
-  // It took a second the time before.
+  // The previous report took one second.
   expect(look(3_606_100, 5)?.lateMs).toBe(5000);
 });

@@ -7,14 +7,14 @@ import { Gallery } from './support/page.ts';
 
 const all = 's/service';
 
-/** An instance of the service `web` that needs no lease. */
+/** The body of a static instance, which needs no lease. */
 const instance = (n: number, more: object = {}): string =>
   JSON.stringify({ address: `10.0.0.${n}:80`, static: true, ...more });
 
 const statesOf = (rows: readonly Row[]) =>
   rows.map((row) => [row.name, 'entries' in row ? row.service : row.instance?.state]);
 
-/** What a page that has all its messages would show. */
+/** Returns the rows that a page shows after applying all its messages. */
 function rowsShown(page: Page, list: string): readonly Row[] {
   const rows = new Map<string, Row>();
   for (const message of page.told) {
@@ -29,7 +29,7 @@ function rowsShown(page: Page, list: string): readonly Row[] {
   return [...rows.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-test('services and the instances of one are shown with their health, and follow what changes', async () => {
+test('lists services and instances with their health, and tracks their changes', async () => {
   const served = new Gallery();
   const { node } = served;
   node.set('/service/web/a', instance(1, { version: '1.2', tags: ['blue'] }));
@@ -66,14 +66,14 @@ test('services and the instances of one are shown with their health, and follow 
   expect(page.all('changes')[0]?.set).toMatchObject([
     { name: 'web', touched: 8, service: { states: { passing: 2 } } },
   ]);
-  // What changes in another service is no work for the list of this one.
+  // A change in another service does not update the list of this one.
   page.forget();
   node.set('/service/db/a', instance(9));
   await served.pass();
   expect(page.all('changes').map(({ list }) => list)).toEqual([all]);
 });
 
-test('an instance that went without a word is shown as gone until nobody answers in its place', async () => {
+test('shows a vanished instance as gone for as long as it remains a fallback endpoint', async () => {
   const served = new Gallery();
   const { node } = served;
   node.set('/service/web/a', instance(1, { lengthMs: 2000 }));
@@ -89,7 +89,7 @@ test('an instance that went without a word is shown as gone until nobody answers
   expect(rowsShown(page, all)).toEqual([]);
 });
 
-test('many instances are read in slices, and only while somebody looks', async () => {
+test('loads many instances in slices, and only while a page shows them', async () => {
   const served = new Gallery();
   const { node } = served;
   for (let s = 0; s < 250; s++) {
@@ -99,13 +99,13 @@ test('many instances are read in slices, and only while somebody looks', async (
   page.ask({ kind: 'open', list: all, pages: 1 });
   await served.pass(1);
   expect(page.last('listing')).toMatchObject({ rows: [], more: 'looking' });
-  // What changes meanwhile is not missed.
+  // Changes during loading are not missed.
   node.apply({ kind: 'delete', path: path('/service/s1000/i10'), guard: -1 });
   node.set('/service/s0999/i10', instance(1));
   await served.pass((2000 / limits.webScanInstances + 1) * limits.webTickMs);
   expect(page.last('listing')).toMatchObject({ more: 251 - limits.webRows });
   expect(page.last('listing').rows[0]).toMatchObject({ name: 's0999', entries: 1 });
-  // One more before the last row: that one is beyond now, and did not go.
+  // An insert pushes the last row out of range, which is not reported as a deletion.
   page.forget();
   node.set('/service/s0998/i10', instance(1));
   await served.pass(100);
@@ -117,7 +117,7 @@ test('many instances are read in slices, and only while somebody looks', async (
   expect(page.all('changes')).toEqual([]);
 });
 
-test('changes that were missed are made up for by reading anew', async () => {
+test('reloads the services after missing changes', async () => {
   const served = new Gallery();
   const { node } = served;
   node.set('/service/web/a', instance(1));

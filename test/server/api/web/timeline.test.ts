@@ -17,7 +17,7 @@ const quiet: Scene = {
   alarms: [],
 };
 
-test('the fire drill, told from one look to the next', () => {
+test('records the replacement of a voter and a leader change', () => {
   const timeline = new Timeline(0);
   const told = (scene: Scene, nowMs: number): string[] => {
     const before = timeline.entries(nowMs).length;
@@ -68,7 +68,7 @@ test('the fire drill, told from one look to the next', () => {
   ).toBe(10_000);
 });
 
-test('the timeline keeps what is newest, and no more than it may', () => {
+test('retains only the latest entries', () => {
   const timeline = new Timeline(0);
   for (let term = 1; term <= 2 * limits.webTimelineMax; term++)
     timeline.look({ ...quiet, term }, term);
@@ -77,7 +77,7 @@ test('the timeline keeps what is newest, and no more than it may', () => {
   expect(entries.at(-1)?.text).toContain(`term ${2 * limits.webTimelineMax}`);
 });
 
-test('a sample is what one second brought: changes, the mean time and a bound of 99 in 100', () => {
+test('a sample has the write rate, the mean latency and a bound on the 99th percentile', () => {
   const ring = new SampleRing();
   const commitSeconds = new Histogram([0.001, 0.01, 0.1]);
   commitSeconds.note(5);

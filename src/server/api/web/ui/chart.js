@@ -5,8 +5,10 @@ const height = 56;
 const seconds = 120;
 
 /**
- * The last two minutes of one number, and of a second one drawn lighter.
- * @param {{ title: string, unit: string, values: (number | null)[], upper?: (number | null)[], show: (value: number | null) => string, upperName?: string }} props
+ * Plots a value over the last two minutes, with an optional second series in a lighter colour.
+ * @param
+ * {{ title: string, unit: string, values: (number | null)[], upper?: (number | null)[], show: (value: number | null) => string, upperName?: string }}
+ * props
  */
 export function Chart({ title, unit, values, upper = [], show, upperName = '' }) {
   const most = niceAbove(
@@ -30,7 +32,10 @@ export function Chart({ title, unit, values, upper = [], show, upperName = '' })
   `;
 }
 
-/** What nine in ten do not pass: a rare one may leave the picture. @param {(number | null)[]} values */
+/**
+ * Returns the 90th percentile, so that outliers do not stretch the scale.
+ * @param {(number | null)[]} values
+ */
 function usualMost(values) {
   const known = values.filter((value) => value !== null).sort((a, b) => a - b);
   return known[Math.floor((known.length - 1) * 0.9)] ?? 0;
@@ -48,7 +53,11 @@ const xOf = (i, count) => ((seconds - count + i) / (seconds - 1)) * width;
 /** @param {number} value @param {number} most */
 const yOf = (value, most) => height - 1 - (value / most) * (height - 3);
 
-/** Where nothing is known the line is broken. @param {(number | null)[]} values @param {number} most */
+/**
+ * Builds the SVG path of a series, with gaps for missing values.
+ * @param {(number | null)[]} values
+ * @param {number} most
+ */
 function pathOf(values, most) {
   let path = '';
   let isDown = false;
@@ -58,7 +67,7 @@ function pathOf(values, most) {
       return;
     }
     const at = `${xOf(i, values.length).toFixed(1)} ${yOf(value, most).toFixed(1)}`;
-    // A point alone is seen as well.
+    // `h.5` makes an isolated point visible.
     path += isDown ? `L${at}` : `M${at}h.5`;
     isDown = true;
   });

@@ -4,16 +4,22 @@ import { Chart } from './chart.js';
 import { clockTime, counted, grouped, millis, size, span } from './format.js';
 import { html } from './html.js';
 
-/** A member that says nothing fades from the first to the second; so does one whose pulse is late by as much. */
+/**
+ * A member's row fades as its silence, or the delay of its heartbeat, grows from `quietMs` to
+ * `silentMs`.
+ */
 const quietMs = 800;
 const silentMs = 4500;
 const faintest = 0.45;
-/** Copies are made every second; something is wrong when they are so late. */
+/** The backup is written every second, so a lag of this length indicates a problem. */
 const backupLateMs = 10_000;
-/** A leader that was seen so soon after this node began to look led before. */
+/** A leader that is first seen this soon after the timeline started was elected earlier. */
 const beganMs = 3000;
 
-/** How the cluster is, as this node knows it. @param {{ model: Model, nowMs: number }} props */
+/**
+ * The cluster status as this node sees it.
+ * @param {{ model: Model, nowMs: number }} props
+ */
 export function ClusterView({ model, nowMs }) {
   const { cluster, now, samples } = model;
   if (cluster === null || now === null)
@@ -74,7 +80,8 @@ function leaderLine({ now, cluster, timeline, timelineAtMs, sinceMs }, nowMs) {
   const event = timeline.findLast(({ what }) => what === 'leader');
   if (event === undefined) return `${who} leads in term ${now.term}.`;
   const agoMs = event.agoMs + nowMs - timelineAtMs;
-  // Who led before this node began to look has led for longer, and this node itself has not.
+  // Another node may have been the leader since before the timeline started. This node cannot have
+  // been.
   const isOlder = now.role !== 'leader' && event.agoMs > sinceMs - beganMs;
   const since = `since ${clockTime(agoMs)}${isOlder ? ' or longer' : ''}, ${span(agoMs)}`;
   return `${who} leads in term ${now.term} ${since}.`;
@@ -88,7 +95,10 @@ function judgementText(judgement) {
   return ` Writes are committed; ${count === 0 ? 'no voter' : counted(count, 'more voter')} may be lost now.`;
 }
 
-/** Commands stand between backquotes. @param {string} next */
+/**
+ * Renders the commands between backquotes as code.
+ * @param {string} next
+ */
 const steps = (next) =>
   next.split('`').map((part, i) => (i % 2 === 1 ? html`<code>${part}</code>` : part));
 
@@ -121,7 +131,11 @@ function Members({ model, nowMs }) {
 const emptyRow = (slot) => html`
   <tr key=${`slot ${slot}`} class="empty" data-slot=${slot}><td><b>${slot}</b></td><td colspan="6">empty: the next spare takes it by itself</td></tr>`;
 
-/** In the order of their slots, who has none last. @param {{ slot: string | null, id: string }} a @param {{ slot: string | null, id: string }} b */
+/**
+ * Sorts by slot, with members that have no slot last.
+ * @param {{ slot: string | null, id: string }} a
+ * @param {{ slot: string | null, id: string }} b
+ */
 function bySlot(a, b) {
   const [x, y] = [a, b].map(({ slot, id }) => (slot === null ? `~${id}` : slot.padStart(9, '0')));
   return x === y ? 0 : (x ?? '') < (y ?? '') ? -1 : 1;
@@ -154,9 +168,10 @@ function lagText({ lagEntries, lagRevisions }) {
 }
 
 /**
- * When a member was heard of, and for how long it has been quieter than it should be. A follower hears its leader only;
- * of the others it knows what they write of themselves.
- * @param {MemberFacts} member @param {boolean} isThis
+ * Returns the text for a member's last contact, and how long it has been silent. A follower hears
+ * only from the leader, so for other members it uses the heartbeats that they write to the tree.
+ * @param {MemberFacts} member
+ * @param {boolean} isThis
  */
 function contactOf({ part, silentMs: silent, lagEntries, pulseMs, pulseLateMs }, isThis) {
   if (isThis) return { quiet: 0, text: 'now' };

@@ -8,8 +8,12 @@ import { explained } from './words.js';
 
 /** @typedef {'text' | 'json' | 'hex'} Form */
 
-/** What is selected: a file's body and where it came from, or what a directory is for.
- * @param {{ model: Model, nowMs: number, kind: ListKind, form: Form | null, setForm: (form: Form) => void, go: (path: string) => void }} props */
+/**
+ * The details pane: the body and metadata of the selected file, or the purpose of a directory.
+ * @param
+ * {{ model: Model, nowMs: number, kind: ListKind, form: Form | null, setForm: (form: Form) => void, go: (path: string) => void }}
+ * props
+ */
 export function Selected({ model, nowMs, kind, form, setForm, go }) {
   const { selected: path, card } = model;
   const words = explained(path);

@@ -1,4 +1,4 @@
-// Numbers, times and bytes as people read them.
+// Formats numbers, times and bytes for display.
 
 /** @param {number} value */
 export const grouped = (value) => String(value).replace(/\B(?=(\d{3})+$)/g, '\u202f');
@@ -16,7 +16,10 @@ export function size(bytes) {
   return `${value < 10 ? value.toFixed(1) : Math.round(value)} ${units[unit]}`;
 }
 
-/** How long something takes, or how old it is. @param {number} ms */
+/**
+ * Formats a duration or an age.
+ * @param {number} ms
+ */
 export function span(ms) {
   const seconds = Math.max(0, ms) / 1000;
   if (seconds < 10) return `${seconds.toFixed(1)} s`;
@@ -26,7 +29,10 @@ export function span(ms) {
   return `${Math.round(seconds / 86_400)} d`;
 }
 
-/** The time of day, so many ms ago. @param {number} agoMs */
+/**
+ * Formats the time of day `agoMs` milliseconds ago.
+ * @param {number} agoMs
+ */
 export function clockTime(agoMs) {
   const at = new Date(Date.now() - agoMs);
   return [at.getHours(), at.getMinutes(), at.getSeconds()]
@@ -38,17 +44,24 @@ export function clockTime(agoMs) {
 export const millis = (ms) =>
   ms === null ? '-' : `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
 
-/** The bytes that a node sent as characters. @param {string} characters */
+/**
+ * Decodes a body that the node sent as one character per byte.
+ * @param {string} characters
+ */
 export function bytesOf(characters) {
   const bytes = new Uint8Array(characters.length);
   for (let i = 0; i < characters.length; i++) bytes[i] = characters.charCodeAt(i);
   return bytes;
 }
 
-/** As UTF-8, or `null` when it is none, or holds what nobody can read. @param {Uint8Array} bytes @param {boolean} cut */
+/**
+ * Decodes UTF-8. Returns `null` if it is invalid or contains control characters.
+ * @param {Uint8Array} bytes
+ * @param {boolean} cut
+ */
 export function textOf(bytes, cut) {
   try {
-    // The last character may have been cut in two.
+    // A truncated body may end in mid-character.
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: cut });
     return /[\u0000-\u0008\u000e-\u001f\u007f]/.test(text) ? null : text;
   } catch {
@@ -56,12 +69,16 @@ export function textOf(bytes, cut) {
   }
 }
 
-/** Texts, empty lists and objects, blanks, and signs. What else there is are numbers and words. */
+/**
+ * Matches strings, empty arrays and objects, whitespace and punctuation: all but numbers and
+ * literals.
+ */
 const jsonParts = /"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|\s+|[[\]{},:]/g;
 const indentMax = 100;
 
 /**
- * Set out in lines, or `null` when it is no JSON. Values stay as they are written: JavaScript would round long numbers.
+ * Pretty-prints JSON, or returns `null` if it is invalid. Values are copied verbatim, because
+ * parsing would round large numbers.
  * @param {string | null} text
  */
 export function jsonOf(text) {
@@ -88,7 +105,10 @@ export function jsonOf(text) {
 
 const bytesALine = 16;
 
-/** Sixteen bytes a line: where, hexadecimal, as characters. @param {Uint8Array} bytes */
+/**
+ * Formats a hex dump with 16 bytes per line: offset, hexadecimal, ASCII.
+ * @param {Uint8Array} bytes
+ */
 export function hexOf(bytes) {
   const lines = [];
   for (let at = 0; at < bytes.length; at += bytesALine) {

@@ -1,5 +1,5 @@
 import htm from './vendor/htm.js';
 import { h } from './vendor/preact.js';
 
-/** Markup as a tagged template. Whatever stands in `${}` becomes text, never markup. */
+/** A tagged template for markup. Interpolated strings become text, never markup. */
 export const html = htm.bind(h);

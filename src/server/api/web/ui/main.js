@@ -28,11 +28,11 @@ import { fileCells, Tree } from './tree.js';
 import { render } from './vendor/preact.js';
 import { bannerOf } from './warnings.js';
 
-/** What is shown is drawn so often at most, and so often without news, for what fades and ages. */
+/** The minimum interval between draws, then the redraw intervals for fading rows and for ages. */
 const drawMs = 50;
 const fadeMs = 120;
 const ageMs = 500;
-/** A filter is asked for when nobody has typed for so long. */
+/** The debounce delay of the filter field. */
 const typingMs = 250;
 const resumedMs = 6000;
 
@@ -43,7 +43,10 @@ const stream = new Stream({ opened, message, changed: () => draw() });
  * @type {{ view: View, filter: string, filterInput: string, form: Form | null, resumed: Resumed | null }}
  */
 const page = { view: 'tree', filter: '', filterInput: '', form: null, resumed: null };
-/** The directory that a link led to, until it is known whether it is one. @type {string | null} */
+/**
+ * The path that a link opened, until the node reports whether it is a file or a directory.
+ * @type {string | null}
+ */
 let ledTo = null;
 let draws = 0;
 let drawnAtMs = 0;
@@ -53,7 +56,7 @@ let ticker = 0;
 let typing = 0;
 const app = /** @type {HTMLElement} */ (document.getElementById('app'));
 
-/** What the lists of the view in front show of a directory. */
+/** Returns the kind of list that the current view uses for a directory. */
 const listKind = () => (page.view === 'services' ? 's' : 'd');
 
 /** @param {string} list @param {number} [pages] */
@@ -68,7 +71,7 @@ function closeList(list) {
   stream.send({ kind: 'close', list });
 }
 
-/** The stream is there, again perhaps: everything that is open is asked for. */
+/** Subscribes to everything that is open. Runs on every connect and reconnect. */
 function opened() {
   const from = model.seen === 0 ? null : model.seen;
   page.resumed = from === null ? null : { from, to: from, atMs: performance.now() };
@@ -83,7 +86,7 @@ function message(said) {
   model.take(said, performance.now());
   if (said.kind === 'welcome' && page.resumed !== null) page.resumed.to = said.revision;
   if (said.kind === 'file' && said.path === ledTo) {
-    // A link may lead to a file: then there is no directory to open.
+    // The link points to a file, so there is no directory to open.
     if (said.file !== null) closeList(`d${ledTo}`);
     ledTo = null;
   }
@@ -91,7 +94,7 @@ function message(said) {
   draw();
 }
 
-/** A directory that is gone is open no more. */
+/** Closes the lists of deleted directories. */
 function forgetClosed() {
   for (const id of [...model.open.keys()]) {
     const path = id.slice(1);
@@ -135,7 +138,10 @@ function more(list) {
   draw();
 }
 
-/** Shows a path in the tree, wherever it is. @param {string} path */
+/**
+ * Navigates to a path in the tree view.
+ * @param {string} path
+ */
 function go(path) {
   enter('tree');
   setFilter('');
@@ -144,7 +150,10 @@ function go(path) {
   draw();
 }
 
-/** Opens the way to a path, and what is there. @param {string} path */
+/**
+ * Expands and selects a path, including its ancestors.
+ * @param {string} path
+ */
 function lead(path) {
   if (!isPath(path)) return model.selectNothing(path);
   const isTree = page.view !== 'services';
@@ -157,7 +166,10 @@ function lead(path) {
   stream.send({ kind: 'look', path });
 }
 
-/** All services, or one. @param {string} path */
+/**
+ * Returns true for the directory of all services or of one service.
+ * @param {string} path
+ */
 const isServiceFolder = (path) => isOfServices(path) && path.split('/').length <= 3;
 
 /** Replaces both the filter and the text in its field. @param {string} text */
@@ -206,7 +218,7 @@ function show(view) {
   draw();
 }
 
-/** @param {boolean} isStep a step back leads away from it */
+/** @param {boolean} isStep Whether to add a history entry. */
 function setUrl(isStep) {
   const query = page.filter === '' ? '' : `?filter=${encodeURIComponent(page.filter)}`;
   const urls = {
@@ -219,7 +231,7 @@ function setUrl(isStep) {
     if (isStep) history.pushState(null, '', url);
     else history.replaceState(null, '', url);
   } catch {
-    // Browsers bound how often; the next one will do.
+    // Browsers rate-limit history updates. The next update corrects the URL.
   }
 }
 
@@ -231,7 +243,7 @@ function followUrl() {
   draw();
 }
 
-/** Draws soon, and not too often. */
+/** Schedules a throttled redraw. */
 function draw() {
   if (frame !== null) return;
   const waitMs = Math.max(0, drawMs - (performance.now() - drawnAtMs));
@@ -305,7 +317,10 @@ function tab(view, text, url) {
     }}>${text}${alarms > 0 ? html` <span class="badge">${alarms}<span class="sr"> alarms</span></span>` : ''}</a>`;
 }
 
-/** Which node this is, and how old what it shows is. @param {{ nowMs: number }} props */
+/**
+ * Shows which node this is and the age of its data.
+ * @param {{ nowMs: number }} props
+ */
 function Standing({ nowMs }) {
   const { welcome, now, nowAtMs } = model;
   if (welcome === null || now === null) return html`<p class="standing">connecting</p>`;
@@ -320,7 +335,10 @@ function Standing({ nowMs }) {
   `;
 }
 
-/** A list, and what is selected in it. @param {{ nowMs: number }} props */
+/**
+ * A list next to the details of its selected item.
+ * @param {{ nowMs: number }} props
+ */
 function SplitView({ nowMs }) {
   const isTree = page.view === 'tree';
   const props = { model, nowMs, draws, selected: model.selected, select, toggle, more };

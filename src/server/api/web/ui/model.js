@@ -11,7 +11,10 @@ import { below, nameOf, parentOf, servicesFolder } from './paths.js';
  * @typedef {{ id: string, pages: number, lines: Map<string, Line>, names: string[] | null, more: More, revision: number, loaded: boolean }} Open
  */
 
-/** What a list of a directory shows of it: its names, or its services. @typedef {'d' | 's'} ListKind */
+/**
+ * The kind of a directory's list: `d` for names, `s` for services.
+ * @typedef {'d' | 's'} ListKind
+ */
 
 /**
  * A line of the tree, of whatever depth.
@@ -20,12 +23,12 @@ import { below, nameOf, parentOf, servicesFolder } from './paths.js';
  *   | { kind: 'waiting', path: string, level: number }} Shown
  */
 
-/** How long a change is lit, before it fades, and a deleted file is shown. */
+/** How long a change is highlighted before it fades, and how long a deleted file stays visible. */
 export const litMs = 700;
 export const goneMs = 2600;
-/** A member that was removed is shown for so long. */
+/** How long a removed member stays visible. */
 const ghostMs = 30_000;
-/** What a node refuses is told for so long. */
+/** How long an error from the node stays visible. */
 const refusedMs = 8000;
 
 /** @param {Row} row */
@@ -40,13 +43,17 @@ const isChanged = (a, b) =>
   revisionOf(b) > revisionOf(a) ||
   ('entries' in a && 'entries' in b && a.entries !== b.entries);
 
-/** Walk order: a slash is less than anything else. @param {string} a @param {string} b */
+/**
+ * Compares in tree order, in which a slash sorts before any other character.
+ * @param {string} a
+ * @param {string} b
+ */
 export function comparePaths(a, b) {
   const [x, y] = [a.replaceAll('/', '\u0001'), b.replaceAll('/', '\u0001')];
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
-/** What the page knows, and what it shows of it. Changed by messages and by its reader, in one place. */
+/** The state of the page. All changes, from messages or from the user, go through this class. */
 export class Model {
   /** @type {Map<string, Open>} */
   open = new Map();
@@ -55,11 +62,14 @@ export class Model {
   /** @type {Now | null} */
   now = null;
   nowAtMs = 0;
-  /** What the node's clock shows beyond `performance.now()`; `null`: not known. @type {number | null} */
+  /**
+   * The offset of the node's clock from `performance.now()`, or `null` if unknown.
+   * @type {number | null}
+   */
   clockAheadMs = null;
-  /** The newest revision that was ever shown: nothing older is taken. */
+  /** The highest revision shown so far. The page never goes back to an older one. */
   seen = 0;
-  /** What was seen when the stream came back: until the node has it, it tells nothing. */
+  /** The revision that a lagging node must reach after a reconnect before it sends data, or 0. */
   wanted = 0;
   selected = '/';
   /** @type {FileCard | null} */
@@ -69,7 +79,10 @@ export class Model {
   past = null;
   /** @type {ClusterFacts | null} */
   cluster = null;
-  /** Members that were here a moment ago. @type {Map<string, { member: ClusterFacts['members'][number], atMs: number }>} */
+  /**
+   * Recently removed members.
+   * @type {Map<string, { member: ClusterFacts['members'][number], atMs: number }>}
+   */
   ghosts = new Map();
   /** @type {readonly TimelineEntry[]} */
   timeline = [];
@@ -80,7 +93,7 @@ export class Model {
   /** @type {string | null} */
   refused = null;
   refusedAtMs = 0;
-  /** Another cluster answers under this address. */
+  /** True if a different cluster is now at this address. */
   replaced = false;
 
   /** @param {WebMessage} message @param {number} nowMs */
@@ -142,7 +155,11 @@ export class Model {
     this.open.delete(list);
   }
 
-  /** A directory's list and all that is open below it. @param {string} list @returns {string[]} the lists that went */
+  /**
+   * Closes a directory's list and all open lists under it.
+   * @param {string} list
+   * @returns {string[]} The ids of the closed lists.
+   */
   closeBelow(list) {
     const closed = [...this.open.keys()].filter(
       (id) => id === list || id.startsWith(`${list.replace(/\/$/, '')}/`),
@@ -159,19 +176,30 @@ export class Model {
     this.past = null;
   }
 
-  /** What cannot be a path has nothing at it. @param {string} path */
+  /**
+   * Selects an invalid path, which is shown as a missing file.
+   * @param {string} path
+   */
   selectNothing(path) {
     this.select(path);
     this.card = { kind: 'file', path, revision: 0, file: null };
   }
 
-  /** The line at a path, if it is shown. @param {string} path @param {ListKind} [kind] @returns {Line | undefined} */
+  /**
+   * Returns the line for a path, if it is shown.
+   * @param {string} path
+   * @param {ListKind} [kind]
+   * @returns {Line | undefined}
+   */
   lineAt(path, kind = 'd') {
     const parent = parentOf(path);
     return parent === null ? undefined : this.open.get(kind + parent)?.lines.get(nameOf(path));
   }
 
-  /** What the tree shows, from the top. @returns {Shown[]} */
+  /**
+   * Returns the visible lines of the tree, in order.
+   * @returns {Shown[]}
+   */
   shownTree() {
     /** @type {Shown[]} */
     const shown = [];
@@ -179,7 +207,10 @@ export class Model {
     return shown;
   }
 
-  /** The services, and the instances of those that are open. @returns {Shown[]} */
+  /**
+   * Returns the lines of all services, and of the instances of expanded services.
+   * @returns {Shown[]}
+   */
   shownServices() {
     /** @type {Shown[]} */
     const shown = [];
@@ -187,7 +218,11 @@ export class Model {
     return shown;
   }
 
-  /** What a filter shows. @param {string} glob @returns {Shown[]} */
+  /**
+   * Returns the lines that match a filter.
+   * @param {string} glob
+   * @returns {Shown[]}
+   */
   shownMatches(glob) {
     const list = this.open.get(`g${glob}`);
     if (list === undefined) return [];
@@ -213,7 +248,11 @@ export class Model {
     return shown;
   }
 
-  /** Puts out what was lit and takes away what is gone. True: more will have to be. @param {number} nowMs */
+  /**
+   * Removes expired errors, deleted lines and removed members. Returns true while anything is still
+   * fading.
+   * @param {number} nowMs
+   */
   sweep(nowMs) {
     let busy = nowMs < this.cardLitUntilMs;
     if (nowMs - this.refusedAtMs > refusedMs) this.refused = null;
@@ -282,10 +321,14 @@ export class Model {
     list.revision = revision;
   }
 
-  /** @param {Open} list @param {Row} row @param {number | null} nowMs lit from now; `null`: it is not news */
+  /**
+   * @param {Open} list
+   * @param {Row} row
+   * @param {number | null} nowMs When the highlight starts, or `null` for no highlight.
+   */
   #put(list, row, nowMs) {
     const before = list.lines.get(row.name);
-    // What only came up because others went, or was found by a look, did not change.
+    // A row that only moved into range, or was found by a scan, has not changed.
     const isNew = before === undefined && revisionOf(row) > list.revision;
     const isNews = isNew || (before !== undefined && isChanged(before.row, row));
     const litUntilMs = isNews && nowMs !== null ? nowMs + litMs : (before?.litUntilMs ?? 0);
@@ -347,7 +390,11 @@ export class Model {
   }
 }
 
-/** The names of a list in their order. @param {Open} list @param {(a: string, b: string) => number} [compare] */
+/**
+ * Returns the sorted names of a list.
+ * @param {Open} list
+ * @param {(a: string, b: string) => number} [compare]
+ */
 function namesOf(list, compare) {
   list.names ??= [...list.lines.keys()].sort(compare);
   return list.names;

@@ -1,9 +1,12 @@
-// Paths of the tree, and where the page shows them.
+// Tree paths and their URLs in the web view.
 
 /** @param {string} directory @param {string} name */
 export const below = (directory, name) => (directory === '/' ? `/${name}` : `${directory}/${name}`);
 
-/** The directory that a path stands in; `null` for the root. @param {string} path */
+/**
+ * Returns the parent directory, or `null` for the root.
+ * @param {string} path
+ */
 export function parentOf(path) {
   if (path === '/') return null;
   return path.slice(0, path.lastIndexOf('/')) || '/';
@@ -12,7 +15,10 @@ export function parentOf(path) {
 /** @param {string} path */
 export const nameOf = (path) => path.slice(path.lastIndexOf('/') + 1);
 
-/** Every directory above a path, the root first. @param {string} path */
+/**
+ * Returns the ancestors of a path, starting with the root.
+ * @param {string} path
+ */
 export function above(path) {
   const found = [];
   for (let at = parentOf(path); at !== null; at = parentOf(at)) found.unshift(at);
@@ -21,21 +27,33 @@ export function above(path) {
 
 export const clusterUrl = '/$cluster';
 const servicesUrl = '/$services';
-/** Where services are registered, each in a folder. */
+/** The service registry, which has one directory per service. */
 export const servicesFolder = '/service';
 
-/** Whether a path is that of services, of one, or of what is in it. @param {string} path */
+/**
+ * Returns true if the path is at or under the service registry.
+ * @param {string} path
+ */
 export const isOfServices = (path) => `${path}/`.startsWith(`${servicesFolder}/`);
 
-/** Where the services are shown, with `path` selected. @param {string} path */
+/**
+ * Returns the URL of the services view with `path` selected.
+ * @param {string} path
+ */
 export const servicesUrlOf = (path) =>
   servicesUrl + (isOfServices(path) ? urlOf(path.slice(servicesFolder.length) || '/') : '/');
 
-/** Where the page shows `path`: any path with a slash behind it. @param {string} path */
+/**
+ * Returns the URL of a path, which always ends in a slash.
+ * @param {string} path
+ */
 export const urlOf = (path) =>
   path === '/' ? '/' : `${path.split('/').map(encodeURIComponent).join('/')}/`;
 
-/** What a URL of this page asks for. @param {Location | URL} at */
+/**
+ * Parses a URL into a view, a path and a filter.
+ * @param {Location | URL} at
+ */
 export function placeOf({ pathname, search }) {
   const filter = new URLSearchParams(search).get('filter') ?? '';
   if (pathname === clusterUrl) return { view: /** @type {const} */ ('cluster'), path: '/', filter };
@@ -45,17 +63,23 @@ export function placeOf({ pathname, search }) {
   try {
     path = decodeURIComponent(path);
   } catch {
-    // As it came.
+    // Keep the path as it is if the encoding is invalid.
   }
   return { view, path: path === '' ? '/' : path, filter };
 }
 
-/** Whether a path of the tree may read so. @param {string} text */
+/**
+ * Returns true if `text` is a valid tree path.
+ * @param {string} text
+ */
 export const isPath = (text) => text === '/' || /^(\/[A-Za-z0-9.\-_:@+=~,]+)+$/.test(text);
 
 const nameOrWild = /^(\/[A-Za-z0-9.\-_:@+=~,*?]+)+$/;
 
-/** What a filter stands for: a glob, or the middle of one; `null`: neither. @param {string} text */
+/**
+ * Converts a filter, which is a glob or part of a path, to a glob. Returns `null` if it is invalid.
+ * @param {string} text
+ */
 export function globOf(text) {
   const glob = text.startsWith('/') ? text : `/**${text}**`;
   return nameOrWild.test(glob) ? glob : null;

@@ -31,7 +31,11 @@ function noteOf({ open }) {
   return `${grouped(count)} ${count === 1 ? 'service' : 'services'}`;
 }
 
-/** What is told of the selected service or instance above its file. @param {Model} model @param {string} path */
+/**
+ * Renders the health of the selected service or instance.
+ * @param {Model} model
+ * @param {string} path
+ */
 export function aboutHealth(model, path) {
   const line = model.lineAt(path, 's');
   const list = model.open.get(`s${path}`);
@@ -43,7 +47,12 @@ export function aboutHealth(model, path) {
   return html`<p><span class=${`state ${state}`}>${state}</span> ${hint}</p>`;
 }
 
-/** How healthy it is, why, and for how long. @param {Model} model @param {Item} each @param {number} nowMs */
+/**
+ * Renders a row's health, its reason and its duration.
+ * @param {Model} model
+ * @param {Item} each
+ * @param {number} nowMs
+ */
 function healthCells({ clockAheadMs }, { line: { row, goneAtMs } }, nowMs) {
   const { hint, state, sinceMs } = healthOf(row);
   const isKnown = sinceMs !== null && clockAheadMs !== null && goneAtMs === null;

@@ -6,13 +6,15 @@
  */
 
 const ticketMsMax = 4000;
-/** Nothing heard for so long: the node tells how it is four times a second. */
+/**
+ * The node sends its status four times per second, so this much silence means a dead connection.
+ */
 const silentMsMax = 2500;
 const pauseMsMin = 300;
 const pauseMsMax = 8000;
 const pauseGrowth = 1.6;
 
-/** The stream from the node. Comes back by itself, after pauses that grow. */
+/** The stream from the node. It reconnects with exponential backoff. */
 export class Stream {
   /** @type {Link} */
   link = { state: 'connecting' };
@@ -39,7 +41,10 @@ export class Stream {
     });
   }
 
-  /** Asks the node; what cannot be sent is asked again when the stream is back. @param {unknown} request */
+  /**
+   * Sends a request if connected. Subscriptions are sent again after a reconnect.
+   * @param {unknown} request
+   */
   send(request) {
     if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(request));
   }

@@ -7,7 +7,9 @@ import { below, nameOf, parentOf, urlOf } from './paths.js';
 import { Component, createRef } from './vendor/preact.js';
 import { explained } from './words.js';
 
-/** Height of a line in pixels, as in style.css: only what is in sight is in the document. */
+/**
+ * The line height in pixels. It must match style.css, because only the visible lines are rendered.
+ */
 export const lineHeight = 24;
 const beyond = 8;
 
@@ -20,10 +22,13 @@ const beyond = 8;
  * }} TreeProps
  */
 
-/** The tree, or what a filter found: arrows, Enter, Home and End work as in other trees. */
+/**
+ * Renders the tree or the filter results, with the usual keyboard navigation (arrows, Enter, Home,
+ * End).
+ */
 export class Tree extends Component {
   pane = createRef();
-  /** Focus follows the selection only once it is in the tree. */
+  /** Focus follows the selection only after the user has interacted with the tree. */
   wantsFocus = false;
   state = { top: 0, height: 600 };
 
@@ -124,7 +129,11 @@ export class Tree extends Component {
     event.preventDefault();
   };
 
-  /** Selects the line at `index`, or the next one in that direction. @param {number} index @param {number} way */
+  /**
+   * Selects the line at `index`, or the next selectable line in direction `way`.
+   * @param {number} index
+   * @param {number} way
+   */
   go(index, way) {
     const { shown, select } = this.props;
     for (let at = index; at >= 0 && at < shown.length; at += way) {
@@ -148,7 +157,7 @@ export class Tree extends Component {
     const from = Math.max(0, Math.floor(top / lineHeight) - beyond);
     const upto = Math.min(shown.length, Math.ceil((top + height) / lineHeight) + beyond);
     const at = this.indexOf(selected);
-    // One line can always be reached by Tab: the selected one, or the first.
+    // One line is always reachable with Tab: the selected line, or else the first.
     const tabStop =
       at >= from && at < upto ? at : shown.findIndex(({ kind }, i) => kind === 'line' && i >= from);
     const lines = [];
@@ -221,7 +230,10 @@ export class Tree extends Component {
   }
 }
 
-/** What a file or directory is for, its size and revision. @param {Item} each */
+/**
+ * Renders the hint, size and revision of a file or directory.
+ * @param {Item} each
+ */
 export function fileCells({ path, line: { row, goneAtMs } }) {
   const revision = revisionOf(row);
   return html`
@@ -231,7 +243,10 @@ export function fileCells({ path, line: { row, goneAtMs } }) {
   `;
 }
 
-/** The way to a path, each directory a link. @param {{ path: string, go: (path: string) => void }} props */
+/**
+ * Renders a path as breadcrumbs.
+ * @param {{ path: string, go: (path: string) => void }} props
+ */
 export function Trail({ path, go }) {
   const names = path === '/' ? [] : path.slice(1).split('/');
   let at = '/';

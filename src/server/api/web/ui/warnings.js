@@ -2,7 +2,9 @@
 /** @import { Link } from './stream.js' */
 import { clockTime, counted, grouped, span } from './format.js';
 
-/** A node that has not heard of its leader for so long is cut off, or its leader is gone. */
+/**
+ * After this long without contact with the leader, the node is partitioned or the leader is down.
+ */
 const quietMs = 1500;
 
 /**

@@ -1,4 +1,5 @@
-// What the files below /ctl and /service mean, where one looks at them. docs/guides/data-model.md tells more.
+// Explanations of the files under /ctl and /service, shown next to them. See
+// docs/guides/data-model.md.
 
 /** @type {readonly (readonly [RegExp, string, string])[]} */
 const words = [
@@ -111,7 +112,10 @@ const words = [
   ],
 ];
 
-/** A few words, and a sentence; `null`: the path means nothing to the cluster. @param {string} path */
+/**
+ * Returns a short and a long explanation of a path, or `null` if it has no special meaning.
+ * @param {string} path
+ */
 export function explained(path) {
   for (const [pattern, brief, sentence] of words) {
     if (pattern.test(path)) return { brief, sentence };

@@ -10,13 +10,13 @@ import { FakeNode } from '../../rpc/support/fake-node.ts';
 type Kind = WebMessage['kind'];
 type Of<K extends Kind> = Extract<WebMessage, { kind: K }>;
 
-/** A page without a browser: what it asked for and what it was told. */
+/** A page without a browser, which records the messages that it receives. */
 export class Page {
   readonly told: WebMessage[] = [];
   frames = 0;
   readonly stream: WebStream;
   unsentBytes = 0;
-  /** What each frame adds to them. */
+  /** The amount that each frame adds to `unsentBytes`. */
   frameBytes = 0;
   closedFor: string | null = null;
 
@@ -59,7 +59,7 @@ export class Page {
   }
 }
 
-/** A node of one with a live view, and time that a test moves. */
+/** A single fake node with a live view and a fake clock. */
 export class Gallery {
   readonly node = new FakeNode();
   readonly clock = new FakeClock();
@@ -85,7 +85,7 @@ export class Gallery {
     return page;
   }
 
-  /** Lets so much time pass. */
+  /** Advances the clock. */
   pass(ms = 50): Promise<void> {
     return this.clock.advance(ms);
   }

@@ -1,6 +1,6 @@
 const file = new URL('../../../../../src/server/api/web/ui/model.js', import.meta.url).href;
 
-/** The page's own model, as browsers get it. */
+/** Creates the model of the web view from the module that browsers load. */
 export async function newModel() {
   const { Model } = await import(file);
   return new Model();
@@ -8,7 +8,7 @@ export async function newModel() {
 
 export type PageModel = Awaited<ReturnType<typeof newModel>>;
 
-/** The names that a page shows in a list and that are not about to go, in order. */
+/** Returns the sorted names in a list, excluding deleted ones that are still fading out. */
 export const namesShown = (model: PageModel, list: string): string[] =>
   [...(model.open.get(list)?.lines ?? [])]
     .filter(([, { goneAtMs }]) => goneAtMs === null)
