@@ -8,20 +8,22 @@ import { Scratch } from './support/processes.ts';
 import { type Row, Story } from './support/story.ts';
 import { nowMs } from './support/wait.ts';
 
-/** What a drill's file exports. */
+/** The function that each drill.ts exports. */
 export type Drill = (scratch: Scratch, story: Story, words: readonly string[]) => Promise<void>;
 
 type Ending = 'ok' | 'failed' | 'left out';
 
-/** A drill that takes this much longer than it was told to has hung. */
+/** A drill that exceeds its requested duration by this much is considered hung. */
 const drillMsMax = 10 * 60_000;
-/** So long it may take to end its processes then. */
+/** The time that a hung drill gets to stop its processes. */
 const tidyMsMax = 30_000;
-/** One round of a drill that has rounds, all its ways together. */
+/**
+ * The time allowed per round for drills that take `--rounds`, including all variants of the round.
+ */
 const roundMsMax = 180_000;
-/** One kill of a drill that counts them. */
+/** The time allowed per kill for drills that take `--kills`. */
 const killMsMax = 10_000;
-/** A drill that this machine or this user cannot run, as the test runners of GNU say it. */
+/** The exit status for a drill that cannot run here. GNU test runners use 77 for a skipped test. */
 const leftOutStatus = 77;
 
 const folder = new URL('.', import.meta.url);
@@ -29,7 +31,10 @@ const names = readdirSync(folder, { withFileTypes: true })
   .filter((entry) => entry.isDirectory() && entry.name !== 'support')
   .map((entry) => entry.name)
   .sort();
-/** Not among `all`: they take minutes, and two of them judge memory and time, on a machine of their own. */
+/**
+ * Excluded from `all` because they take minutes. Two of them also measure memory and time, and need
+ * an idle machine.
+ */
 const onlyByName: ReadonlySet<string> = new Set([
   'embedded',
   'hostile',
@@ -41,14 +46,19 @@ const onlyByName: ReadonlySet<string> = new Set([
   'replicas',
   'sizes',
 ]);
-/** Drills wait most of the time: of `all` so many run at once. */
+/** Drills mostly wait, so `all` runs this many concurrently. */
 const together = 2;
-/** The longest of `all`, which begins first. */
+/** The longest drill of `all`, which starts first. */
 const longest = 'node-failure';
-/** They judge tenths of a second, or need the processors, and run when the others have ended. */
+/**
+ * These measure tenths of a second or need the CPUs, so they run after the others have finished.
+ */
 const alone = ['certificates', 'leader-failure'];
 const rows: Row[] = [];
-/** A drill of `all`, or one that needs a process elsewhere, runs in its own, and tells what comes of it. */
+/**
+ * True in a child process that reports to a parent: a drill of `all`, or one that runs in a
+ * namespace.
+ */
 const isInner = process.send !== undefined;
 
 const messageOf = (error: unknown): string =>
@@ -70,7 +80,7 @@ async function runDrill(name: string, words: readonly string[]): Promise<Ending>
   const story = new Story();
   let keep = false;
   let stopping = false;
-  // Ctrl-C comes twice, from the terminal and from npm.
+  // Ctrl-C arrives twice, from the terminal and from npm.
   const stop = () => {
     if (!stopping) void scratch.tidy().finally(() => process.exit(130));
     stopping = true;
@@ -115,7 +125,10 @@ async function runDrill(name: string, words: readonly string[]): Promise<Ending>
   }
 }
 
-/** What it prints comes when it has ended. One that does not even end itself is killed with all it started. */
+/**
+ * Runs a drill in a child process and prints its output when it exits. A drill that fails to exit
+ * is killed with its process group.
+ */
 async function runApart(name: string, words: readonly string[]): Promise<Ending> {
   const child = fork(fileURLToPath(import.meta.url), [name, ...words], {
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
@@ -187,7 +200,7 @@ if (wanted !== 'all' && !names.includes(wanted)) {
   process.exitCode = 2;
 } else {
   try {
-    // Clients of a drill that failed half way may still be looking for their nodes.
+    // Exit explicitly, because the clients of a failed drill may still be reconnecting.
     process.exit(await main(wanted, words));
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;

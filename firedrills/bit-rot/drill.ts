@@ -11,12 +11,15 @@ import { expect, pause, until } from '../support/wait.ts';
 import { type Flip, rotSegment, rotSnapshot, rotVote } from './rot.ts';
 
 const voters = 3;
-/** A node that cannot start any more is replaced after this; one that can is back sooner. */
+/**
+ * A node that can no longer start is replaced after this timeout. A node that can start returns
+ * sooner.
+ */
 const silence = ['-timeout', '4'];
-/** Together a little more than what makes a node write a snapshot (64 MiB of log). */
+/** In total, slightly more than the 64 MiB of log that triggers a snapshot. */
 const bodies = 270;
 const bodyBytes = 256 * 1024;
-/** How a node says that it found rot. */
+/** Matches the log lines with which a node reports corruption. */
 const noticed = /damaged|suspect|rotten|corrupt|is lost|checksum|cannot be read|repaired/i;
 const withinMs = 60_000;
 
@@ -45,7 +48,10 @@ export async function drill(
 
 const folderOf = (scratch: Scratch, place: number): string => join(scratch.folder, `data-${place}`);
 
-/** So much that every node writes a snapshot; before the load, since nodes remember from there on. */
+/**
+ * Writes enough to make every node take a snapshot. It runs before the load, because nodes retain
+ * history only from the snapshot onwards.
+ */
 async function writeSnapshots({ cluster, places, scratch, story }: Campaign): Promise<void> {
   const client = await DoozerClient.connect(cluster.address(0), 2000);
   const value = Buffer.alloc(bodyBytes, 7);
@@ -114,7 +120,10 @@ function rot({ random }: Campaign, folder: string, kind: Kind): Flip[] {
   }
 }
 
-/** Starts a damaged node. Either it runs and answers, or it says what is wrong and where. */
+/**
+ * Starts a corrupted node and returns whether it runs. A node that refuses to start must report the
+ * reason.
+ */
 async function starts(
   campaign: Campaign,
   place: number,
@@ -130,7 +139,7 @@ async function starts(
   const { value: runs } = await until('the damaged node to run or to refuse', withinMs, () =>
     answersOrEnded(node),
   );
-  // What it says last may still be on its way into the file.
+  // Its last output may not have reached the file yet.
   await pause(20);
   const said = readFileSync(logFile).subarray(before).toString();
   const told = noticed.test(said) || existsSync(join(folderOf(campaign.scratch, place), 'damaged'));
@@ -141,7 +150,8 @@ async function starts(
     const named = flips.some(({ file }) => last.includes(basename(file)));
     expect(named || noticed.test(last), `a node that refuses to start says why (${last})`);
   }
-  // A segment's record that was whole once must be missed. One copy of the vote or of a snapshot's end is spare.
+  // Corruption of a synced record must be detected. The vote and the end of a snapshot each have a
+  // redundant copy.
   if (kind === 'segment' && flips.length > 0) {
     expect(told, `rot in ${flips[0]?.file} at byte ${flips[0]?.byte} is noticed`);
   }

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Prng } from '../../src/base/index.ts';
 
-/** What docs/internals/wal-format.md says of a segment and of the state file. */
+/** The layout of a segment and of the state file; see docs/internals/wal-format.md. */
 const ringFrom = 4096;
 const ringSlotBytes = 512;
 const ringEnds = 12_288;
@@ -10,13 +10,14 @@ const recordHead = 40;
 const commitKind = 4;
 const stateSlotBytes = 4096;
 const envelopeHead = 24;
-/** The envelope's bytes from here to its end are nothing, and nothing guards them. */
+/** The bytes from this offset to the end of the envelope header are unused and have no checksum. */
 const unguardedFrom = 20;
 
-/** Where a bit was flipped. */
 export type Flip = { readonly file: string; readonly byte: number; readonly bit: number };
 
-/** Flips one bit of a record whose sync was complete, in the newest segment: one that a start must read. */
+/**
+ * Flips one bit of a fully synced record in the latest segment, which a node must read at startup.
+ */
 export function rotSegment(folder: string, random: Prng): Flip | null {
   const log = join(folder, 'log');
   const names = readdirSync(log).filter((name) => name.endsWith('.seg'));
@@ -24,7 +25,7 @@ export function rotSegment(folder: string, random: Prng): Flip | null {
     const file = join(log, name);
     const records = completeRecords(readFileSync(file));
     if (records.length === 0) continue;
-    // What was acknowledged last as often as all before.
+    // Half of the time, choose among the most recently acknowledged records.
     const recent = records.slice(-8);
     const among = random.below(2) === 0 ? recent : records;
     const record = among[random.below(among.length)];
@@ -35,9 +36,9 @@ export function rotSegment(folder: string, random: Prng): Flip | null {
 }
 
 /**
- * The records of all syncs that the ring tells of, each without its padding, which nothing guards. A process killed
- * between its two writes leaves a last sync whose slot is not there: nothing was promised of it, and rot in
- * it is rightly taken for a torn end.
+ * Returns the records of all syncs listed in the ring, without their padding, which has no
+ * checksum. A process killed between its two writes leaves a last sync without a slot. That sync
+ * was never acknowledged, so recovery correctly treats corruption in it as a torn tail.
  */
 export function completeRecords(bytes: Buffer): { from: number; bytes: number }[] {
   const last = lastSync(bytes);
@@ -55,7 +56,7 @@ export function completeRecords(bytes: Buffer): { from: number; bytes: number }[
   return records.slice(0, complete);
 }
 
-/** The number of the last sync in the ring; 0: none. */
+/** Returns the number of the last sync in the ring, or 0 if there is none. */
 function lastSync(bytes: Buffer): bigint {
   let last = 0n;
   for (let at = ringFrom; at < ringEnds; at += ringSlotBytes) {
@@ -65,7 +66,7 @@ function lastSync(bytes: Buffer): bigint {
   return last;
 }
 
-/** One bit of the newest snapshot; `null`: there is none. */
+/** Flips one bit of the latest snapshot. Returns `null` if there is no snapshot. */
 export function rotSnapshot(folder: string, random: Prng): Flip | null {
   const snapshots = join(folder, 'snapshots');
   const name = readdirSync(snapshots)
@@ -77,7 +78,7 @@ export function rotSnapshot(folder: string, random: Prng): Flip | null {
   return flip(file, random.below(readFileSync(file).length), random);
 }
 
-/** One bit of term, vote and boot, in one of the two slots. */
+/** Flips one bit in one of the two slots that store the term, vote and boot. */
 export function rotVote(folder: string, slot: number, random: Prng): Flip {
   const file = join(folder, 'state');
   const from = slot * stateSlotBytes;

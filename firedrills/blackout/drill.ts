@@ -15,7 +15,7 @@ async function faults(campaign: Campaign): Promise<void> {
     await Promise.all(places.map((place) => campaign.kill(place)));
     campaign.fault('blackout', 'killed all');
     await pause(campaign.between(0, 300));
-    // Power comes back to one machine after the other.
+    // Power returns to one machine at a time.
     const first = campaign.random.below(places.length);
     for (const place of places) {
       campaign.start((first + place) % places.length);

@@ -14,9 +14,9 @@ type Way = 'seed' | 'b';
 const roundsByDefault = 2;
 const nodesMin = 3;
 const nodesMax = 5;
-/** Nodes that do not start at once start with pauses up to this. */
+/** The maximum delay between nodes that do not start simultaneously. */
 const betweenMsMax = 1200;
-/** A node is killed so long after its start at most, and started again so long after that. */
+/** The maximum delay from a node's start to its kill, and from the kill to its restart. */
 const killedWithinMs = 2500;
 const againWithinMs = 400;
 const withinMs = 90_000;
@@ -41,7 +41,7 @@ export async function drill(scratch: Scratch, story: Story, words: readonly stri
   }
 }
 
-/** One cluster, from nothing to the writes through each of its nodes. */
+/** Bootstraps one cluster and writes through each of its nodes. */
 class Round {
   readonly #scratch: Scratch;
   readonly #story: Story;
@@ -70,7 +70,7 @@ class Round {
     this.#count = nodesMin + chance.below(nodesMax - nodesMin + 1);
   }
 
-  /** How long after the last start all of them voted. */
+  /** Returns the time from the last start until all nodes were voters. */
   async run(): Promise<number> {
     const cluster = await this.#plan();
     const places = this.#shuffled();
@@ -125,7 +125,7 @@ class Round {
     return order;
   }
 
-  /** Starts it; if it is to be killed, resolves when it was and runs again. */
+  /** Starts a node. If `kill` is given, resolves after the node has been killed and restarted. */
   async #start(
     cluster: DrillCluster,
     place: number,
@@ -140,13 +140,16 @@ class Round {
     this.#nodes[place] = cluster.start(place);
   }
 
-  /** All nodes vote in one cluster, each takes a write, and nobody ever founded another. Its id. */
+  /**
+   * Verifies that all nodes vote in one cluster, that each accepts a write, and that no other
+   * cluster was ever bootstrapped. Returns the cluster id.
+   */
   async #oneCluster(cluster: DrillCluster): Promise<string> {
     const clients = await Promise.all(cluster.addresses.map((address) => inCluster(address)));
     try {
       const [first] = clients;
       if (first === undefined) throw new Error('a cluster has nodes');
-      // The founder of a list has made them.
+      // With `-seed`, the bootstrapping node has already created the slots.
       if (this.#way === 'b') {
         for (let slot = 1; slot < this.#count; slot++) await ensureSlot(first, `/ctl/cal/${slot}`);
       }
@@ -193,7 +196,7 @@ class Round {
     return value;
   }
 
-  /** Ids of the clusters that the node at this place says it founded. */
+  /** Returns the ids of the clusters that this node bootstrapped, according to its log. */
   #foundedBy(place: number): string[] {
     const log = readFileSync(this.#nodes[place]?.logFile ?? '', 'utf8');
     return log
@@ -214,7 +217,7 @@ class Round {
   }
 }
 
-/** A client of the node at `address`, once that belongs to a cluster. */
+/** Returns a client of the node at `address` once that node belongs to a cluster. */
 async function inCluster(address: string): Promise<Client> {
   const { value } = await until(`${address} to be in a cluster`, withinMs, async () => {
     const client = await connect({ addresses: [address], openTimeoutMs: 2000 });

@@ -6,12 +6,14 @@ import { run } from '../support/root.ts';
 
 const ecKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
 
-/** @throws CannotRun when there is no openssl. */
+/** @throws CannotRun if openssl is not installed. */
 export function needOpenssl(): void {
   if (spawnSync('openssl', ['version']).status !== 0) throw new CannotRun('needs openssl');
 }
 
-/** A CA of a drill, made by the commands that docs/operations/tls-and-secrets.md shows. */
+/**
+ * A certificate authority, created with the commands shown in docs/operations/tls-and-secrets.md.
+ */
 export class Authority {
   readonly file: string;
   readonly #key: string;
@@ -24,7 +26,10 @@ export class Authority {
     run('openssl', 'req', '-x509', ...ecKey, ...subject, '-keyout', this.#key, '-out', this.file);
   }
 
-  /** A new certificate for a node at 127.0.0.1, put where the node looks for it: key first, each in one step. */
+  /**
+   * Issues a certificate for a node at 127.0.0.1. Replaces the key file and then the certificate
+   * file, each atomically.
+   */
   issue(certFile: string, keyFile: string): void {
     const base = `${this.file}.${this.#issued++}`;
     const [request, cert, key, extensions] = ['csr', 'pem', 'key', 'ext'].map(
@@ -41,7 +46,7 @@ export class Authority {
     renameSync(cert, certFile);
   }
 
-  /** Puts these CAs together at `path`, in one step. */
+  /** Atomically writes a bundle of these CAs to `path`. */
   static bundle(path: string, authorities: readonly Authority[]): void {
     const text = authorities.map(({ file }) => readFileSync(file, 'latin1')).join('');
     writeFileSync(`${path}.new`, text);

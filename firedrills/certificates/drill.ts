@@ -10,7 +10,7 @@ import { TlsLoad } from './load.ts';
 const rounds = 4;
 const steadyClients = 48;
 const freshClients = 4;
-/** Enough that something would have gone wrong; a busy machine does not do many more. */
+/** Enough requests to expose a failure, and few enough for a busy machine. */
 const requestsMin = 500;
 
 type Place = {
@@ -102,7 +102,9 @@ async function startThree(
   return places;
 }
 
-/** One whole rotation: both CAs, then new certificates, then the new CA alone. */
+/**
+ * Performs one rotation: trusts both CAs, issues new certificates, and then trusts only the new CA.
+ */
 async function replaceAll(
   scratch: Scratch,
   places: readonly Place[],
@@ -120,7 +122,7 @@ async function replaceAll(
   return fresh;
 }
 
-/** Does `work` at each place and waits until every node says that it took what is new. */
+/** Runs `work` for each node and waits until every node logs that it loaded the new files. */
 async function onEach(
   places: readonly Place[],
   byHand: boolean,
@@ -139,7 +141,10 @@ async function onEach(
 const replacements = ({ node }: Place): number =>
   readFileSync(node.logFile, 'utf8').split('"certificate replaced"').length - 1;
 
-/** Each node anew, the others serving: all links are made with certificates that no node began with. */
+/**
+ * Restarts the nodes one at a time, so that every peer connection is re-established with the new
+ * certificates.
+ */
 async function restartAll(
   scratch: Scratch,
   story: Story,

@@ -3,10 +3,10 @@ import { connect as connectTls } from 'node:tls';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DoozerClient, verbs } from '../support/doozer-client.ts';
 
-/** On a busy machine many handshakes at once take their time. */
+/** Many concurrent handshakes are slow on a busy machine. */
 const openTimeoutMs = 30_000;
 
-/** Requests of many clients, all through TLS, until told to stop. */
+/** Sends requests from many TLS clients until stopped. */
 export class TlsLoad {
   readonly failures: string[] = [];
   requests = 0;
@@ -20,7 +20,10 @@ export class TlsLoad {
     this.#uri = uri;
   }
 
-  /** `steady` clients that stay, `fresh` ones that connect for each request. */
+  /**
+   * Starts `steady` clients that stay connected, and `fresh` clients that reconnect for each
+   * request.
+   */
   async start(steady: number, fresh: number, oldAddress: string, caFile: string): Promise<void> {
     const clients = await Promise.all(Array.from({ length: steady }, () => this.#connect()));
     this.connections += steady;

@@ -8,10 +8,10 @@ import { nowMs, until } from '../support/wait.ts';
 const clients = 20;
 const path = '/drill/counter';
 
-/** What the clients were told. */
+/** The results that the clients received. */
 class Tally {
   readonly sums: number[] = [];
-  /** Certainly not done. */
+  /** Requests that definitely had no effect. */
   refused = 0;
   unknown = 0;
   longestSilenceMs = 0;

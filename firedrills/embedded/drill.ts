@@ -8,7 +8,7 @@ import { expect, pause, until } from '../support/wait.ts';
 import type { FromProgram, Seen, ToProgram } from './messages.ts';
 
 const blockMs = 5000;
-/** How long it goes on after a program was killed. */
+/** How long the load continues after a program is killed. */
 const afterMs = 5000;
 
 const file = fileURLToPath(new URL('program.js', import.meta.url));
@@ -17,7 +17,7 @@ const file = fileURLToPath(new URL('program.js', import.meta.url));
 class Program {
   readonly process: ChildProcess;
   readonly address: string;
-  /** With its exit status; `null`: killed. */
+  /** Resolves with the exit status, or `null` if the process was killed. */
   readonly ended: Promise<number | null>;
   id = '';
 
@@ -82,7 +82,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   story.tell('three programs run, each with a node inside');
   const observer = await connect({ addresses });
   scratch.atEnd(() => observer.close());
-  /** Who leads, and in which term. */
+  /** Returns the current leader and term. */
   const leading = async () => {
     const { value } = await until('a leader', 10_000, async () => {
       const { leader, term } = await observer.status();

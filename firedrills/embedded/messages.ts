@@ -1,13 +1,13 @@
-/** To a program of the drill. `block`: it computes for so long and does nothing else. */
+/** A message from the drill to a program. `block` makes it block its event loop for `ms`. */
 export type ToProgram =
   | { readonly kind: 'block'; readonly ms: number }
   | { readonly kind: 'tell' }
   | { readonly kind: 'stop' };
 
-/** What its clients saw since it was asked last. */
+/** The results of a program's requests since the previous report. */
 export type Seen = {
   readonly done: number;
-  /** Their codes. */
+  /** The error codes of the failed requests. */
   readonly failed: readonly string[];
   readonly longestMs: number;
   readonly isLeaseLost: boolean;

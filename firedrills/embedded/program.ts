@@ -1,5 +1,5 @@
-// An application with a node inside: `node program.js FOLDER ADDRESS ADDRESS...`, its own address first. Talks to the
-// drill, which started it, by messages.
+// An application with an embedded node: `node program.js DIRECTORY ADDRESS ADDRESS...`, with its
+// own address first. It communicates with the drill over IPC.
 import { ClusterError } from '../../src/client/connect/index.ts';
 import { startNode } from '../../src/server/embed/index.ts';
 import { nowMs } from '../support/wait.ts';
@@ -42,7 +42,7 @@ process.on('message', (message: ToProgram) => {
   }
 });
 
-/** Writes and reads by turns. */
+/** Alternates writes and reads. */
 async function work(name: string): Promise<void> {
   for (let i = 0; !isOver; i++) {
     const fromMs = nowMs();

@@ -18,21 +18,21 @@ import { isGone, needRoot, run } from '../support/root.ts';
 import type { Story } from '../support/story.ts';
 import { nowMs, pause, until } from '../support/wait.ts';
 
-/** Holds a few segments and a snapshot, and not more. */
+/** Just enough for a few segments and a snapshot. */
 const diskMib = 256;
 const mib = 1024 * 1024;
-/** What one round of large writes brings, at most, and how long it may take. */
+/** The maximum size and duration of one round of large writes. */
 const roundBytes = 40 * mib;
 const roundMs = 3000;
 const largeBytes = mib / 4;
 const names = 'doozer-full-disk-';
 const voters = 3;
-/** One round in so many all disks are full at once. */
+/** Every third round fills all disks at once. */
 const allEvery = 3;
-/** What a supervisor waits before it starts a process again. */
+/** The delay before a process is restarted, as a supervisor would do. */
 const restartMs = 500;
 
-/** Nodes on small disks that are filled and freed, over and over. */
+/** Repeatedly fills and frees the small disks on which the nodes run. */
 export async function drill(
   scratch: Scratch,
   story: Story,
@@ -70,7 +70,7 @@ function mountSmallDisk(scratch: Scratch, place: number): string {
   return folder;
 }
 
-/** What a drill that was killed left behind. */
+/** Unmounts the disks left behind by drills that were killed. */
 function unmountForgotten(): void {
   for (const line of readFileSync('/proc/mounts', 'utf8').split('\n')) {
     const [name = '', folder = ''] = line.split(' ');
@@ -79,7 +79,7 @@ function unmountForgotten(): void {
   }
 }
 
-/** Leaves not a byte. */
+/** Writes to `file` until the disk is completely full. */
 function fill(file: string): void {
   const handle = openSync(file, 'w');
   try {
@@ -96,7 +96,7 @@ function fill(file: string): void {
 class FullDisks {
   readonly #campaign: Campaign;
   readonly #disks: readonly string[];
-  /** How often a process ended because its disk was full. */
+  /** The number of processes that exited because their disk was full. */
   #ended = 0;
 
   constructor(campaign: Campaign, disks: readonly string[]) {
@@ -108,7 +108,7 @@ class FullDisks {
     const campaign = this.#campaign;
     for (let round = 0; !campaign.isOver; round++) {
       await campaign.rest(200, 800);
-      // Early, while the segments are small and room is short.
+      // Fill all disks in the first round, while the segments are small and space is short.
       const isAll = round % allEvery === 0;
       const full = isAll ? campaign.places : [await campaign.victim()];
       const leader = await campaign.leader();
@@ -137,7 +137,7 @@ class FullDisks {
     return join(this.#disks[place] ?? '', 'ballast');
   }
 
-  /** Writes until a full node shows that it is, or enough is written. */
+  /** Writes large files until a write fails, a full node exits, or the round reaches its limit. */
   async #largeWrites(full: readonly number[]): Promise<void> {
     const { cluster, story } = this.#campaign;
     const through = full.length === voters ? 0 : ((full[0] ?? 0) + 1) % voters;
@@ -161,7 +161,10 @@ class FullDisks {
     if (refusals.length > 0) story.tell(`large writes: ${refusals.join('; ')}`);
   }
 
-  /** Starts processes that ended again, as a supervisor does. What ended for another reason is a violation. */
+  /**
+   * Restarts processes that exited, as a supervisor does. An exit for any reason but a full disk is
+   * a violation.
+   */
   async #supervise(): Promise<void> {
     const { cluster, mayEnd, nodes, story } = this.#campaign;
     for (const [place, node] of nodes.entries()) {
@@ -175,7 +178,7 @@ class FullDisks {
     }
   }
 
-  /** What whoever asks a full node is told. */
+  /** Sends a read, a delete and a write to a node, and returns a summary of the responses. */
   async #behaviour(place: number): Promise<string> {
     const value = Buffer.from('x');
     const asks = {
@@ -201,7 +204,7 @@ class FullDisks {
     }
   }
 
-  /** With room again every node takes writes again, by itself or once it was started again. */
+  /** Verifies that every node accepts writes once space is freed, after a restart if necessary. */
   async #recovers(full: readonly number[]): Promise<void> {
     const freedMs = nowMs();
     for (const place of full) {

@@ -11,11 +11,15 @@ import { hostileRequest } from './requests.ts';
 
 const requests = 10_000;
 const mib = 1024 * 1024;
-/** What a node may keep of an attack: its heap grows in steps and is not all given back. */
+/**
+ * How much more memory a node may retain after an attack. Its heap grows in steps and does not
+ * shrink completely.
+ */
 const memoryKeptMax = 96 * mib;
 /**
- * Besides, of half frames: such memory lies outside the heap, and V8 may leave it there for minutes. What
- * counts is that it is bounded, and that the second time takes no more.
+ * The additional allowance for partial frames. Their memory is outside the heap, and V8 may take
+ * minutes to release it. The drill only requires that it is bounded and does not grow on a second
+ * attack.
  */
 const halfFramesKeptMax = 2 * limits.unfinishedBytesMax;
 const answerMsMax = 2000;
@@ -62,7 +66,7 @@ async function told({ address }: Doozerd): Promise<string> {
   return `SET and GET take others ${medianMs.toFixed(1)} ms, ${maxMs.toFixed(1)} ms at most`;
 }
 
-/** A connection that only counts what comes. */
+/** A connection that only counts the bytes it receives. */
 class Crude {
   readonly socket: Socket;
   bytes = 0;
@@ -81,7 +85,10 @@ class Crude {
   }
 }
 
-/** What is damaged is the last thing that its connection says: it may swallow what would follow. */
+/**
+ * A malformed request is the last on its connection, because it could consume the bytes that follow
+ * it.
+ */
 async function atRandom(address: string, seed: number): Promise<string> {
   const random = prng(seed);
   const all = [new Crude(address)];
@@ -178,12 +185,12 @@ async function connections(address: string, story: Story): Promise<string> {
   const self = Buffer.from('000000021014', 'hex');
   for (const { socket } of all) socket.write(self);
   const answered = () => all.filter(({ bytes }) => bytes > 0).length;
-  // Clients of the drill itself may hold a few of the places.
+  // The drill's own clients may occupy a few connection slots.
   const due = all.length - 20;
   await until('connections to be answered', 60_000, () => (answered() >= due ? true : null));
   const more = Array.from({ length: beyond }, () => new Crude(address));
   for (const { socket } of more) socket.write(self);
-  // A few more have a place, since they come from the node's own machine.
+  // The node accepts a few extra connections because they come from its own machine.
   const closed = () => more.filter((one) => one.closed).length;
   await until('the rest to be closed', 30_000, () =>
     closed() >= beyond - limits.connectionsOperators ? true : null,

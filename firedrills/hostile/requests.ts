@@ -5,10 +5,10 @@ const verbs = [1, 2, 3, 5, 6, 7, 9, 14, 16, 20, 99, 0, 4, 8, 100, -1];
 const paths = ['/', '/a', '/a/b', '/**', '/*', '/ctl/name', '', 'x', '/a b', '//', '/\u0000'];
 const numbers = [0, 1, -1, -2, -3, 7, 100_000, 2 ** 31 - 1, -(2 ** 31), 2 ** 53 - 1];
 
-/** `damaged`: its frame may not end where the bytes do, or not decode. */
+/** If `damaged` is true, the frame may have a wrong length or fail to decode. */
 export type Hostile = { readonly bytes: Uint8Array; readonly damaged: boolean };
 
-/** One request as a client might send it that knows the format and nothing else; or one that is damaged. */
+/** Returns a well-formed request with arbitrary fields, or a malformed one. */
 export function hostileRequest(random: Prng): Hostile {
   const one = <T>(of: readonly T[]): T => of[random.below(of.length)] as T;
   const maybe = <T>(value: T): T | null => (random.below(3) === 0 ? null : value);
@@ -24,7 +24,7 @@ export function hostileRequest(random: Prng): Hostile {
   });
   if (random.below(2) === 0) return { bytes: frame, damaged: false };
   for (let i = random.below(4); i >= 0; i--) frame[random.below(frame.length)] = random.below(256);
-  // A true length, or the body would hardly ever be looked at.
+  // Restore the correct length, or the node would rarely parse the body.
   new DataView(frame.buffer, frame.byteOffset).setInt32(0, frame.length - 4);
   return { bytes: frame, damaged: true };
 }

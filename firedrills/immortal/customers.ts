@@ -6,17 +6,20 @@ const customers = 4;
 const betweenMs = 20;
 const patienceMs = 15_000;
 
-/** Who answered: a program's lock token, the name of its machine, and its process there. */
+/** Identifies the shop process that responded: its lock token, machine name and pid. */
 export type Shop = { readonly token: number; readonly server: string; readonly pid: number };
 
-/** They order without end, through a gateway, and repeat an order until it is confirmed. */
+/**
+ * Clients that continuously place orders through a gateway, and retry each order until it is
+ * confirmed.
+ */
 export class Customers {
   /** When each order was confirmed. */
   readonly confirmed = new Map<string, number>();
-  /** Requests that were not answered, or not with 200. */
+  /** Requests that got no response, or a status other than 200. */
   readonly failures: string[] = [];
   requests = 0;
-  /** Who answered last, and when. */
+  /** The shop that responded most recently, and when. */
   last: (Shop & { readonly atMs: number }) | null = null;
   readonly #gateway: string;
   readonly #agent = new Agent({ keepAlive: true });
@@ -34,7 +37,7 @@ export class Customers {
     this.#agent.destroy();
   }
 
-  /** All orders that the shop has. */
+  /** Returns all orders that the shop has stored. */
   async orders(): Promise<ReadonlySet<string>> {
     return new Set((await this.#ask('GET', '')).split('\n'));
   }

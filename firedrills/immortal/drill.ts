@@ -5,10 +5,13 @@ import type { Story } from '../support/story.ts';
 import { layCables, ownNetwork } from './servers.ts';
 import { Town } from './town.ts';
 
-/** Set in the process that runs in the drill's own network. */
+/** Set in the process that runs inside the drill's network namespace. */
 const insideVariable = 'DOOZER_DRILL_NETWORK';
 
-/** Whatever is killed, program, keepers or machine: there is always one shop, soon again, with its orders. */
+/**
+ * Kills the program, its supervisor and watchdog, and whole machines. Exactly one shop must soon
+ * run again, with its orders.
+ */
 export async function drill(
   scratch: Scratch,
   story: Story,

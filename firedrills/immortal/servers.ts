@@ -4,11 +4,14 @@ import { Machine } from '../support/machine.ts';
 import type { Scratch } from '../support/processes.ts';
 import { run } from '../support/root.ts';
 
-/** A machine that can be lost with all that is on it. */
+/** A machine that can be lost together with its data. */
 export type Server = {
-  /** What runs a command there, in the folder that is its disk. */
+  /**
+   * The command prefix that runs a program on this machine, in the directory that serves as its
+   * disk.
+   */
   readonly via: readonly string[];
-  /** Its network is cut, its processes are killed, its disk is gone. */
+  /** Cuts its network, kills its processes and deletes its disk. */
   readonly lose: () => Promise<void>;
 };
 
@@ -16,11 +19,14 @@ const bridge = 'br0';
 const subnet = '10.77.0';
 export const hostOf = (place: number): string => `${subnet}.${place + 1}`;
 
-/** What runs the drill in a network of its own, with or without root; or why that cannot be. */
+/**
+ * Returns the command prefix that runs the drill in a network namespace, with or without root, or
+ * the reason why that is impossible.
+ */
 export function ownNetwork(): readonly string[] | string {
   const rights = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user'];
   const via = ['unshare', ...rights, '--net'];
-  // All that is done there later.
+  // Try every operation that the drill will need.
   const machine = ['--uts', '--net', '--pid', '--mount-proc', '--fork'];
   const test = ['unshare', ...machine, 'ip', 'link', 'add', bridge, 'type', 'bridge'];
   const [command = '', ...words] = [...via, ...test];
@@ -32,7 +38,9 @@ export function ownNetwork(): readonly string[] | string {
   }
 }
 
-/** To be called once in the drill's own network: what servers are connected to. */
+/**
+ * Creates the bridge that connects the servers. Call it once inside the drill's network namespace.
+ */
 export function layCables(): void {
   run('ip', 'link', 'set', 'lo', 'up');
   run('ip', 'link', 'add', bridge, 'type', 'bridge');
@@ -40,11 +48,11 @@ export function layCables(): void {
   run('ip', 'link', 'set', bridge, 'up');
 }
 
-/** A server with network and processes of its own. */
+/** Creates a server with its own network and pid namespaces. */
 export async function realServer(scratch: Scratch, place: number, disk: string): Promise<Server> {
   const machine = await Machine.make(scratch, basename(disk));
   const cable = `v${place}`;
-  // A new one has the same, so that others find it as soon as it is there.
+  // A replacement reuses the MAC address, so that the others can reach it immediately.
   const mac = `02:00:00:00:00:0${place + 1}`;
   const end = ['name', 'eth0', 'address', mac, 'netns', String(machine.firstPid)];
   run('ip', 'link', 'add', cable, 'type', 'veth', 'peer', ...end);
@@ -55,7 +63,7 @@ export async function realServer(scratch: Scratch, place: number, disk: string):
   return {
     via: machine.enter('-p', '-m', '-u', '-n', `--wd=${disk}`),
     lose: async () => {
-      // First, or the others would be told that its connections end.
+      // Cut the network first, or the others would see the connections close.
       run('ip', 'link', 'delete', cable);
       await machine.kill();
       rmSync(disk, { recursive: true });
@@ -63,7 +71,7 @@ export async function realServer(scratch: Scratch, place: number, disk: string):
   };
 }
 
-/** What stands for a server where there are no namespaces: processes that are killed together. */
+/** The fallback without namespaces: a group of processes that are killed together. */
 export function poorServer(scratch: Scratch, disk: string): Server {
   const mark = `DOOZER_DRILL_SERVER=${disk}`;
   const kill = (): void => {
@@ -81,7 +89,7 @@ export function poorServer(scratch: Scratch, disk: string): Server {
   };
 }
 
-/** Processes that have `mark` in their environment. */
+/** Returns the processes that have `mark` in their environment. */
 const bearersOf = (mark: string): number[] =>
   readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))

@@ -1,5 +1,6 @@
-// A shop of which there may be only one: shop.js PORT FOLDER LOG. It keeps orders in FOLDER. Whenever it writes, and all
-// the time, it says so in LOG, which is no machine's: two that run at a time are seen there.
+// A shop that must run only once: `shop.js PORT DIRECTORY LOG`. It stores orders in DIRECTORY. It
+// appends its identity to LOG before each write and periodically. LOG is shared by all machines, so
+// it reveals two shops running at once.
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { basename, join } from 'node:path';

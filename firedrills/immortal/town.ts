@@ -15,31 +15,34 @@ import { hostOf, poorServer, realServer, type Server } from './servers.ts';
 const shopFile = fileURLToPath(new URL('shop.js', import.meta.url));
 const names = ['east', 'north', 'west'];
 const places = [...names.keys()];
-/** Of the lock's lease. */
+/** The length of the lock's lease. */
 const lengthMs = 5000;
 const withinMs = 60_000;
-/** A program that dies sooner after its last death is started again after a pause. */
+/** A program that dies again within this time is restarted only after a backoff. */
 const programRestMs = 11_000;
 const keeperRestMs = 1000;
 
 type Kept = { readonly savedAt: string | null };
 
-/** Three servers with a node and the same line for the shop on each; a gateway and customers elsewhere. */
+/**
+ * Three servers, each running a node and the same `doozer run` command for the shop, plus a gateway
+ * and its customers.
+ */
 export class Town {
   readonly #scratch: Scratch;
   readonly #story: Story;
   readonly #cluster: DrillCluster;
   readonly #hasNetwork: boolean;
   readonly #port: string;
-  /** Both outlive the machines. */
+  /** The log and the store both outlive the machines. */
   readonly #log: string;
   readonly #store: string;
   readonly #servers: Server[] = [];
   readonly #keepers: ChildProcess[] = [];
   #customers: Customers | null = null;
-  /** Orders that went with a machine before they were saved. */
+  /** Orders that were lost with a machine before they were saved. */
   readonly #lost = new Set<string>();
-  /** How long the shop was away, by how its machine was lost. */
+  /** The downtimes of the shop, grouped by how its machine was lost. */
   readonly #awayMs = { cut: [] as number[], stopped: [] as number[] };
 
   private constructor(
@@ -64,7 +67,7 @@ export class Town {
     const addresses = hasNetwork
       ? places.map((place) => `${hostOf(place)}:8046`)
       : ports.map((own) => `127.0.0.1:${own}`);
-    // A member that lost its folder is soon replaced by its successor.
+    // The short timeout lets a new node quickly replace a member that lost its data directory.
     const words = ['-c', 'prod', '-seed', addresses.join(), '-timeout', '2'];
     const cluster = DrillCluster.at(scratch, addresses, ...words);
     const town = new Town(scratch, story, cluster, hasNetwork, port);
@@ -76,7 +79,10 @@ export class Town {
     return town;
   }
 
-  /** Keepers of the shop are killed all the time, and the shop itself whenever it was well for a while. */
+  /**
+   * Repeatedly kills the shop's supervisor or watchdog, and the shop itself once it has been up for
+   * a while.
+   */
   async loseProcesses(seconds: number): Promise<void> {
     const failuresBefore = this.#open.failures.length;
     const requestsBefore = this.#open.requests;
@@ -102,7 +108,10 @@ export class Town {
     expect(failures.length === 0, `no request fails: ${failures.slice(0, 5).join('; ')}`);
   }
 
-  /** The server with the shop goes, `inOrder` or at once, and comes back empty. */
+  /**
+   * Destroys the server that runs the shop, after a graceful stop if `isGraceful`, and restarts it
+   * with an empty disk.
+   */
   async loseServer(inOrder: boolean): Promise<void> {
     const shop = this.#current;
     const place = names.indexOf(shop.server);
@@ -130,7 +139,9 @@ export class Town {
     await this.#isWhole();
   }
 
-  /** A server that only stands by dies, with its node: the shop runs on, and all are served. */
+  /**
+   * Destroys a standby server and its node. The shop must keep running, and no request may fail.
+   */
   async loseBystander(): Promise<void> {
     const { pid, server, token } = this.#current;
     const others = places.filter((one) => names[one] !== server);
@@ -200,7 +211,7 @@ export class Town {
     this.#keepers[place] = startLogged(this.#scratch, this.#uri, words, `run-${name}`, server.via);
   }
 
-  /** Three nodes vote, and two keepers wait for their turn. */
+  /** Waits until all three nodes are voters and two supervisors are on standby. */
   async #isWhole(): Promise<void> {
     const cluster = this.#cluster;
     const everyMs = 200;
@@ -226,7 +237,7 @@ export class Town {
     await until(`another ${which}`, withinMs, isBack);
   }
 
-  /** Says how long it did not answer. */
+  /** Kills the program and returns its downtime. */
   async #loseProgram(): Promise<number> {
     const { pid, server, token } = this.#current;
     const startMs = Date.now();
@@ -248,7 +259,7 @@ export class Town {
     this.#run(place, `kill -${signal} ${this.#pid(place, which)}`);
   }
 
-  /** As that machine numbers its processes. */
+  /** Returns the pid within that machine's pid namespace. */
   #pid(place: number, which: 'keeper' | 'second'): number {
     return Number.parseInt(this.#note(place, which), 10);
   }
@@ -258,13 +269,13 @@ export class Town {
     return kept ?? { savedAt: null };
   }
 
-  /** What the keepers on a server have noted. */
+  /** Reads a state file of the supervisor on a server. */
   #note(place: number, file: string): string {
     const disk = join(this.#scratch.folder, names[place] ?? '');
     return readFileSync(join(disk, 'state', 'run', 'shop', file), 'utf8');
   }
 
-  /** How many orders are gone that were confirmed after `savedAtMs`. Older ones must be there. */
+  /** Returns the number of lost orders. Orders confirmed up to `savedAtMs` must not be lost. */
   async #missing(savedAtMs: number): Promise<number> {
     const confirmed = [...this.#open.confirmed].filter(([order]) => !this.#lost.has(order));
     const { value: orders } = await until('the list of orders', withinMs, () =>
@@ -277,7 +288,7 @@ export class Town {
     return gone.length;
   }
 
-  /** Tokens rise, and who was followed by another one has never written again. */
+  /** Verifies that tokens never decrease, and that no shop wrote after its successor started. */
   #isOneWriter(): void {
     const writers: string[] = [];
     for (const writer of readFileSync(this.#log, 'utf8').trim().split('\n')) {

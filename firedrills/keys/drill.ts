@@ -10,11 +10,14 @@ import { KeyRanges } from './ranges.ts';
 import { type Tally, takeSets } from './taker.ts';
 
 const clients = 8;
-/** They stay with the old cluster when its successor begins. */
+/** These clients stay with the old cluster after its successor starts. */
 const clientsLeft = 2;
 const [oldPlaces, newPlaces] = [[0, 1, 2] as const, [3, 4, 5] as const];
 
-/** Keys are taken under faults; an old state is restored while the old cluster goes on: does a key come twice? */
+/**
+ * Takes keys under faults, restores an old state while the old cluster keeps running, and checks
+ * that no key is issued twice.
+ */
 export async function drill(
   scratch: Scratch,
   story: Story,
@@ -62,7 +65,7 @@ export async function drill(
 
 async function planned(scratch: Scratch) {
   const store = join(scratch.folder, 'store');
-  // The old nodes know it by another name, which can go.
+  // The old nodes reach the store through a symbolic link, which the drill can remove.
   const link = join(scratch.folder, 'store-of-old');
   mkdirSync(store);
   symlinkSync(store, link);
@@ -93,7 +96,7 @@ class Takers {
       const n = this.#running.length;
       const how = { tally: this.#tally, chance: prng(this.#seed + n), isHttp: n % 2 === 0 };
       const running = takeSets(addresses, how, AbortSignal.any([signal, this.#stop.signal]));
-      // Whoever waits for them hears of it.
+      // `end` rethrows the error.
       running.catch(() => {});
       this.#running.push(running);
     }
@@ -105,7 +108,7 @@ class Takers {
   }
 }
 
-/** One after the other is killed, or stands still for a while. All run in the end. */
+/** Kills or pauses one node at a time until `endMs`. All nodes are running when it returns. */
 async function breakNodes(
   cluster: DrillCluster,
   nodes: Doozerd[],
@@ -146,7 +149,7 @@ async function restore(
   expect(status === 0, `the restore succeeds (${readFileSync(command.logFile, 'utf8')})`);
 }
 
-/** How many sets these nodes gave, as their cluster knows. */
+/** Returns the number of sets that the cluster of these nodes has issued. */
 async function setsOf(cluster: DrillCluster, places: readonly number[]): Promise<number> {
   const spaces = [...(await cluster.files(places, '/ctl/keys')).values()];
   return spaces.reduce((sum, space) => sum + Number(JSON.parse(space).sets), 0);

@@ -1,10 +1,10 @@
-// Millions of keys in little memory: a set is a range, and ranges that meet are found in the end.
+// Stores millions of keys compactly as ranges, and finds overlapping ranges at the end.
 import type { KeyForm } from '../../src/client/connect/index.ts';
 
-/** Keys that differ in nothing but a number: `first` to `last` after `head`. */
+/** Consecutive keys: the prefix `head` followed by the numbers `first` to `last`. */
 type Range = { readonly head: string; readonly first: number; readonly last: number };
 
-/** So many digits of a UUID at its end are its place in the set. */
+/** The number of trailing UUID digits that give a key's position in its set. */
 const placeDigits = 5;
 
 const partsOf = (form: KeyForm, key: string): readonly [head: string, place: number] =>
@@ -16,7 +16,7 @@ export class KeyRanges {
   readonly #ranges: Range[] = [];
   keys = 0;
 
-  /** Keys that were given together, in their order. */
+  /** Adds the keys of one set, in order. */
   add(form: KeyForm, keys: readonly (string | number)[]): void {
     this.keys += keys.length;
     let [head, first] = ['', 0];
@@ -35,7 +35,7 @@ export class KeyRanges {
     put();
   }
 
-  /** Where two ranges meet: keys that were given twice. */
+  /** Returns the overlaps between ranges, which are keys that were issued twice. */
   twice(): string[] {
     const order = ({ head, first }: Range, other: Range): number =>
       head === other.head ? first - other.first : head < other.head ? -1 : 1;

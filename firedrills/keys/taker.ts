@@ -1,4 +1,4 @@
-// A client that takes sets of keys, one after the other, and notes what it was given.
+// A client that repeatedly takes sets of keys and records them.
 import type { Prng } from '../../src/base/index.ts';
 import { ClusterError, connect, type KeyForm } from '../../src/client/connect/index.ts';
 import { nowMs, pause } from '../support/wait.ts';
@@ -6,17 +6,22 @@ import type { KeyRanges } from './ranges.ts';
 
 const forms: readonly KeyForm[] = ['uuid', 'number', 'short'];
 const setMax = 1000;
-/** An old cluster goes on unseen: it gives fewer than this until the drill ends. */
+/**
+ * The old cluster keeps running unnoticed, and issues fewer keys than this before the drill ends.
+ */
 const skip = 1e12;
 const askWithinMs = 8000;
 const retryMs = 50;
-/** Sets that one client asks for side by side. */
+/** The number of concurrent requests per client. */
 const together = 4;
 
 export type Tally = {
   readonly ranges: KeyRanges;
   sets: number;
-  /** Certainly not given, or perhaps and lost: in either case nobody has them. */
+  /**
+   * Requests that were rejected or whose response was lost. In both cases no client received the
+   * keys.
+   */
   failed: number;
   lastSuccessMs: number;
   longestSilenceMs: number;
@@ -24,7 +29,10 @@ export type Tally = {
 
 type Take = (form: KeyForm, count: number) => Promise<readonly (string | number)[]>;
 
-/** Takes sets of every form until `signal` is aborted. @param isHttp  by HTTP, each set as it is asked for. */
+/**
+ * Takes sets of every form until `signal` is aborted. With `isHttp` it uses the HTTP API, one
+ * request per set.
+ */
 export async function takeSets(
   addresses: readonly string[],
   { tally, chance, isHttp }: { tally: Tally; chance: Prng; isHttp: boolean },
@@ -65,7 +73,7 @@ async function withLibrary(addresses: readonly string[]) {
   return { take, end: () => client.close() };
 }
 
-/** Of the next node when one does not answer. */
+/** Moves to the next node when a request fails. */
 function overHttp(addresses: readonly string[]) {
   let at = 0;
   const take: Take = async (form, count) => {

@@ -3,7 +3,9 @@ import { runChecked } from '../support/checked-drill.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Story } from '../support/story.ts';
 
-/** One time in so many two nodes are killed: no majority is left for a while. */
+/**
+ * On average every fifth fault kills two nodes, so that the cluster temporarily loses its quorum.
+ */
 const majorityEvery = 5;
 
 export function drill(scratch: Scratch, story: Story, words: readonly string[]): Promise<void> {

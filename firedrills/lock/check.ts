@@ -1,6 +1,6 @@
 import type { Turn } from './messages.ts';
 
-/** What may never be, of the turns that were taken. */
+/** Returns the violations of mutual exclusion and of token order in these lock acquisitions. */
 export function violationsOf(turns: readonly Turn[]): string[] {
   const violations: string[] = [];
   const inTime = [...turns].sort((a, b) => a.fromMs - b.fromMs);

@@ -1,5 +1,5 @@
-// A process of clients that take one lock by turns: `node clients.js CLIENTS LENGTH_MS ADDRESS...`. Talks to the
-// drill, which started it, by messages.
+// A process whose clients compete for one lock: `node clients.js CLIENTS LENGTH_MS ADDRESS...`. It
+// communicates with the drill over IPC.
 import {
   type Client,
   ClusterError,
@@ -13,7 +13,7 @@ import type { FromClients, ToClients, Turn } from './messages.ts';
 const [clients = 0, lengthMs = 0] = process.argv.slice(2, 4).map(Number);
 const addresses = process.argv.slice(4);
 const folder = '/drill/lock';
-/** After a failure. */
+/** The delay after a failure. */
 const restMs = 20;
 
 const stop = new AbortController();
@@ -22,7 +22,10 @@ const going = new Map<number, () => void>();
 const tell = (message: FromClients): void => {
   process.send?.(message);
 };
-/** The same for all processes of a machine, also while one stands still. */
+/**
+ * A monotonic clock that all processes of a machine share, and that advances while a process is
+ * paused.
+ */
 const steadyMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 process.on('message', (message: ToClients) => {
@@ -33,7 +36,7 @@ process.on('message', (message: ToClients) => {
     going.get(message.token)?.();
   }
 });
-// The drill is gone.
+// Exit when the drill does.
 process.on('disconnect', () => process.exit());
 
 async function run(): Promise<void> {
@@ -61,7 +64,7 @@ async function turn(client: Client, lock: Lock): Promise<Turn> {
   const fromMs = steadyMs();
   let untilMs = fromMs;
   const certain = (): void => {
-    // The time first: what is certain after it was certain at it.
+    // Read the clock first: if the lock is still held afterwards, it was held at that time.
     const now = steadyMs();
     if (!lock.isLost) untilMs = now;
   };

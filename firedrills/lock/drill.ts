@@ -12,21 +12,24 @@ import type { FromClients, ToClients, Turn } from './messages.ts';
 
 const processes = 5;
 const clientsEach = 10;
-/** Less than the time between two kills: each new leader grants every lease its whole length. */
+/**
+ * Shorter than the interval between kills, because each new leader resets every lease to its full
+ * length.
+ */
 const lengthMs = 1000;
-/** How long a holder stands still: longer than its lease, a change of leaders included. */
+/** How long a holder is paused. It must outlast the lease even across a leader change. */
 const pauseMsMin = 3000;
 const pauseMsMax = 4000;
-/** One turn in so many, about. */
+/** On average, one acquisition in this many is paused. */
 const pauseEvery = 20;
 
 const program = fileURLToPath(new URL('clients.js', import.meta.url));
 
-/** What the clients told, and which of their processes stands still. */
+/** Collects the clients' reports and pauses some lock holders. */
 class Course {
   readonly campaign: Campaign;
   readonly turns: Turn[] = [];
-  /** Tokens of holders that stood still. */
+  /** The tokens of the holders that were paused. */
   readonly paused = new Set<number>();
   readonly failures: Record<string, number> = {};
   #standing: ChildProcess | null = null;

@@ -1,22 +1,22 @@
-// What a process of clients and the drill tell each other.
+// The IPC messages between the drill and its client processes.
 
-/** One client's turn with the lock. Times are milliseconds of the machine's steady clock. */
+/** One acquisition of the lock. Times are in milliseconds of the machine's monotonic clock. */
 export type Turn = {
   readonly token: number;
-  /** When it was told that it holds the lock. */
+  /** When the client learned that it held the lock. */
   readonly fromMs: number;
-  /** The last moment at which it was certain of it. */
+  /** The last time at which the client knew that it still held the lock. */
   readonly untilMs: number;
-  /** The revision of its guarded write; `null`: refused, or not known to be done. */
+  /** The revision of the guarded write, or `null` if it was rejected or its outcome is unknown. */
   readonly wroteAt: number | null;
   readonly write: 'done' | 'refused' | 'failed';
 };
 
 export type FromClients =
-  /** It holds the lock, and does nothing until it is told to go on. */
+  /** The client holds the lock and waits for a `go` message. */
   | { readonly kind: 'took'; readonly token: number }
   | { readonly kind: 'turn'; readonly turn: Turn }
-  /** Its place in the queue was lost, or its request failed. */
+  /** The client lost its position in the queue, or a request failed. */
   | { readonly kind: 'failed'; readonly code: string }
   | { readonly kind: 'stopped' };
 

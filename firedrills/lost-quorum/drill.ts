@@ -9,7 +9,7 @@ import { expect, nowMs, pause, until } from '../support/wait.ts';
 
 const clients = 16;
 const loadMs = 1500;
-/** What revisions jump by at least. */
+/** The minimum by which a new epoch advances the revision. */
 const jump = 1_000_000_000;
 
 export async function drill(scratch: Scratch, story: Story): Promise<void> {
@@ -17,7 +17,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   await ofThree(scratch, story);
 }
 
-/** The survivor of two holds all that was acknowledged. */
+/** With two voters, the survivor has every acknowledged write. */
 async function ofTwo(scratch: Scratch, story: Story): Promise<void> {
   const cluster = await DrillCluster.plan(scratch, 3);
   const nodes = [cluster.start(0)];
@@ -44,7 +44,7 @@ async function ofTwo(scratch: Scratch, story: Story): Promise<void> {
   await Promise.all(scratch.nodes.map((node) => node.kill()));
 }
 
-/** Of three, one is lost, and one of the old epoch comes back when it is too late. */
+/** With three voters, one is lost and another returns after the new epoch has started. */
 async function ofThree(scratch: Scratch, story: Story): Promise<void> {
   const cluster = await DrillCluster.plan(scratch, 4);
   const nodes = await cluster.three(story);
@@ -91,7 +91,7 @@ async function addSlot(cluster: DrillCluster, name: string): Promise<void> {
 const folderOf = (scratch: Scratch, cluster: DrillCluster, place: number): string =>
   join(scratch.folder, 'local.doozer', cluster.address(place).replace(':', '-'));
 
-/** Runs the command on the folder of a node that is down. */
+/** Runs `doozerd new-epoch` on the data directory of a stopped node. */
 async function newEpoch(
   scratch: Scratch,
   cluster: DrillCluster,

@@ -43,7 +43,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   story.figure(`all ${read} answered writes are there`);
 }
 
-/** Three folders, and where their nodes are now. */
+/** Three nodes whose data directories stay the same while their addresses change. */
 class Moving {
   readonly #scratch: Scratch;
   readonly #nodes: Doozerd[] = [];
@@ -67,7 +67,9 @@ class Moving {
     await Promise.all(places.map(async (place) => this.#nodes[place]?.kill()));
   }
 
-  /** Until those at `places` vote at the addresses where they are, serve, and clients are told so. */
+  /**
+   * Waits until the given nodes are voters, serve requests, and advertise their current addresses.
+   */
   async whole(places: readonly number[] = [0, 1, 2]): Promise<number> {
     const now = places.map((place) => this.at[place] ?? '');
     const { tookMs } = await until(`members at ${now.join()}`, withinMs, async () => {

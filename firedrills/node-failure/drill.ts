@@ -5,11 +5,11 @@ import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Story } from '../support/story.ts';
 import { expect, nowMs, until } from '../support/wait.ts';
 
-/** `-timeout 5`, as in the story. */
+/** `-timeout 5`, as in drill.md. */
 const silenceSeconds = 5;
-/** The last sign of life was up to a second before the stop. */
+/** The last heartbeat may have been sent up to a second before the stop. */
 const removedMsMin = 4000;
-/** A machine with other work takes its time; what it took is told. */
+/** Generous, for busy machines. The drill prints the actual times. */
 const patienceMs = 30_000;
 
 type Case = {
@@ -25,7 +25,7 @@ const cases: readonly Case[] = [
   { title: 'a spare waits', victim: 'second', spare: true },
 ];
 
-/** The whole story of drill.md, four times over. */
+/** Runs the steps of drill.md for each of the four cases. */
 export async function drill(
   scratch: Scratch,
   story: Story,
@@ -40,7 +40,7 @@ export async function drill(
       await Promise.all(nodes.map((node) => node.kill()));
     }
   };
-  // They wait most of the time.
+  // Run two cases at once, because they mostly wait.
   await Promise.all([oneByOne(), oneByOne()]);
 }
 
@@ -148,7 +148,7 @@ const showsInPs = (node: Doozerd): boolean => {
   return comm === 'doozerd' && words.includes('-l') && words.includes(node.address);
 };
 
-/** `doozer watch '/**'`, counting what it prints. */
+/** Runs `doozer watch '/**'` and counts the records that it prints. */
 function watchAll(cluster: DrillCluster, place: number) {
   const child = cluster.watch(place, '/**');
   let records = 0;
@@ -158,7 +158,10 @@ function watchAll(cluster: DrillCluster, place: number) {
   return { records: () => records, stop: () => child.kill('SIGTERM') };
 }
 
-/** So many write at once: more than the history's revisions, until the watch has found another node. */
+/**
+ * Enough concurrent writers to produce more revisions than the history retains before the watch
+ * finds another node.
+ */
 const writers = 8;
 
 /** Writes through one node until stopped. */

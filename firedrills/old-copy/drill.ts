@@ -42,7 +42,7 @@ async function faults(campaign: Campaign): Promise<void> {
   }
 }
 
-/** The node runs on after its folder was copied, and is then started on the copy. */
+/** Copies a node's data directory, lets the node run on, and then restarts it from the copy. */
 async function putBack(campaign: Campaign, client: Client, place: number): Promise<void> {
   const { cluster, scratch, story } = campaign;
   const folder = folderOf(scratch, place);
@@ -65,7 +65,7 @@ async function putBack(campaign: Campaign, client: Client, place: number): Promi
   story.tell(`set aside after ${aside.tookMs} ms, a voter again ${votingMs} ms later`);
 }
 
-/** With one of the other two gone, the vote of the one that came back has to count. */
+/** Kills one of the other two nodes, so that the quorum depends on the node that rejoined. */
 async function loseAnother(campaign: Campaign, client: Client, place: number): Promise<void> {
   const other = campaign.pick(campaign.places.filter((each) => each !== place));
   await campaign.kill(other);

@@ -7,14 +7,14 @@ import type { Story } from '../support/story.ts';
 import { pause } from '../support/wait.ts';
 import { Network, type Reach } from './network.ts';
 
-/** Names the network that this process was started in. */
+/** Holds the name of the network in which this process was started. */
 const insideVariable = 'DOOZER_DRILL_NETWORK';
 const shortestMs = 200;
 const longestMs = 5000;
 
 /**
- * Twice the same process: the outer one makes the networks and removes them whatever happens, the inner one
- * runs in the network of the clients.
+ * Runs in two processes. The outer one creates the namespaces and always removes them. The inner
+ * one runs the drill in the clients' namespace.
  */
 export async function drill(
   scratch: Scratch,
@@ -22,7 +22,7 @@ export async function drill(
   words: readonly string[],
 ): Promise<void> {
   const options = drillOptions(words);
-  // Three have the simplest cuts; only five have two on one side and three on the other.
+  // Three voters give the simplest partitions. A split of two against three needs five.
   const voters = options.seed % 2 === 0 ? 3 : 5;
   const inside = process.env[insideVariable];
   if (inside === undefined) {
@@ -65,7 +65,7 @@ async function faults(campaign: Campaign, network: Network): Promise<void> {
     network.set(reach);
     campaign.fault(kind, `${kind}, ${ms} ms: ${describe(campaign.places, reach)}`);
     await pause(ms);
-    // Sometimes one cut follows the other without a whole network in between.
+    // Sometimes the next partition follows without healing the network first.
     if (campaign.random.below(4) === 0) continue;
     network.set(() => true);
     await campaign.rest(100, 1500);

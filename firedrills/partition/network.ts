@@ -4,7 +4,7 @@ import { isGone, needRoot, run } from '../support/root.ts';
 
 const prefix = 'doozer-drill-';
 const namespaceFolder = '/run/netns';
-/** Nobody has this address: what is sent to it is lost, and the sender is not told. */
+/** No interface has this MAC address, so packets sent to it are silently dropped. */
 const nowhere = '02:00:00:00:ff:ff';
 const port = 8046;
 
@@ -14,12 +14,12 @@ const macOf = (place: number): string =>
 const hubIp = '10.77.0.254';
 const hubMac = '02:00:00:00:00:fe';
 
-/** Whether what `from` sends reaches `to`. */
+/** Returns true if packets from `from` reach `to`. */
 export type Reach = (from: number, to: number) => boolean;
 
 /**
- * A network of its own for each node, and one for the clients with a bridge between all. Nothing of it can be
- * seen from outside: no namespace but these has a link into it.
+ * One network namespace per node, plus one for the clients that holds the bridge between them all.
+ * No other namespace has a link to these, so they are unreachable from outside.
  */
 export class Network {
   readonly name: string;
@@ -32,7 +32,7 @@ export class Network {
     this.hub = `${name}-hub`;
   }
 
-  /** @throws CannotRun without root, iproute2, or a kernel that lets us. */
+  /** @throws CannotRun without root, iproute2 or kernel support. */
   static make(places: number): Network {
     needRoot('it makes network namespaces');
     try {
@@ -56,12 +56,15 @@ export class Network {
     return Array.from({ length: this.places }, (_, place) => `${ipOf(place)}:${port}`);
   }
 
-  /** What runs a command in the network of the node at `place`, or in the clients'. */
+  /** Returns the command prefix that runs a program in a node's namespace. */
   via(place: number): string[] {
     return ['ip', 'netns', 'exec', this.#namespace(place)];
   }
 
-  /** Loses what must not get through from now on, and lets through all else. Clients reach every node always. */
+  /**
+   * Drops traffic between the nodes for which `reach` is false, and allows all other traffic.
+   * Clients can always reach every node.
+   */
   set(reach: Reach): void {
     for (let from = 0; from < this.places; from++) {
       for (let to = 0; to < this.places; to++) {
@@ -70,7 +73,10 @@ export class Network {
     }
   }
 
-  /** Ends what still runs in them, which we started, and removes the namespaces with their links. */
+  /**
+   * Kills the drill's remaining processes in the namespaces, and deletes the namespaces and their
+   * links.
+   */
   remove(): void {
     for (const name of namespaces().filter((one) => one.startsWith(`${this.name}-`))) {
       for (const pid of run('ip', 'netns', 'pids', name).split('\n')) {
@@ -105,7 +111,7 @@ export class Network {
     this.set(() => true);
   }
 
-  /** All addresses are given by hand, so that one of them can be given wrongly: a cut in one direction. */
+  /** Sets a static neighbour entry. A wrong MAC address cuts the link in one direction. */
   #neighbour(from: number, to: number, mac: string): void {
     const words = ['replace', ipOf(to), 'lladdr', mac, 'nud', 'permanent', 'dev', 'eth0'];
     run('ip', '-n', this.#namespace(from), 'neighbour', ...words);
@@ -120,7 +126,7 @@ function namespaces(): string[] {
   }
 }
 
-/** What a drill that was killed left behind. */
+/** Removes the namespaces left behind by drills that were killed. */
 function removeForgotten(): void {
   const names = namespaces().filter((name) => name.startsWith(prefix));
   const pids = names.map((name) => Number(name.slice(prefix.length).split('-')[0]));

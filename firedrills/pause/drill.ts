@@ -4,7 +4,7 @@ import type { Scratch } from '../support/processes.ts';
 import type { Story } from '../support/story.ts';
 import { pause } from '../support/wait.ts';
 
-/** Beyond the longest election timeout, which is one second. */
+/** Well above the longest election timeout, which is one second. */
 const longestMs = 3000;
 const shortestMs = 50;
 const twoEvery = 5;
@@ -18,7 +18,7 @@ async function faults(campaign: Campaign): Promise<void> {
     const first = await campaign.victim();
     const second = (first + 1 + campaign.random.below(2)) % 3;
     const victims = campaign.random.below(twoEvery) === 0 ? [first, second] : [first];
-    // Short ones as often as long ones: each doubling is as likely as the next.
+    // The duration is log-uniform, so that short pauses are as frequent as long ones.
     const doublings = Math.log2(longestMs / shortestMs);
     const ms = Math.round(shortestMs * 2 ** ((campaign.random.below(1000) / 1000) * doublings));
     for (const place of victims) campaign.node(place).signal('SIGSTOP');

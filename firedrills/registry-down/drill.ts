@@ -12,17 +12,23 @@ import { expect, nowMs, pause, until } from '../support/wait.ts';
 
 const clients = 20;
 const withinMs = 30_000;
-/** Of the instances' leases: who went without a word is known for so long. */
+/**
+ * The lease length of the instances. An instance that disappears without deregistering stays listed
+ * for this long.
+ */
 const length = '4s';
 
-/** The whole cluster is away, then its leaders are killed, and at last it is founded anew: who asks for a service notices nothing. */
+/**
+ * Takes the whole cluster down, kills its leaders, and finally bootstraps a new cluster. Clients of
+ * a service must notice nothing.
+ */
 export async function drill(
   scratch: Scratch,
   story: Story,
   words: readonly string[],
 ): Promise<void> {
   const { kills, seconds } = numbersGiven(words, { seconds: 6, kills: 0 });
-  // Where no leader is killed one node will do, which starts sooner.
+  // If no leader is killed, a single node is enough and starts faster.
   const registry = await Registry.open(scratch, story, kills === 0 ? 1 : 3);
   const requests = new Requests(
     registry.gateways.map(({ http }) => http),
@@ -99,7 +105,10 @@ class Registry {
     return registry;
   }
 
-  /** Meanwhile the gateways are killed and started again, and one server is restarted, another replaced. */
+  /**
+   * Kills all nodes. While they are down, restarts the gateways and one server, and replaces
+   * another server.
+   */
   async goesDown(seconds: number): Promise<void> {
     const startMs = nowMs();
     await Promise.all(this.#nodes.map((node) => node.kill()));
@@ -127,7 +136,7 @@ class Registry {
     await this.#isKnown();
   }
 
-  /** And a gateway is killed. */
+  /** Kills and restarts the leader and one gateway. */
   async losesLeader(n: number): Promise<void> {
     const place = await this.#cluster.leader(this.#places);
     await this.#nodes[place]?.kill();
@@ -138,7 +147,10 @@ class Registry {
     this.#story.tell('the node is back');
   }
 
-  /** All folders are lost: at the same addresses there is another cluster, which knows of no service. */
+  /**
+   * Deletes all data directories and bootstraps a new cluster, without any services, at the same
+   * addresses.
+   */
   async isFoundedAnew(): Promise<void> {
     await Promise.all(this.#nodes.map((node) => node.kill()));
     rmSync(join(this.#scratch.folder, 'prod.doozer'), { recursive: true });
@@ -165,7 +177,7 @@ class Registry {
     this.#story.tell(`gateway ${n + 1} was killed, and is ready again after ${tookMs} ms`);
   }
 
-  /** Both gateways know the servers that there are, and no other. */
+  /** Waits until both gateways list exactly the current servers. */
   async #isKnown(): Promise<void> {
     const addresses = this.#backends.map(({ address }) => address);
     const known = this.gateways.map((gateway) => gateway.knows('web', addresses, withinMs));

@@ -6,9 +6,9 @@ import type { Scratch } from '../support/processes.ts';
 import type { Story } from '../support/story.ts';
 import { until } from '../support/wait.ts';
 
-/** `-timeout 1`, the least there is: silent members are removed after a second. */
+/** The minimum timeout: unresponsive members are removed after one second. */
 const silence = ['-timeout', '1'];
-/** Ten elections and removals take no longer, on a machine that does much else. */
+/** Long enough for ten elections and removals on a busy machine. */
 const withinMs = 60_000;
 const voters = 3;
 
@@ -17,7 +17,7 @@ export function drill(scratch: Scratch, story: Story, words: readonly string[]):
   return runChecked(scratch, story, words, {
     name: 'replace',
     voters,
-    // Each round takes an address, and a round takes longer than a second.
+    // Each round uses one address and takes more than a second.
     spares: seconds + 10,
     args: silence,
     faults,
@@ -29,7 +29,8 @@ async function faults(campaign: Campaign): Promise<void> {
   try {
     let next = voters;
     for (let round = 0; !campaign.isOver; round++) {
-      // In turns: an empty slot that a fresh node takes, and a spare that waits and takes the place at once.
+      // Alternate between a new node that fills an empty slot, and a spare that takes over
+      // immediately.
       const withSpare = round % 2 === 1;
       if (withSpare) await attachFresh(campaign, client, next++);
       await lose(campaign, client);
@@ -43,7 +44,10 @@ async function faults(campaign: Campaign): Promise<void> {
   }
 }
 
-/** Kills a voter for good, or stops it until it was removed, wakes it, and lets it come back as a spare. */
+/**
+ * Kills a voter permanently, or pauses it until it is removed and then resumes it, so that it
+ * returns as a spare.
+ */
 async function lose(campaign: Campaign, client: Client): Promise<void> {
   const { value } = await until('all members to be known', withinMs, () => membersOf(client));
   const places = campaign.places.filter((place) =>
@@ -61,7 +65,7 @@ async function lose(campaign: Campaign, client: Client): Promise<void> {
   );
   campaign.story.tell(`it votes no more after ${tookMs} ms`);
   if (wakes) {
-    // It must harm nobody; then it has done its part.
+    // The resumed node must not disrupt the cluster. After that it is no longer needed.
     node.signal('SIGCONT');
     campaign.fault('wake of a removed one', `woke ${address}`);
     await campaign.rest(300, 1500);

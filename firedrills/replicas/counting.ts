@@ -7,7 +7,10 @@ const files = 400;
 const thinkMs = 700;
 const openTimeoutMs = 30_000;
 
-/** Clients that add to counters and write files, one by way of each node: what is done twice shows in the sum. */
+/**
+ * One client per node that increments counters and writes files. A request applied twice shows in
+ * the total.
+ */
 export class Counting {
   readonly random: Prng;
   readonly #members: readonly string[];
@@ -43,7 +46,7 @@ export class Counting {
     await Promise.all(this.#running);
   }
 
-  /** @throws when the counters are not what the clients were told. */
+  /** @throws if the counters do not match the responses that the clients received. */
   async judge(): Promise<{ acknowledged: number; unknown: number; total: number }> {
     const client = await connect({ addresses: this.#members, openTimeoutMs });
     let total = 0;

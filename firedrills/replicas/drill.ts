@@ -8,10 +8,10 @@ import { expect, pause, until } from '../support/wait.ts';
 import { Counting } from './counting.ts';
 
 const voters = [0, 1, 2];
-/** The first reads from a member, the others from the first or a member. */
+/** The first replica follows a member. The others follow the first replica or a member. */
 const replicas = [3, 4, 5, 6];
 const restMsMax = 700;
-/** Of so many kills one comes while the replica is still starting. */
+/** Every fourth kill hits a replica that is still starting. */
 const earlyEvery = 4;
 const startMsMax = 600;
 
@@ -66,7 +66,7 @@ async function killOnce(
   await node.kill();
 }
 
-/** A replica and a member have the same files at the newest revision of the replica. */
+/** Verifies that a replica and a member have the same files at the replica's latest revision. */
 async function isSame(cluster: DrillCluster, place: number): Promise<void> {
   const { value: revision } = await until(`the replica at ${cluster.address(place)}`, 30_000, () =>
     cluster.ask([place], (client) => client.rev()),

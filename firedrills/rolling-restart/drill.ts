@@ -10,7 +10,10 @@ import { expect, pause } from '../support/wait.ts';
 const clients = 20;
 const knownWithinMs = 20_000;
 
-/** Three servers are restarted one after the other, in order and by force, while clients ask for them through a gateway. */
+/**
+ * Restarts three servers one at a time, first gracefully and then by force, while clients send
+ * requests through a gateway.
+ */
 export async function drill(
   scratch: Scratch,
   story: Story,
@@ -45,7 +48,7 @@ export async function drill(
     story.tell(`${backend.address} was killed`);
     await pause(seconds * 1000);
     await backend.start();
-    // The next one goes when this one is used again.
+    // Kill the next server only after this one receives traffic again.
     await backend.isAsked();
   }
   await requests.end();

@@ -6,9 +6,9 @@ import type { Story } from '../support/story.ts';
 import { expect, nowMs, until } from '../support/wait.ts';
 import { Place } from './place.ts';
 
-/** What a start waits at least where it cannot see whether the last holder is alive. */
+/** The minimum wait of a node that cannot see whether the previous lock holder is alive. */
 const takeOverMs = limits.lockSilentMs + limits.lockSettleMs;
-/** On a busy machine a process alone takes seconds to start. */
+/** On a busy machine, merely starting a process can take seconds. */
 const patienceMs = 30_000;
 
 export async function drill(scratch: Scratch, story: Story): Promise<void> {
@@ -76,7 +76,7 @@ async function refused(node: Doozerd, holder: string): Promise<void> {
   expect(status.is === 1 && names.test(said), `it ends and names its holder: ${said}`);
 }
 
-/** From the moment at which it asked for the folder until it had read it. */
+/** Returns the time from requesting the directory's lock to recovering the log. */
 function waitedMs(folder: string, node: Doozerd): number {
   const [, asked = ''] = /^since (.+)$/m.exec(readFileSync(join(folder, 'lock'), 'utf8')) ?? [];
   const [, read = ''] = /"time":"([^"]+)".*"log recovered"/.exec(node.tail(10)) ?? [];

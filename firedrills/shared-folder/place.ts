@@ -7,7 +7,7 @@ import { run } from '../support/root.ts';
 const port = 8046;
 const writerFile = fileURLToPath(new URL('writer.js', import.meta.url));
 
-/** A machine with nodes on a folder that others see, too. */
+/** A machine whose nodes use a data directory that other machines can also access. */
 export class Place {
   readonly #scratch: Scratch;
   readonly #machine: Machine;
@@ -23,19 +23,25 @@ export class Place {
     return new Place(scratch, await Machine.make(scratch, name));
   }
 
-  /** A node on `folder`. Signals for it go to `pidOf`. */
+  /** Starts a node on `directory`. Send signals to the pid that `nodePid` returns. */
   start(folder: string): Doozerd {
     const args = ['-l', `127.0.0.1:${port}`, '-w', 'false', '-data', folder];
     const label = `${this.#machine.name}-${++this.#starts}`;
     return this.#scratch.doozerd(label, args, this.#machine.enter('-p', '-m', '-u', '-n'));
   }
 
-  /** Of a node that `start` gave: between it and us stands who entered the place. */
+  /**
+   * Returns the pid of a node returned by `start`. The direct child process is `nsenter`, not the
+   * node.
+   */
   pidOf(node: Doozerd): number {
     return childOf(node.process);
   }
 
-  /** Writes files from number `from` on; `acknowledged` has those that were, as long as it runs. */
+  /**
+   * Writes numbered files starting at `from`, and appends each acknowledged number to
+   * `acknowledged`.
+   */
   load(from: number, acknowledged: number[]): ChildProcess {
     const [command = '', ...words] = this.#machine.enter('-n');
     const child = spawn(command, [...words, process.execPath, writerFile, `${port}`, `${from}`], {
@@ -51,7 +57,7 @@ export class Place {
     return child;
   }
 
-  /** The numbers of all files that are there. */
+  /** Returns the numbers of all existing files. */
   files(): Set<number> {
     const [command = '', ...words] = this.#machine.enter('-n');
     const uri = `doozer:?ca=127.0.0.1:${port}`;

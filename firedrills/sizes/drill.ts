@@ -11,10 +11,10 @@ import { expect, nowMs } from '../support/wait.ts';
 const bigFiles = 1000;
 const bigBytes = 100_000;
 const names = 100_000;
-/** Requests on their way at once: a client that pipelines, not one that floods. */
+/** The number of requests in flight: enough to pipeline, but not a flood. */
 const together = 256;
 const patienceMs = 60_000;
-/** Numbers of the errors of 2011's protocol. */
+/** Error codes of the legacy protocol. */
 const isRange = 8;
 const isOther = 127;
 
@@ -36,7 +36,9 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   for (const client of clients) client.close();
 }
 
-/** Asks `count` times, some at once; `each` sees every answer. */
+/**
+ * Sends `count` pipelined requests and calls `each` with every response. Returns the elapsed time.
+ */
 async function many(
   client: DoozerClient,
   count: number,
@@ -160,7 +162,7 @@ async function longDirectory(
 
 const getdir = 14;
 
-/** As most clients of 2011 do it: the next offset when the last is answered. */
+/** Requests each offset after the previous response, as most legacy clients do. */
 async function oneByOne(client: DoozerClient): Promise<{ count: number; tookMs: number }> {
   const count = 10_000;
   const startMs = nowMs();

@@ -9,26 +9,26 @@ import type { Doozerd, Scratch } from './processes.ts';
 import type { Story } from './story.ts';
 import { nowMs, pause, until } from './wait.ts';
 
-/** How a drill wants its cluster and its load. */
+/** The configuration of a drill's cluster and load. */
 export type Setting = {
   readonly voters: number;
-  /** Addresses to set aside beyond the voters', for nodes that come later. */
+  /** The number of extra addresses to reserve for nodes that start later. */
   readonly spares?: number;
-  /** Where the nodes listen; default: free ports of this machine. */
+  /** The listen addresses of the nodes. Defaults to free local ports. */
   readonly addresses?: readonly string[];
-  /** Flags of every node beside those of all drills. */
+  /** Extra flags for every node. */
   readonly args?: readonly string[];
   /** Called before any node starts. */
   readonly prepare?: (cluster: DrillCluster) => void;
   readonly clients?: number;
 };
 
-/** Everything stays readable, so that all of it can be checked. */
+/** Retains the whole history, so that all of it can be checked. */
 const wholeHistory = ['-hist', '1000000'];
 const clientsByDefault = 9;
 const thinkMsMax = 12;
 
-/** A cluster of real processes under a load that is recorded, and the faults that are done to it. */
+/** A cluster of real processes, its recorded load, and the faults injected into it. */
 export class Campaign {
   readonly scratch: Scratch;
   readonly story: Story;
@@ -36,11 +36,11 @@ export class Campaign {
   readonly cluster: DrillCluster;
   readonly random: Prng;
   readonly recorder = new Recorder();
-  /** By place; `null`: nothing runs there. */
+  /** By node index; `null` where no node is running. */
   readonly nodes: (Doozerd | null)[] = [];
-  /** Where clients look; the load shares it. */
+  /** The addresses that clients connect to. The load shares this array. */
   readonly addresses: string[] = [];
-  /** How many of each. */
+  /** The number of faults of each kind. */
   readonly faults: Record<string, number> = {};
   /** Processes that a drill expects to end by themselves. */
   readonly mayEnd = new Set<Doozerd>();
@@ -61,7 +61,10 @@ export class Campaign {
     this.random = prng(options.seed);
   }
 
-  /** Founds the cluster and has all its voters vote. `words`: the options. @throws UsageError */
+  /**
+   * Bootstraps the cluster and waits for all its voters. `argv` holds the command-line options.
+   * @throws UsageError
+   */
   static async found(
     scratch: Scratch,
     story: Story,
@@ -86,7 +89,7 @@ export class Campaign {
     return this.#baseline;
   }
 
-  /** Whether the time for faults is over. */
+  /** True once the period for injecting faults has ended. */
   get isOver(): boolean {
     return nowMs() >= this.#deadlineMs;
   }
@@ -114,12 +117,12 @@ export class Campaign {
     this.startClock();
   }
 
-  /** From here on the time for faults runs. */
+  /** Starts the period for injecting faults. */
   startClock(): void {
     this.#deadlineMs = nowMs() + this.options.seconds * 1000;
   }
 
-  /** Counts a fault and tells it. */
+  /** Counts a fault and prints `text`. */
   fault(kind: string, text: string): void {
     this.faults[kind] = (this.faults[kind] ?? 0) + 1;
     this.story.tell(text);
@@ -135,20 +138,22 @@ export class Campaign {
     return least + this.random.below(Math.max(1, most - least));
   }
 
-  /** Waits a while of chance, or until the time is over. */
+  /** Sleeps for a random time, or until the fault period ends. */
   async rest(leastMs: number, mostMs: number): Promise<void> {
     const endMs = nowMs() + this.between(leastMs, mostMs);
     while (nowMs() < endMs && !this.isOver) await pause(Math.min(20, endMs - nowMs()));
   }
 
-  /** A place: one in three times the leader's, if it can be found out quickly. */
+  /**
+   * Picks a random node. One time in three it picks the leader, if that can be determined quickly.
+   */
   async victim(): Promise<number> {
     const wantsLeader = this.random.below(3) === 0;
     const other = this.pick(this.places);
     return wantsLeader ? ((await this.leader()) ?? other) : other;
   }
 
-  /** The leader's place, if some node knows it. */
+  /** Returns the index of the leader, or `null` if no node reports one in time. */
   async leader(withinMs = 1500): Promise<number | null> {
     const slow = pause(withinMs).then(() => null);
     const asked = this.cluster.leader(this.places).catch(() => null);
@@ -165,12 +170,12 @@ export class Campaign {
     await this.node(place).kill();
   }
 
-  /** Starts the node at a place anew with the folder it has. */
+  /** Starts a node with its existing data directory. */
   start(place: number, attach?: number): void {
     this.nodes[place] = this.cluster.start(place, attach);
   }
 
-  /** Until the node at `place` answers a read of the newest state. */
+  /** Waits until the node serves a linearizable read, and returns the elapsed time. */
   async answers(place: number, withinMs = 30_000): Promise<number> {
     const address = this.cluster.address(place);
     const { tookMs } = await until(`the node at ${address} to answer`, withinMs, async () => {
@@ -189,7 +194,7 @@ export class Campaign {
     return tookMs;
   }
 
-  /** Until something that needs a majority succeeds that was not there before. */
+  /** Waits for the next successful operation that needs a quorum, and returns the elapsed time. */
   async progress(withinMs = 30_000): Promise<number> {
     const sinceMs = nowMs();
     const { tookMs } = await until('anything to succeed again', withinMs, () =>
@@ -198,7 +203,10 @@ export class Campaign {
     return tookMs;
   }
 
-  /** Ends operations, writes the last one, and lets every watch come to it. Says its revision. */
+  /**
+   * Stops the load, makes a final write, and waits for every watch to reach it. Returns its
+   * revision.
+   */
   async finish(): Promise<number> {
     const load = this.#load;
     if (load === null) throw new Error('there is no load');
@@ -237,7 +245,7 @@ export class Campaign {
         behind().length === 0 ? true : null,
       );
     } catch {
-      // The checker names what is missing.
+      // The checker reports the missing events.
       this.story.tell(`watches that hang before ${revision}: ${behind().join(', ')}`);
     }
   }

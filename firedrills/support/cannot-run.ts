@@ -1,2 +1,2 @@
-/** This machine, or this user, has not what a drill needs. Says what is missing. */
+/** Thrown if the machine or user lacks something that a drill needs. The message says what. */
 export class CannotRun extends Error {}

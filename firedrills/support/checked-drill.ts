@@ -8,18 +8,20 @@ import { isAgreed, type Recorder } from './history/recorder.ts';
 import type { Scratch } from './processes.ts';
 import type { Story } from './story.ts';
 
-/** One drill: what it does to a cluster while its load runs, until the time is over. */
+/** A drill that injects faults into a cluster under a recorded load. */
 export type CheckedDrill = Setting & {
   readonly name: string;
-  /** Done before the load begins. */
+  /** Runs before the load starts. */
   readonly before?: (campaign: Campaign) => Promise<void>;
-  /** Must leave every node in `nodes` running, or `null`. */
+  /**
+   * Injects faults until the time is up. It must leave every entry of `nodes` running or `null`.
+   */
   readonly faults: (campaign: Campaign) => Promise<void>;
-  /** Places whose history is read at the end. Default: all that run. */
+  /** The nodes whose history is read at the end. Defaults to all running nodes. */
   readonly finals?: (campaign: Campaign) => number[];
 };
 
-/** Runs a drill, checks its history, and prints what came of it. @throws on a violation. */
+/** Runs a drill, checks its history and prints the results. @throws on a violation. */
 export async function runChecked(
   scratch: Scratch,
   story: Story,
@@ -110,7 +112,7 @@ function figuresOf({ operations, watches }: Recorder) {
     operations: operations.length,
     ...figures,
     events: watches.flatMap(({ notes }) => notes).filter(({ kind }) => kind === 'event').length,
-    /** In which nothing that needs a majority succeeded anywhere. */
+    /** The longest period in which no operation that needs a quorum succeeded. */
     longestSilenceMs: Math.round(silences.reduce((most, ms) => Math.max(most, ms), 0)),
   };
 }

@@ -6,18 +6,21 @@ import { expect, until } from './wait.ts';
 const uriOf = (...addresses: readonly string[]): string =>
   `doozer:?${addresses.map((a) => `ca=${a}`).join('&')}`;
 
-/** A node that is being started, or stands still, is asked again. */
+/** Allows for retries while a node is starting or paused. */
 const openTimeoutMs = 4000;
 
-/** A running cluster of a drill. What an operator would type goes through `doozer`, what is polled does not. */
+/**
+ * The cluster of a drill. Operator actions go through the `doozer` command, and polling uses the
+ * library.
+ */
 export class DrillCluster {
   readonly #scratch: Scratch;
   readonly addresses: readonly string[];
   readonly extraArgs: readonly string[];
-  /** Words for the node at one place, and what runs it there. */
+  /** Extra arguments and a command prefix, by node index. */
   readonly argsAt = new Map<number, readonly string[]>();
   readonly viaAt = new Map<number, readonly string[]>();
-  /** The folder of another release's package, where the node at one place is of it. */
+  /** The package directory of each node that runs another release. */
   readonly releaseAt = new Map<number, string>();
 
   private constructor(
@@ -30,7 +33,7 @@ export class DrillCluster {
     this.extraArgs = extraArgs;
   }
 
-  /** `places`: how many addresses to set aside, for nodes started now and later. */
+  /** Reserves free addresses for all the nodes that the drill will start. */
   static async plan(
     scratch: Scratch,
     places: number,
@@ -44,7 +47,7 @@ export class DrillCluster {
     );
   }
 
-  /** A cluster at addresses that are known. */
+  /** Creates a cluster at the given addresses. */
   static at(scratch: Scratch, addresses: readonly string[], ...extraArgs: string[]): DrillCluster {
     return new DrillCluster(scratch, addresses, extraArgs);
   }
@@ -55,7 +58,7 @@ export class DrillCluster {
     return address;
   }
 
-  /** Starts a node at a place; attached through `attach` if given. */
+  /** Starts a node. If `attach` is given, the node joins through that node. */
   start(place: number, attach?: number): Doozerd {
     const address = this.address(place);
     const own = this.argsAt.get(place) ?? [];
@@ -65,7 +68,7 @@ export class DrillCluster {
     return this.#scratch.doozerd(address, words, via, this.releaseAt.get(place));
   }
 
-  /** The answer of `doozer ARGS` asked of the nodes at `places`. */
+  /** Runs `doozer ARGS` against the given nodes. */
   doozer(places: readonly number[], args: readonly string[], stdin: string | Uint8Array = '') {
     return this.#scratch.doozer(uriOf(...places.map((place) => this.address(place))), args, stdin);
   }
@@ -74,7 +77,7 @@ export class DrillCluster {
     return this.#scratch.client(uriOf(this.address(place)), ['watch', glob]);
   }
 
-  /** Asks these nodes, and none that they name. */
+  /** Calls `action` with a client that connects only to the given nodes. */
   async ask<T>(places: readonly number[], question: (client: Client) => Promise<T>): Promise<T> {
     const addresses = places.map((place) => this.address(place));
     const client = await connect({
@@ -96,7 +99,7 @@ export class DrillCluster {
     return Buffer.from(file.body).toString();
   }
 
-  /** All files below a directory, with what is in them. */
+  /** Returns all files below a directory, with their contents. */
   files(places: readonly number[], path: string): Promise<ReadonlyMap<string, string>> {
     return this.ask(places, async (client) => {
       const found = new Map<string, string>();
@@ -107,7 +110,7 @@ export class DrillCluster {
     });
   }
 
-  /** Until the node at `place` answers a linearizable read. */
+  /** Waits until the node serves a linearizable read. */
   async ready(place: number, withinMs = 30_000): Promise<void> {
     await until(`the node at ${this.address(place)} to answer`, withinMs, () =>
       this.ask([place], (client) => client.rev()),
@@ -118,7 +121,10 @@ export class DrillCluster {
     return this.ask([place], (client) => client.self());
   }
 
-  /** Until slot `name` holds something, or exactly `holder`; says who and how long it took. */
+  /**
+   * Waits until slot `name` is filled, by `holder` if given. Returns the holder and the elapsed
+   * time.
+   */
   slot(places: readonly number[], name: string, withinMs: number, holder?: string) {
     return until(`slot ${name} to hold ${holder ?? 'a member'}`, withinMs, async () => {
       const body = await this.get(places, `/ctl/cal/${name}`);
@@ -127,7 +133,7 @@ export class DrillCluster {
     });
   }
 
-  /** Three voters, as the fire drill starts them. */
+  /** Starts three voters, following the steps in node-failure/drill.md. */
   async three(story: Story): Promise<[Doozerd, Doozerd, Doozerd]> {
     const first = this.start(0);
     await this.ready(0);
@@ -142,20 +148,20 @@ export class DrillCluster {
     return [first, second, third];
   }
 
-  /** Every slot with its holder, as one line. */
+  /** Returns every slot and its holder on one line. */
   async slots(places: readonly number[]): Promise<string> {
     const slots = await this.files(places, '/ctl/cal');
     return [...slots].map(([path, holder]) => `${path}=${holder}`).join(' ');
   }
 
-  /** The name of the slot that holds `id`. */
+  /** Returns the name of the slot that holds `id`. */
   async slotOf(places: readonly number[], id: string): Promise<string> {
     const found = (await this.slots(places)).split(' ').find((slot) => slot.endsWith(`=${id}`));
     if (found === undefined) throw new Error(`no slot holds ${id}`);
     return found.slice('/ctl/cal/'.length, found.indexOf('='));
   }
 
-  /** The place of the node that leads. */
+  /** Returns the index of the leader. */
   async leader(places: readonly number[]): Promise<number> {
     const client = await connect({ addresses: places.map((place) => this.address(place)) });
     try {

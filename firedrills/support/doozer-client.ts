@@ -26,7 +26,7 @@ type Asked = {
 
 export type Ask = Partial<Omit<DoozerRequest, 'tag'>> & { readonly verb: number };
 
-/** A client as of 2011: one TCP connection, tags, no fail-over. Written for drills. */
+/** A minimal client of the legacy protocol: one TCP connection, tagged requests and no failover. */
 export class DoozerClient {
   readonly #socket: Socket;
   readonly #asked = new Map<number, Asked>();
@@ -63,10 +63,14 @@ export class DoozerClient {
     });
   }
 
-  /** Rejected when the connection ends or `patienceMs` pass: then the outcome is not known. */
+  /**
+   * Sends a request. Rejects if the connection closes or the request times out, in which case the
+   * outcome is unknown.
+   */
   ask(request: Ask, patienceMs = 5000): Promise<DoozerResponse> {
     const closed = this.#closed;
-    // Later, not at once: whoever asks again and again would leave no time for timers and signals.
+    // Reject on the next loop iteration, so that a caller who retries in a loop cannot starve
+    // timers and signals.
     if (closed !== null) return new Promise((_, reject) => setImmediate(reject, closed));
     this.#tag = (this.#tag + 1) & 0x7fffffff;
     const tag = this.#tag;
@@ -106,12 +110,11 @@ export class DoozerClient {
   }
 }
 
-/** One write that was acknowledged. */
 export type Acknowledged = { readonly path: string; readonly value: string; readonly rev: number };
 
 /**
- * Clients that write without pause until stopped, moving on to the next address when theirs fails.
- * Keeps what was acknowledged, and the moments of success.
+ * Clients that write continuously until stopped, and move to the next address after a failure.
+ * Records the acknowledged writes and their times.
  */
 export class Load {
   readonly acknowledged: Acknowledged[] = [];
@@ -131,7 +134,9 @@ export class Load {
     await Promise.all(this.#running);
   }
 
-  /** How long after `fromMs` the next write that was begun meanwhile succeeded; `null`: not yet. */
+  /**
+   * Returns the time from `fromMs` to the next successful write, or `null` if there has been none.
+   */
   firstSuccessAfter(fromMs: number): number | null {
     for (let i = this.successMs.length - 1; i >= 0; i--) {
       const at = this.successMs[i] ?? 0;
@@ -143,7 +148,7 @@ export class Load {
     return null;
   }
 
-  /** The longest time without any success within [fromMs, toMs]. */
+  /** Returns the longest period without a successful write between `fromMs` and `toMs`. */
   longestGap(fromMs: number, toMs: number): number {
     let last = fromMs;
     let longest = 0;

@@ -7,7 +7,7 @@ import { expect, median, nowMs, until } from './wait.ts';
 const mib = 1024 * 1024;
 const rounds = 300;
 
-/** How long a node took for single requests, one after the other, each on the same connection. */
+/** Measures the latency of sequential write and read pairs on one connection. */
 export async function answerTimes(address: string): Promise<{ medianMs: number; maxMs: number }> {
   const client = await DoozerClient.connect(address, 10_000);
   const times: number[] = [];
@@ -27,7 +27,7 @@ export async function answerTimes(address: string): Promise<{ medianMs: number; 
   return { medianMs: median(times), maxMs: Math.max(...times) };
 }
 
-/** @throws CannotRun where there is no /proc. */
+/** @throws CannotRun if the system has no /proc. */
 export function residentBytes(node: Doozerd): number {
   try {
     const status = readFileSync(`/proc/${node.pid}/status`, 'utf8');
@@ -39,7 +39,7 @@ export function residentBytes(node: Doozerd): number {
 
 export const inMib = (bytes: number): string => `${Math.round(bytes / mib)} MiB`;
 
-/** Reads one large file over and over: what a node answers with is garbage once it has left. */
+/** Reads a large file repeatedly. The responses become garbage, which makes the node collect. */
 async function stir(address: string): Promise<void> {
   const client = await DoozerClient.connect(address, 10_000);
   const value = Buffer.alloc(256 * 1024, 1);
@@ -52,8 +52,8 @@ async function stir(address: string): Promise<void> {
 }
 
 /**
- * Until a node's memory is below `bytesMax`, while it is read from: a process that does nothing does not
- * collect either. Says what it came to.
+ * Waits until a node's memory is below `bytesMax`, and returns it. Keeps reading from the node,
+ * because an idle process does not collect garbage.
  */
 export async function memoryIsBack(node: Doozerd, bytesMax: number): Promise<number> {
   const { value } = await until(
@@ -70,13 +70,13 @@ export async function memoryIsBack(node: Doozerd, bytesMax: number): Promise<num
   return value;
 }
 
-/** Its process is the one that was started, and its log tells of nothing that went wrong inside. */
+/** Verifies that the node is still running and that its log contains no internal error. */
 export function isUnharmed(node: Doozerd): void {
   expect(node.isRunning, `${node.address} runs`);
   const log = readFileSync(node.logFile, 'utf8');
   const trace = log
     .split('\n')
-    // Who opens too many connections means to raise that one.
+    // A drill that opens too many connections raises this alarm on purpose.
     .filter((line) => !line.includes('"alarm":"connections-full"'))
     .find((line) => /^\s+at |"stack"|Assertion|"level":"error"/.test(line));
   expect(trace === undefined, `the log of ${node.address} holds no stack trace: ${trace}`);

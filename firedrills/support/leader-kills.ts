@@ -1,10 +1,13 @@
 import type { Campaign } from './campaign.ts';
 import { nowMs } from './wait.ts';
 
-/** From one kill to the next, about. */
+/** The approximate interval between kills. */
 const everyMs = 2000;
 
-/** Kills the leader every two seconds and starts it again, until the time is over. All nodes run in the end. */
+/**
+ * Kills and restarts the leader every two seconds until the time is up. All nodes are running when
+ * it returns.
+ */
 export async function killLeaders(campaign: Campaign): Promise<void> {
   while (!campaign.isOver) {
     const sinceMs = nowMs();

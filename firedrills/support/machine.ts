@@ -4,10 +4,13 @@ import { CannotRun } from './cannot-run.ts';
 import type { Scratch } from './processes.ts';
 import { needRoot } from './root.ts';
 
-/** Host name, processes and network of its own, as a container or another machine has; the files are everybody's. */
+/**
+ * A simulated machine with its own host name, pid and network namespaces. It shares the file
+ * system.
+ */
 export class Machine {
   readonly name: string;
-  /** All others go with it. */
+  /** The init process of the namespace. Killing it kills all the others. */
   readonly firstPid: number;
   readonly #outer: ChildProcess;
 
@@ -17,11 +20,11 @@ export class Machine {
     this.firstPid = childOf(outer);
   }
 
-  /** @throws CannotRun without root, util-linux, iproute2, or a kernel that lets us. */
+  /** @throws CannotRun without root, util-linux, iproute2 or kernel support. */
   static async make(scratch: Scratch, name: string): Promise<Machine> {
     needRoot('it makes namespaces');
     const kinds = ['--uts', '--net', '--pid', '--mount-proc', '--fork', '--kill-child'];
-    // It collects orphans that end, as the first process of a machine does.
+    // The shell reaps orphans, as an init process does.
     const stay = 'while :; do sleep 1000 & wait $!; done';
     const script = `hostname ${name} && ip link set lo up && echo ready && ${stay}`;
     const outer = spawn('unshare', [...kinds, 'sh', '-c', script]);
@@ -37,12 +40,15 @@ export class Machine {
     return new Machine(name, outer);
   }
 
-  /** What runs a command in it; `which`: the namespaces that are to be its own, as `nsenter` calls them. */
+  /**
+   * Returns the command prefix that runs a program on this machine. `flags` selects the namespaces,
+   * as `nsenter` options.
+   */
   enter(...which: string[]): string[] {
     return ['nsenter', '-t', String(this.firstPid), ...which];
   }
 
-  /** All its processes at one moment. */
+  /** Kills all its processes at once. */
   async kill(): Promise<void> {
     const ended = new Promise((resolve) => this.#outer.once('exit', resolve));
     process.kill(this.firstPid, 'SIGKILL');

@@ -3,13 +3,13 @@ import type { Campaign } from './campaign.ts';
 import { DoozerClient, verbs } from './doozer-client.ts';
 import { until } from './wait.ts';
 
-/** Removals and promotions take no longer, on a machine that does much else. */
+/** Long enough for removals and promotions on a busy machine. */
 const withinMs = 60_000;
 
 /** Addresses of members. */
 export type Members = { readonly voters: readonly string[]; readonly learners: readonly string[] };
 
-/** Who votes and who waits. @throws while a change is under way. */
+/** Returns the addresses of the voters and learners. @throws during a membership change. */
 export async function membersOf(client: Client): Promise<Members> {
   const { membership } = await client.members();
   if (membership.outgoing !== null) throw new Error('a change of members is under way');
@@ -20,12 +20,16 @@ export async function membersOf(client: Client): Promise<Members> {
   };
 }
 
-/** Until so many vote, all of them nodes that run, under the id they have now. Says how long that took. */
+/**
+ * Waits until there are exactly `voters` voters, each with the current id of a running node.
+ * Returns the elapsed time.
+ */
 export async function allVote(campaign: Campaign, client: Client, voters: number): Promise<number> {
   const { tookMs } = await until(`${voters} that run to vote`, withinMs, async () => {
     const { voters: now } = (await client.members()).membership;
     if (now.length !== voters) return null;
-    // A node that lost its data comes back at its address under another id; the old one is a voter still.
+    // A node that lost its data returns at the same address with a new id, while its old id is
+    // still a voter.
     const addresses = campaign.places.map((place) => campaign.cluster.address(place));
     const live = await Promise.all(addresses.map(idAt));
     return now.every((id) => live.includes(id)) ? true : null;
@@ -43,7 +47,7 @@ async function idAt(address: string): Promise<string> {
   }
 }
 
-/** Starts a node without data at a place, and waits until it is a member. */
+/** Starts an empty node and waits until it is a member. */
 export async function attachFresh(
   campaign: Campaign,
   client: Client,
@@ -59,7 +63,7 @@ export async function attachFresh(
   campaign.addresses.push(address);
 }
 
-/** Nothing runs at this place any more, and clients need not look there. */
+/** Marks a node as permanently gone and removes its address from the clients' list. */
 export function giveUp(campaign: Campaign, place: number): void {
   campaign.nodes[place] = null;
   campaign.addresses.splice(campaign.addresses.indexOf(campaign.cluster.address(place)), 1);

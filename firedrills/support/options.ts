@@ -1,20 +1,23 @@
 import { randomInt } from 'node:crypto';
 
-/** What every drill with a checked history takes. */
+/** The options of every drill with a checked history. */
 export type DrillOptions = {
-  /** How long faults go on. */
+  /** How long faults are injected. */
   readonly seconds: number;
-  /** Decides what is done to whom. Not when: that is up to the machine. */
+  /** Determines the faults and their targets. Their timing still depends on the machine. */
   readonly seed: number;
 };
 
 const secondsByDefault = 6;
 const secondsMax = 7 * 24 * 3600;
 
-/** A word on the command line that means nothing. */
+/** An invalid command-line argument. */
 export class UsageError extends Error {}
 
-/** Whole numbers that are given as `--NAME N`; `options` has their names, and what they are if they are not given. @throws UsageError */
+/**
+ * Parses integer options of the form `--NAME N`. `options` gives their names and defaults. @throws
+ * UsageError
+ */
 export function numbersGiven<T extends Readonly<Record<string, number>>>(
   words: readonly string[],
   options: T,

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The top folder of the project, as seen from where this is built. */
+/** The repository root, relative to the compiled file. */
 export const top = fileURLToPath(new URL('../../..', import.meta.url));
 const doozerFile = join(top, 'bin', 'doozer.js');
 
@@ -16,7 +16,7 @@ export type Finished = {
   readonly stderr: string;
 };
 
-/** A doozerd that a drill started. Signals go to this pid and to no other. */
+/** A doozerd process started by a drill. Signals go only to its pid. */
 export class Doozerd {
   readonly address: string;
   readonly args: readonly string[];
@@ -26,8 +26,8 @@ export class Doozerd {
   #wasEnded = false;
 
   /**
-   * `via`: a command that runs it, in its own place and with its own pid, as `ip netns exec NAME` does.
-   * `release`: the folder of the package it is of.
+   * `via` is a command prefix that executes the node under the same pid, such as `ip netns exec
+   * NAME`. `release` is the directory of the package to run.
    */
   constructor(
     folder: string,
@@ -59,7 +59,7 @@ export class Doozerd {
     return this.process.exitCode === null && this.process.signalCode === null;
   }
 
-  /** It is gone, and nobody here told it to go. */
+  /** True if the process exited without the drill stopping it. */
   get endedByItself(): boolean {
     return !this.isRunning && !this.#wasEnded;
   }
@@ -76,13 +76,16 @@ export class Doozerd {
     await this.ended;
   }
 
-  /** The end of its log, to show when something went wrong. */
+  /** Returns the last lines of its log, for failure reports. */
   tail(lines = 15): string {
     return readFileSync(this.logFile, 'utf8').split('\n').slice(-lines).join('\n');
   }
 }
 
-/** A scratch folder with the processes a drill started in it. `tidy` ends and removes all of it. */
+/**
+ * A temporary directory and the processes that a drill started in it. `cleanUp` kills them and
+ * removes the directory.
+ */
 export class Scratch {
   readonly folder = mkdtempSync(join(tmpdir(), 'doozer-drill-'));
   readonly nodes: Doozerd[] = [];
@@ -100,12 +103,15 @@ export class Scratch {
     return node;
   }
 
-  /** Something to undo once all processes have ended, the last first. Is told whether the folder is kept. */
+  /**
+   * Registers a cleanup to run after all processes have exited, in reverse order. It is passed
+   * whether the directory is kept.
+   */
   atEnd(chore: (keep: boolean) => Promise<void>): void {
     this.#chores.unshift(chore);
   }
 
-  /** Runs `doozer ARGS` to its end. */
+  /** Runs `doozer ARGS` to completion. */
   doozer(uri: string, args: readonly string[], stdin: string | Uint8Array = ''): Promise<Finished> {
     const child = this.client(uri, args);
     const out: Buffer[] = [];
@@ -125,7 +131,7 @@ export class Scratch {
     });
   }
 
-  /** Starts `doozer ARGS` and leaves it running, as for `watch`. `via`: as for `Doozerd`. */
+  /** Starts `doozer ARGS` and leaves it running, as `watch` needs. See `Doozerd` for `via`. */
   client(uri: string, args: readonly string[], via: readonly string[] = []): ChildProcess {
     const [command = '', ...words] = [...via, process.execPath, doozerFile, ...args];
     const child = spawn(command, words, {
@@ -137,7 +143,7 @@ export class Scratch {
     return child;
   }
 
-  /** `keep`: leaves the folder with logs and data, for whoever looks for the cause. */
+  /** With `keep`, the logs and data are left in place for debugging. */
   async tidy(keep = false): Promise<void> {
     for (const client of this.#clients) client.kill('SIGKILL');
     await Promise.all(this.nodes.map((node) => node.kill()));
@@ -147,16 +153,21 @@ export class Scratch {
   }
 }
 
-/** Below the ports that systems hand out by themselves: those a connection may take while a node is down. */
+/**
+ * Stays below the ephemeral ports, which an outgoing connection could take while a node is down.
+ */
 const lowestPort = 10_000;
-/** Drills that run at once take them from ranges of their own: a node may start long after its port was found free. */
+/**
+ * Concurrent drills use separate ranges, because a node may start long after its port was found
+ * free.
+ */
 const portsEach = 1000;
 const firstPort = lowestPort + portsEach * (process.pid % 22);
 
-/** Those that this process has found: clusters that start side by side must not share one. */
+/** The ports already handed out, so that concurrent clusters in this process never share one. */
 const given = new Set<number>();
 
-/** Ports that were free a moment ago, on 127.0.0.1; none is given twice. */
+/** Returns ports on 127.0.0.1 that were just free. No port is returned twice. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   for (let tries = 0; ports.length < count; tries++) {

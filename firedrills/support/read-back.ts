@@ -1,14 +1,14 @@
 import type { DoozerResponse } from '../../src/protocol/legacy/index.ts';
 import { type Acknowledged, DoozerClient, verbs } from './doozer-client.ts';
 
-/** How often a read is refused at most; each refusal takes five seconds. */
+/** The maximum number of attempts per read. Each rejection takes five seconds. */
 const triesMax = 6;
-/** Reads asked for at once. */
+/** The number of concurrent reads. */
 const together = 256;
 
 /**
- * Reads every acknowledged write back through one node, with linearizable reads. The paths are
- * unique, so what was acknowledged must be there as it was written. Returns how many there are.
+ * Verifies every acknowledged write with a linearizable read through one node, and returns their
+ * number. Paths are unique, so each file must be exactly as written.
  */
 export async function acknowledgedAreThere(
   address: string,
@@ -35,7 +35,10 @@ async function check(client: DoozerClient, { path, value, rev }: Acknowledged): 
   );
 }
 
-/** A node that is too busy to find out what is newest refuses to answer: that is no loss. */
+/**
+ * Retries, because a node too busy to confirm the latest revision rejects the read. That is not
+ * data loss.
+ */
 async function answerTo(client: DoozerClient, path: string): Promise<DoozerResponse> {
   for (let tries = 1; ; tries++) {
     const response = await client.ask({ verb: verbs.get, path }, 10_000);

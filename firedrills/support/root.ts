@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { CannotRun } from './cannot-run.ts';
 
-/** Runs a command to its end. @throws with what it said. */
+/** Runs a command to completion and returns its output. @throws with its stderr if it fails. */
 export function run(command: string, ...args: string[]): string {
   const { status, stdout, stderr, error } = spawnSync(command, args, {
     encoding: 'utf8',
@@ -11,12 +11,14 @@ export function run(command: string, ...args: string[]): string {
   throw new Error(`${command} ${args.join(' ')}: ${error?.message ?? stderr.trim()}`);
 }
 
-/** @throws CannotRun unless this is root. */
+/** @throws CannotRun unless the process runs as root. */
 export function needRoot(why: string): void {
   if (process.getuid?.() !== 0) throw new CannotRun(`needs root: ${why}`);
 }
 
-/** Whether the process that made something named after its pid is gone. */
+/**
+ * Returns true if the process no longer exists. Used to find leftovers that are named after a pid.
+ */
 export function isGone(pid: number): boolean {
   try {
     process.kill(pid, 0);

@@ -6,7 +6,10 @@ import { pause } from './wait.ts';
 
 const runFile = fileURLToPath(new URL('../run.js', import.meta.url));
 
-/** Runs a drill once more, by `via` in a network of its own, to its end. @throws when it fails there. */
+/**
+ * Runs a drill to completion in a child process, in the network namespace that `via` enters.
+ * @throws if it fails.
+ */
 export async function runInside(
   scratch: Scratch,
   story: Story,
@@ -32,7 +35,7 @@ export async function runInside(
   if (status !== 0) throw new Error(`the drill inside ended with ${status}; see above`);
 }
 
-/** To be called inside: without the outer process nobody would tidy up. */
+/** Terminates the inner process when the outer one exits, so that nothing is left running. */
 export function endWithOuter(): void {
   process.once('disconnect', () => process.kill(process.pid, 'SIGTERM'));
 }

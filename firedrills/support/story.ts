@@ -1,6 +1,6 @@
 import { nowMs } from './wait.ts';
 
-/** What the table at the end says of a drill. */
+/** A drill's row in the summary table. */
 export type Row = {
   readonly drill: string;
   readonly operations: number;
@@ -10,12 +10,12 @@ export type Row = {
   readonly longestSilenceMs: number;
 };
 
-/** Tells a drill as it happens: one line a step, with what was seen. */
+/** Prints the progress of a drill, one line per step. */
 export class Story {
   readonly figures: string[] = [];
-  /** Of drills with a checked history. */
+  /** Set by drills with a checked history. */
   row: Row | null = null;
-  /** `null`: this drill leaves nothing to chance. */
+  /** `null` if the drill uses no seed. */
   seed: number | null = null;
   #startMs = nowMs();
 
@@ -24,7 +24,7 @@ export class Story {
     process.stdout.write(`${seconds} s  ${text}\n`);
   }
 
-  /** A figure worth keeping; printed again at the end. */
+  /** Prints a measurement, which is repeated at the end. */
   figure(text: string): void {
     this.figures.push(text);
     this.tell(`figure: ${text}`);

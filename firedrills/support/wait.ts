@@ -1,15 +1,16 @@
-/** Milliseconds since some moment, steady. */
+/** A monotonic time in milliseconds. */
 export const nowMs = (): number => performance.now();
 
 export const pause = (ms: number): Promise<void> => new Promise((r) => setTimeout(r, ms));
 
-/** So many times as long as it should take is waited: a machine may have much else to do. */
+/** Timeouts are multiplied by this factor to allow for a busy machine. */
 export const busyTimes = 3;
 
 /**
- * Looks until `look` gives something other than `null`, and says how long that took.
+ * Calls `poll` until it returns a value other than `null`. Returns that value and the elapsed time.
  *
- * @throws after `busyTimes` times `withinMs`, naming what was waited for and what was seen last.
+ * @throws after `slowMachineFactor` times `withinMs`, with `what` and the last error in the
+ * message.
  */
 export async function until<T>(
   what: string,

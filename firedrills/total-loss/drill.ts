@@ -11,10 +11,10 @@ const places = [0, 1, 2];
 const writesEachSecond = 500;
 const patienceMs = 30_000;
 const filledTogether = 200;
-/** So old an acknowledged write has to be in the backup: 1.5 s, and more where the machine has much else to do. */
+/** An acknowledged write must be in the backup after 1.5 s, or longer on a busy machine. */
 const lossMsMax = 1500 * busyTimes;
 
-/** Every machine is lost at once, and the same commands bring the cluster back. */
+/** Loses every machine at once, and restores the cluster by running the same commands again. */
 export async function drill(
   scratch: Scratch,
   story: Story,
@@ -87,7 +87,7 @@ const open = (
     requestTimeoutMs: patienceMs,
   });
 
-/** So many files of 100 bytes. */
+/** Writes `files` files of 100 bytes, and returns the elapsed time. */
 async function fill(cluster: DrillCluster, files: number): Promise<number> {
   const client = await open(cluster, { sessionLengthMs: null });
   const startMs = nowMs();
@@ -103,11 +103,11 @@ async function fill(cluster: DrillCluster, files: number): Promise<number> {
 type Load = {
   /** When each write was acknowledged. */
   readonly acknowledged: ReadonlyMap<string, number>;
-  /** When the end came. */
+  /** When the shutdown started. */
   readonly endMs: number;
 };
 
-/** Writes at an even pace until `end` has ended the cluster. */
+/** Writes at a constant rate until `end` has shut the cluster down. */
 async function underLoad(
   cluster: DrillCluster,
   seconds: number,
@@ -140,7 +140,7 @@ async function underLoad(
   return { acknowledged, endMs };
 }
 
-/** The same commands at the same addresses, without any folder. */
+/** Deletes all data directories and starts the nodes with the same commands and addresses. */
 async function comeBack(
   scratch: Scratch,
   cluster: DrillCluster,
@@ -150,7 +150,7 @@ async function comeBack(
   rmSync(join(scratch.folder, 'prod.doozer'), { recursive: true });
   const startMs = nowMs();
   const nodes = places.map((place) => cluster.start(place));
-  // Whichever comes first: the others join it.
+  // Any node may be the first to serve. The others join it.
   await until('the cluster to answer', patienceMs, () =>
     cluster.ask(places, (client) => client.rev()),
   );
@@ -165,13 +165,13 @@ async function comeBack(
   return nodes;
 }
 
-/** When the writes were acknowledged that are not there. */
+/** Returns the acknowledgement times of the writes that were lost. */
 async function missing(cluster: DrillCluster, { acknowledged }: Load): Promise<number[]> {
   const found = await cluster.files([0], '/load');
   return [...acknowledged].filter(([path]) => !found.has(path)).map(([, atMs]) => atMs);
 }
 
-/** The processes that a node has started. */
+/** Returns the pids of a node's child processes. */
 function childrenOf({ pid }: Doozerd): number[] {
   const tasks = readdirSync(`/proc/${pid}/task`);
   return tasks.flatMap((task) =>
@@ -186,6 +186,6 @@ function killNow(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL');
   } catch {
-    // It ended by itself a moment ago.
+    // The process has just exited.
   }
 }

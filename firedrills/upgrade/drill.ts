@@ -43,7 +43,10 @@ async function upgradeFrom(
   });
 }
 
-/** One node after the other, the leader last, as docs/operations/upgrade.md says; one of them goes back in between. */
+/**
+ * Upgrades one node at a time, the leader last, as docs/operations/upgrade.md describes. One node
+ * is rolled back in between.
+ */
 async function roll(campaign: Campaign, released: string): Promise<void> {
   await restart(campaign, 1, null);
   await restart(campaign, 2, null);
@@ -52,7 +55,10 @@ async function roll(campaign: Campaign, released: string): Promise<void> {
   await restart(campaign, 0, null);
 }
 
-/** From here on nobody goes back: what cannot know the new rules is kept out. */
+/**
+ * Finishes the upgrade. Afterwards a rollback is impossible, and releases without the new behaviour
+ * version are rejected.
+ */
 async function finish(campaign: Campaign, release: Release): Promise<void> {
   const doozer = (...words: string[]) => campaign.cluster.doozer(campaign.places, words);
   await until('doozer status to say what is left to do', 10_000, async () => {
@@ -66,7 +72,7 @@ async function finish(campaign: Campaign, release: Release): Promise<void> {
   campaign.fault('finish', 'the upgrade is finished');
 }
 
-/** `release`: `null` is what was built here. */
+/** Restarts a node on `release`, or on the current build if it is `null`. */
 async function restart(campaign: Campaign, place: number, release: string | null): Promise<void> {
   const { cluster } = campaign;
   const node = campaign.node(place);
@@ -83,7 +89,7 @@ async function restart(campaign: Campaign, place: number, release: string | null
   campaign.fault(kind, text);
 }
 
-/** A program that was written against the released library: `stop` throws if any of its requests failed. */
+/** Starts a program that uses the released library. `stop` throws if any of its requests failed. */
 async function startProgram(released: string, addresses: readonly string[]) {
   const { connect } = await releasedLibrary(released);
   const client = await connect({ addresses });
@@ -98,7 +104,7 @@ async function startProgram(released: string, addresses: readonly string[]) {
     return count;
   };
   const running = run();
-  // It may fail long before it is waited for.
+  // It may reject long before `stop` awaits it.
   running.catch(() => {});
   return {
     stop: async (): Promise<number> => {
@@ -108,7 +114,10 @@ async function startProgram(released: string, addresses: readonly string[]) {
   };
 }
 
-/** Those of 2011 lose their connection when a node stops, and hasty ones give up after a second. */
+/**
+ * Ignores legacy clients, which lose their connection when a node stops, and clients with a
+ * one-second timeout.
+ */
 function noneFailed({ recorder, story }: Campaign): void {
   const asked = recorder.operations.filter(({ workload }) => /^lib-\d/.test(workload));
   const failed = asked.filter(

@@ -8,10 +8,10 @@ import { expect, pause, until } from '../support/wait.ts';
 const places = [0, 1, 2] as const;
 const rounds = 2;
 const writers = 4;
-/** Beyond what the watch waits before it says that nobody is there. */
+/** Longer than the watch waits before it reports that no node responds. */
 const awayMs = 20_000;
 
-/** `doozer watch` and `doozer wait` as scripts use them, while nodes are killed. */
+/** Runs `doozer watch` and `doozer wait` as a script would, while nodes are killed. */
 export async function drill(scratch: Scratch, story: Story): Promise<void> {
   const cluster = await DrillCluster.plan(scratch, 3, '-hist', '1000000');
   const nodes = await cluster.three(story);
@@ -19,7 +19,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   const watch = follow(scratch.client(uri, ['-json', '-r', '1', 'watch', '/**']));
   const wait = follow(scratch.client(uri, ['-json', 'wait', '/the/end']));
   await until('the watch to begin', 10_000, () => (watch.out() === '' ? null : true));
-  // A program that finds no node at its start ends.
+  // A command that cannot reach a node at startup exits, so wait until both are connected.
   const bothAreThere = async () => ((await connectionsTo(cluster.address(0))) >= 2 ? true : null);
   await until('both to be connected', 10_000, bothAreThere);
 
@@ -51,7 +51,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   await until('the wait to end', 20_000, () => (wait.child.exitCode === null ? null : true));
   expect(wait.child.exitCode === 0, `wait ends well: ${wait.err()}`);
   expect(wait.out().includes(`"revision":${end},`), `wait tells revision ${end}: ${wait.out()}`);
-  // It looks every five seconds, so its word may come after what it waited for.
+  // The command checks every five seconds, so its notice may come after the event.
   const isBack = () => (/reconnected to the cluster/.test(watch.err()) ? true : null);
   await until('the watch to say that a node is there again', awayMs, isBack);
   story.figure(
@@ -64,7 +64,7 @@ async function connectionsTo(address: string): Promise<number> {
   return Number(/^doozer_connections (\d+)$/m.exec(metrics)?.[1]);
 }
 
-/** What it says, kept whole. */
+/** Captures the output of a process. */
 function follow(child: ChildProcess) {
   const said = { out: '', err: '' };
   child.stdout?.on('data', (chunk: Buffer) => {
@@ -82,7 +82,7 @@ const revisionsOf = (out: string): number[] =>
     .slice(0, -1)
     .map((line) => (JSON.parse(line) as { revision: number }).revision);
 
-/** The revision on the last whole line; 0: there is none. */
+/** Returns the revision on the last complete line, or 0 if there is none. */
 const lastOf = (out: string): number => {
   const lines = out.split('\n').slice(-2, -1);
   return lines[0] === undefined || lines[0] === '' ? 0 : (revisionsOf(`${lines[0]}\n`)[0] ?? 0);

@@ -1,4 +1,3 @@
-// The check of the architecture sees a forbidden import.
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +9,7 @@ const top = fileURLToPath(new URL('../../', import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), 'doozer-architecture-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-test('a forbidden import fails, and its rule is named', () => {
+test('the architecture check rejects a forbidden import and names the rule', () => {
   const tools = ['files', 'architecture', 'check-architecture'].map((name) => `tools/${name}.mjs`);
   for (const file of [
     'package.json',

@@ -11,7 +11,7 @@ const wrote = (revision: number | null): Told => ({ kind: 'wrote', revision });
 const mismatch: Told = { kind: 'refused', code: 'ERR_REV_MISMATCH' };
 const unknown: Told = { kind: 'unknown', code: 'ERR_OUTCOME_UNKNOWN' };
 
-/** A small history by hand: `a` and `b` were written to one file, one after the other. */
+/** A small hand-built history, in which `a` and then `b` were written to one file. */
 class Made {
   readonly history = new History();
   readonly changes: Shown[] = [];
@@ -39,7 +39,7 @@ class Made {
     return { node, oldest: 1, changes, files: inOrder };
   }
 
-  /** Which rule is broken; `null`: none. */
+  /** Returns the rule that is broken, or `null`. */
   broken(...finals: ReturnType<Made['final']>[]): string | null {
     const { history, changes } = this;
     if (finals.length === 0) finals.push(this.final());
@@ -53,8 +53,8 @@ class Made {
   }
 }
 
-describe('the history of a drill', () => {
-  it('may hold writes that nobody had an answer to, and refusals with their reason', () => {
+describe('the history checker of the drills', () => {
+  it('accepts writes with an unknown outcome, and justified rejections', () => {
     const made = new Made();
     made.ask(set('late'), unknown);
     made.ask(set('c', 1), mismatch);
@@ -64,7 +64,7 @@ describe('the history of a drill', () => {
     expect(made.broken()).toBe(null);
   });
 
-  it('holds what was acknowledged, nothing twice, and nothing that nobody asked for', () => {
+  it('detects lost, duplicated and unrequested writes', () => {
     const lost = new Made();
     lost.ask(set('lost'), wrote(3));
     expect(lost.broken()).toBe('durable');
@@ -76,7 +76,7 @@ describe('the history of a drill', () => {
     expect(foreign.broken()).toBe('exactlyOnce');
   });
 
-  it('has a place for each delete, although the answer names no revision', () => {
+  it('matches each delete to a revision, although its response names none', () => {
     const made = new Made();
     for (const told of [wrote(null), unknown]) {
       made.happens('delete');
@@ -94,7 +94,7 @@ describe('the history of a drill', () => {
     expect(extra.broken()).toBe('exactlyOnce');
   });
 
-  it('explains a refusal by what took effect before it was told, and each by another revision', () => {
+  it('requires each rejection to have its own revision, from before the response', () => {
     const late = new Made();
     late.ask(set('c', 2), mismatch);
     late.ask(set('d'), wrote(late.happens('set', 'd')));
@@ -107,13 +107,13 @@ describe('the history of a drill', () => {
     expect(shared.broken()).toBe('guard');
   });
 
-  it('makes a read stale that began when something newer was known', () => {
+  it('detects a read that returns an older value than was already acknowledged', () => {
     const made = new Made();
     made.ask(get, { kind: 'value', file: { body: 'a', revision: 1 } });
     expect(made.broken()).toBe('linearizable');
   });
 
-  it('is told to every watch, and by every node', () => {
+  it('requires every watch and every node to report the same history', () => {
     const made = new Made();
     const watch = made.history.watching('watch-0', '/drill/**', 1);
     const [first, second] = made.changes as [Shown, Shown];

@@ -1,4 +1,4 @@
-// The drill flips bits only of what was promised: the log must then miss them.
+// The bit-rot drill corrupts only acknowledged data, so the log must detect every such corruption.
 import { expect, test } from 'vitest';
 import { completeRecords } from '../../firedrills/bit-rot/rot.ts';
 import { must } from '../../src/base/index.ts';
@@ -32,7 +32,7 @@ async function saidAfterFlip(disk: MemoryDisk, byte: number): Promise<string[]> 
   return logger.told.map(({ message }) => message);
 }
 
-test('every record of a sync that the ring tells of is missed', async () => {
+test('corruption is detected in every record of a sync that the ring lists', async () => {
   const { length } = completeRecords(bytesOf(await threeSyncs()));
   expect(length).toBe(6);
   for (let i = 0; i < length; i++) {
@@ -46,7 +46,7 @@ test('every record of a sync that the ring tells of is missed', async () => {
   }
 });
 
-test('a last sync whose slot was not written any more is left out: it is a torn end', async () => {
+test('a last sync without a slot is excluded, because it counts as a torn tail', async () => {
   const disk = await threeSyncs();
   const whole = completeRecords(bytesOf(disk));
   const bytes = bytesOf(disk);

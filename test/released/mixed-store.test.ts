@@ -41,7 +41,7 @@ it('a backup that got its key later is readable only after `backup encrypt`', as
   }
 });
 
-it('a kept folder that got its key later is loaded only after `backup encrypt`', async () => {
+it('a kept directory that got its key later is loaded only after `backup encrypt`', async () => {
   writeFileSync(sandbox.path('keep-plain/doozer-run'), sandbox.read('keep-encrypted/doozer-run'));
   const line = `doozer run -local -state state -keep kept=keep-plain ${key} shop --`.split(' ');
   const program = 'console.log("program started"); setInterval(() => {}, 1000)';

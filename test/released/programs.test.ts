@@ -112,7 +112,7 @@ describe.each(
     const commands = [...commonCommands, ...(version === '0.1.0' ? commandsOf010 : commandsOf020)];
     for (const [line, status, expected, input] of commands) {
       const { code, err, out } = await doozer(line, input);
-      // Notes for people on standard error may be reworded.
+      // Human-readable notes on standard error may be reworded.
       expect([line, code, (code === 0 ? out : err).replace(/\d+/g, 'N')]).toEqual([
         line,
         status,

@@ -3,7 +3,7 @@ import { freePorts } from '../../firedrills/support/processes.ts';
 import { releasedLibrary } from '../../firedrills/support/released.ts';
 import { Sandbox } from './support.ts';
 
-test('a 0.2.0 client takes the quota for a full disk, and registers once there is room', async () => {
+test('a 0.2.0 client treats the quota as a full disk, and registers once space is freed', async () => {
   const sandbox = new Sandbox();
   onTestFinished(() => sandbox.remove());
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;

@@ -48,7 +48,7 @@ export class Sandbox {
     return this.#packages.get(version);
   }
 
-  /** Runs Node to its end. */
+  /** Runs Node to completion. */
   node(args, input = '') {
     return new Promise((resolve) => {
       const child = execFile(process.execPath, args, this.#options(), (error, out, err) =>
@@ -58,7 +58,7 @@ export class Sandbox {
     });
   }
 
-  /** Runs a command line of `doozer` or `doozerd` to its end. */
+  /** Runs a `doozer` or `doozerd` command line to completion. */
   run(version, line, input) {
     return this.node(this.#args(version, line), input);
   }

@@ -17,29 +17,30 @@ import {
 } from '../../../src/sim/index.ts';
 import type { FinalState } from './read-finals.ts';
 
-/** Files of the drills; nobody else writes here. */
+/** Only the drill writes below this directory. */
 const drillFolder = '/drill/';
 /**
- * REV without a majority is answered after the node's bound of 5 s with what the node has heard of. An answer
- * that took this long may be one of those, and promises less.
+ * A node without a quorum responds to REV after 5 s with its local revision. A response that took
+ * at least this long may therefore be stale.
  */
 export const localRevMs = 4900;
 
 export type Recorded = {
   readonly history: Pick<History, 'operations' | 'notDone' | 'watches'>;
-  /** One for each node that was asked. */
+  /** The final state of each node that was read. */
   readonly finals: readonly FinalState[];
   /** The revision before the drill. */
   readonly baseline: number;
-  /** The revision up to which every watch must have told all. */
+  /** The revision up to which every watch must have delivered all events. */
   readonly newest: number;
 };
 
 /**
- * Judges a recorded run with the rules of the simulator (docs/internals/simulator.md). Nobody has the log here: what happened is
- * what nodes and watches tell, who must all tell the same.
+ * Checks a recorded run with the simulator's rules (docs/internals/simulator.md). The Raft log is
+ * not available here, so the history is reconstructed from the reports of nodes and watches, which
+ * must all agree.
  *
- * @throws Violation  the first rule that does not hold.
+ * @throws Violation for the first rule that is broken.
  */
 export function check({ history, finals, baseline, newest }: Recorded): void {
   const tree = replay({ history, finals, baseline, newest });
@@ -70,7 +71,7 @@ export function check({ history, finals, baseline, newest }: Recorded): void {
   }
 }
 
-/** Each revision has one change, whoever tells of it. */
+/** Rebuilds the tree. All sources must report the same change for each revision. */
 function replay({ history, finals, baseline, newest }: Recorded): NaiveTree {
   const changes = new Map<number, Shown>();
   const take = (who: string, change: Shown): void => {
@@ -98,7 +99,10 @@ function replay({ history, finals, baseline, newest }: Recorded): NaiveTree {
   return tree;
 }
 
-/** A node remembers every change from some revision on, and its files are what they lead to. */
+/**
+ * Verifies that a node has every change since its oldest revision, and that its files are the
+ * result of the history.
+ */
 function checkFinal({ node, oldest, changes, files }: FinalState, tree: NaiveTree, from: number) {
   const fault = faultOf(changes, tree, { glob: '/**', from: oldest, to: tree.revision });
   if (fault !== null) throw new Violation('revision', `${node} ${fault}`);
@@ -113,7 +117,10 @@ function checkFinal({ node, oldest, changes, files }: FinalState, tree: NaiveTre
   throw new Violation('model', `${node} holds ${shown(held[at])}, and not ${shown(wanted[at])}`);
 }
 
-/** Whatever took effect before an answer has a lower revision than any write that began after it. */
+/**
+ * Sets an upper bound on each operation's revision: it is lower than that of any write that started
+ * after the response.
+ */
 function boundAnswers(operations: readonly Operation[], newest: number): void {
   const moments = operations.flatMap((operation) => [
     { at: operation.beganAt, operation, isEnd: false },

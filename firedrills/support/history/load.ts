@@ -19,28 +19,31 @@ import { OldClient } from './old-client.ts';
 import type { Recorder } from './recorder.ts';
 
 const hotFiles = 4;
-/** Fresh files of one client; then it writes them again. Keeps trees of long drills small. */
+/**
+ * A client overwrites its own files after creating this many, which keeps the tree small in long
+ * drills.
+ */
 const freshFiles = 2000;
-/** One body in so many is large. */
+/** One body in this many is large. */
 const largeEvery = 40;
 const largeBytes = 3000;
 
 export type LoadPlan = {
   readonly seed: number;
-  /** Where clients begin; a drill may add to it. */
+  /** The initial addresses of the clients. A drill may add more. */
   readonly addresses: readonly string[];
-  /** What the cluster had seen when the load began: watches begin behind it. */
+  /** The revision when the load started. Watches start after it. */
   readonly baseline: number;
-  /** Clients of our library; a third as many speak doozer's own protocol. */
+  /** The number of library clients. A third as many legacy clients run in addition. */
   readonly clients: number;
-  /** The longest pause of a client between two operations. */
+  /** The maximum delay between two operations of a client. */
   readonly thinkMsMax: number;
 };
 
-/** One that asks: our library, or a client of 2011. */
+/** A library client or a legacy client. */
 type Asker = { readonly name: string; readonly ask: (asked: Asked) => Promise<Told> };
 
-/** Clients that do a bit of everything until stopped, and watches that must not miss any of it. */
+/** Clients that run a mix of operations until stopped, and watches that must see every change. */
 export class CheckedLoad {
   readonly #recorder: Recorder;
   readonly #plan: LoadPlan;
@@ -50,7 +53,9 @@ export class CheckedLoad {
   readonly #watching: Promise<void>[] = [];
   readonly #noMore = new AbortController();
   #stopped = false;
-  /** What broke a client: no answer of a cluster, but a mistake. */
+  /**
+   * The first unexpected error of a client. It indicates a bug, not a response from the cluster.
+   */
   #broken: { readonly error: unknown } | null = null;
 
   constructor(recorder: Recorder, plan: LoadPlan) {
@@ -61,7 +66,7 @@ export class CheckedLoad {
   async start(): Promise<void> {
     const { clients, seed } = this.#plan;
     for (let i = 0; i < clients; i++) {
-      // Some give up early: what they are told then must be true as well.
+      // Some clients time out early. The outcomes reported to them must be correct too.
       const isHasty = i % 3 === 2;
       const client = await this.#connect(i, isHasty ? 1000 : 5500);
       const name = `lib-${isHasty ? 'hasty-' : ''}${i}`;
@@ -88,7 +93,7 @@ export class CheckedLoad {
     this.#run(this.#watching, this.#followOld('old-follow', old));
   }
 
-  /** No more operations; resolves when all under way have ended. Watches go on. */
+  /** Stops issuing operations and waits for those in flight. Watches keep running. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#running);
@@ -119,7 +124,7 @@ export class CheckedLoad {
     return client;
   }
 
-  /** A third only makes fresh files, the others quarrel over a few hot ones. */
+  /** A third of the clients only write their own files. The others contend for a few hot files. */
   async #ask({ name, ask }: Asker, random: Prng, i: number): Promise<void> {
     const memory = new Map<string, number>();
     for (let n = 0; !this.#stopped; n++) {
@@ -163,7 +168,7 @@ export class CheckedLoad {
     });
   }
 
-  /** Follows the whole history as doozer's own clients do: a wait for each revision. */
+  /** Follows the whole history as legacy clients do, with one wait per revision. */
   async #follow(name: string, client: Client): Promise<void> {
     await this.#again(name, '/**', async (watch, from) => {
       for (let next = from; !this.#noMore.signal.aborted; ) {
@@ -192,7 +197,7 @@ export class CheckedLoad {
     this.#recorder.noted(watch, { kind: 'event', event, ceiling: event.revision });
   }
 
-  /** Runs a watch until it is told to stop, and anew where history was forgotten. */
+  /** Runs a watch until it is cancelled, and restarts it if its history was compacted. */
   async #again(
     name: string,
     glob: string,

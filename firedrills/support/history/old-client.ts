@@ -11,11 +11,11 @@ import {
 import { DoozerClient } from '../doozer-client.ts';
 import { pause } from '../wait.ts';
 
-/** Longer than a node takes to say no. */
+/** Longer than a node takes to reject a request. */
 const patienceMs = 6000;
 const waitPatienceMs = 3000;
 
-/** A client of 2011 that goes on to the next address when its connection is lost. */
+/** A legacy client that moves to the next address when it loses its connection. */
 export class OldClient {
   readonly #addresses: readonly string[];
   #at: number;
@@ -30,7 +30,7 @@ export class OldClient {
     this.#client?.close();
   }
 
-  /** @throws ERR_UNREACHABLE: nothing was sent. */
+  /** @throws ERR_UNREACHABLE if nothing was sent. */
   readonly ask = async (asked: Asked): Promise<Told> => {
     if (!isSingle(asked)) throw new TypeError(`doozer of 2011 knows no ${asked.kind}`);
     const client = await this.#connected();
@@ -39,7 +39,7 @@ export class OldClient {
     const told = response === null ? nobody(asked) : toldBy(asked, response);
     const hasAnswer = response !== null && response.errCode !== doozerErrors.OTHER;
     if (hasAnswer) return told;
-    // This node cannot; another one may.
+    // This node cannot serve the request, so use another one next time.
     client.close();
     if (this.#client === client) this.#client = null;
     this.#at++;

@@ -7,12 +7,12 @@ import {
 } from '../../../src/client/connect/index.ts';
 import { type Shown, shown } from '../../../src/sim/index.ts';
 
-/** The history as one node remembers it at the end, and its files. */
+/** The history and files of one node at the end of a drill. */
 export type FinalState = {
   readonly node: string;
-  /** The first revision that is told here. */
+  /** The first revision in `changes`. */
   readonly oldest: number;
-  /** One for each revision from there on. */
+  /** One change per revision from `oldest` onwards. */
   readonly changes: readonly Shown[];
   readonly files: readonly Pick<Shown, 'path' | 'body' | 'revision'>[];
 };
@@ -21,10 +21,10 @@ const withinMs = 60_000;
 const attempts = 5;
 
 /**
- * The history and the files as the node at `address` has them, from `baseline` or the oldest revision it
- * remembers to `newest`.
+ * Reads the files and history of the node at `address`, from `baseline` or its oldest retained
+ * revision up to `newest`.
  *
- * @throws when that node alone would not tell all of it.
+ * @throws if they cannot all be read from that one node.
  */
 export async function readFinal(
   address: string,
@@ -35,7 +35,7 @@ export async function readFinal(
   for (let i = 0; i < attempts; i++) {
     const client = await connect({ addresses: [address], openTimeoutMs: 10_000 });
     try {
-      // The library may go on with another node. Then this was not what it should be.
+      // The library may fail over to another node, which invalidates the attempt.
       const node = await client.self();
       const { oldest, changes } = await history(client, baseline, newest);
       const files = [];

@@ -1,16 +1,22 @@
 import { type Asked, History, type Told, toldOf } from '../../../src/sim/index.ts';
 import { nowMs } from '../wait.ts';
 
-/** Keeps what clients asked and were told. All in one process, so all in one order. */
+/**
+ * Records the clients' requests and responses. All clients run in one process, so the records are
+ * totally ordered.
+ */
 export class Recorder extends History {
-  /** The last time anything that needs a majority succeeded. */
+  /** The last time that an operation that needs a quorum succeeded. */
   lastSuccessMs = nowMs();
 
   constructor() {
     super(nowMs);
   }
 
-  /** @throws what is no answer of a cluster: a mistake of the drill or of the library. */
+  /**
+   * Runs and records an operation. @throws any error that is not a cluster response, which
+   * indicates a bug in the drill or library.
+   */
   async ask(client: string, asked: Asked, answer: (asked: Asked) => Promise<Told>): Promise<Told> {
     const operation = this.began(client, asked);
     const told = await answer(asked).catch(toldOf);
@@ -20,7 +26,7 @@ export class Recorder extends History {
   }
 }
 
-/** Whether it was done, and no node alone can do that. */
+/** Returns true if the operation succeeded and needed a quorum. */
 export const isAgreed = (asked: Asked, told: Told | null): boolean =>
   told !== null &&
   told.kind !== 'refused' &&

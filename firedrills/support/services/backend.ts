@@ -4,16 +4,16 @@ import type { Scratch } from '../processes.ts';
 import { until } from '../wait.ts';
 import { endWith, startLogged } from './program.ts';
 
-/** Its answers take up to so long, so that some are always under way. */
+/** Responses are delayed by up to this long, so that some requests are always in flight. */
 const answerMsMax = 30;
 
-/** One of the servers behind a gateway, and the `doozer register` that vouches for it. */
+/** A server behind a gateway, and the `doozer register` process that registers it. */
 export class Backend {
   readonly address: string;
   readonly #port: number;
   #server: Server | null = null;
   #answers = 0;
-  /** By clients, through a gateway. */
+  /** The number of client requests received through a gateway. */
   #asked = 0;
   #registrar: ChildProcess | null = null;
 
@@ -31,7 +31,7 @@ export class Backend {
     });
   }
 
-  /** Takes nothing new, and finishes what it has. */
+  /** Stops accepting connections and finishes the requests in flight. */
   stop(): Promise<void> {
     const server = this.#server;
     this.#server = null;
@@ -42,7 +42,7 @@ export class Backend {
     });
   }
 
-  /** As a process that is killed: every connection is cut. */
+  /** Drops every connection, as a killed process would. */
   async kill(): Promise<void> {
     const server = this.#server;
     const stopped = this.stop();
@@ -50,20 +50,20 @@ export class Backend {
     await stopped;
   }
 
-  /** Until a gateway has led somebody here, from now on. */
+  /** Waits for the next request from a gateway. */
   async isAsked(): Promise<void> {
     const before = this.#asked;
     const what = `${this.address} to be asked again`;
     await until(what, 20_000, () => (this.#asked > before ? true : null));
   }
 
-  /** Keeps it registered as an instance of `service`, until `leave`. */
+  /** Keeps the server registered as an instance of `service` until `deregister` is called. */
   register(scratch: Scratch, uri: string, service: string, length: string): void {
     const words = ['register', '-length', length, '-check', 'http:/', service, this.address];
     this.#registrar = startLogged(scratch, uri, words, `register-${this.#port}`);
   }
 
-  /** It is no longer registered, as far as the cluster can be told. */
+  /** Stops `doozer register`, which deregisters the server if the cluster is reachable. */
   async leave(): Promise<void> {
     await endWith(this.#registrar, 'SIGTERM');
   }

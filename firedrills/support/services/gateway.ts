@@ -7,14 +7,14 @@ import { endWith, startLogged } from './program.ts';
 
 const readyWithinMs = 20_000;
 
-/** What `/services` of a gateway says. */
+/** The response of a gateway's `/services` route. */
 type Told = {
   readonly ageMs: number | null;
   readonly services: Readonly<Record<string, readonly Instance[]>>;
 };
 type Instance = { readonly instance: { readonly address: string } | null; readonly gone: boolean };
 
-/** A `doozer gateway` that can be ended and started again at the same ports, with the table that it left. */
+/** A `doozer gateway` that can be killed and restarted with the same ports and table file. */
 export class DrillGateway {
   readonly http: string;
   readonly dnsPort: number;
@@ -34,7 +34,7 @@ export class DrillGateway {
     this.#tableFile = join(scratch.folder, `gateway-${dns}.table`);
   }
 
-  /** It runs, and its table is on the disk. */
+  /** Starts a gateway and waits until it has written its table file. */
   static async open(scratch: Scratch, uri: string): Promise<DrillGateway> {
     const gateway = new DrillGateway(scratch, uri, await freePorts(3));
     await gateway.start();
@@ -43,7 +43,7 @@ export class DrillGateway {
     return gateway;
   }
 
-  /** Resolves once it has a table; says how long that took. */
+  /** Starts the process, waits until it has a table, and returns the elapsed time. */
   async start(): Promise<number> {
     const name = `gateway-${this.dnsPort}`;
     const words = [
@@ -64,7 +64,7 @@ export class DrillGateway {
     return endWith(this.#process, 'SIGKILL');
   }
 
-  /** Until it knows exactly these instances of `service`. */
+  /** Waits until the gateway lists exactly these instances of `service`. */
   async knows(service: string, addresses: readonly string[], withinMs: number): Promise<void> {
     const wanted = [...addresses].sort().join(' ');
     await until(`${wanted} to be what a gateway knows of "${service}"`, withinMs, async () => {

@@ -3,7 +3,10 @@ import { createWriteStream } from 'node:fs';
 import { join } from 'node:path';
 import type { Scratch } from '../processes.ts';
 
-/** Starts `doozer WORDS`, whose output goes to a file of that name in the drill's folder, with the time. */
+/**
+ * Starts `doozer ARGS` and appends its output, with timestamps, to `name`.log in the drill's
+ * directory.
+ */
 export function startLogged(
   scratch: Scratch,
   uri: string,
@@ -19,7 +22,9 @@ export function startLogged(
   return child;
 }
 
-/** Resolves when it has ended. `null`: somebody has told it to. */
+/**
+ * Sends `signal` and waits for the process to exit. Pass `null` if it has already been signalled.
+ */
 export async function endWith(
   child: ChildProcess | null,
   signal: 'SIGTERM' | 'SIGKILL' | null,

@@ -1,19 +1,19 @@
 import { createSocket } from 'node:dgram';
 import { nowMs, pause } from '../wait.ts';
 
-/** As the resolvers of most systems: so long they wait for an answer. */
+/** The timeout of most system resolvers. */
 const patienceMs = 5000;
 const eachSecond = 100;
 const types = { A: 1, SRV: 33 };
 
 type Question = { readonly atMs: number; isAnswered: boolean };
 
-/** A hundred DNS questions a second for one name, each to all gateways at once. */
+/** Sends 100 DNS queries per second for one name, each to all gateways at once. */
 export class Questions {
   count = 0;
-  /** No gateway answered in time. */
+  /** Queries that no gateway answered in time. */
   unanswered = 0;
-  /** A gateway said that there is no such name, or nothing at it. */
+  /** Responses with NXDOMAIN or without records. */
   negative = 0;
   readonly #name: Buffer;
   readonly #ports: readonly number[];
@@ -27,12 +27,12 @@ export class Questions {
     const labels = name.split('.').map((label) => [Buffer.of(label.length), Buffer.from(label)]);
     this.#name = Buffer.concat([...labels.flat(), Buffer.of(0)]);
     this.#socket.on('message', (answer) => this.#take(answer));
-    // A port at which nobody listens says so; the other gateway answers.
+    // A closed port causes an error. Ignore it, because the other gateway answers.
     this.#socket.on('error', () => {});
     this.#asking = this.#askAll();
   }
 
-  /** When the last question was answered, or nobody waits for that any more. */
+  /** Stops sending, and waits until every query is answered or has timed out. */
   async end(): Promise<void> {
     this.#isOver = true;
     await this.#asking;
@@ -56,7 +56,7 @@ export class Questions {
   #ask(n: number): void {
     const id = n % 65_536;
     const type = n % 2 === 0 ? types.A : types.SRV;
-    // One question, and recursion desired, as resolvers ask.
+    // One question with recursion desired, as resolvers send it.
     const head = Buffer.of(id >> 8, id & 255, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0);
     const question = Buffer.concat([head, this.#name, Buffer.of(0, type, 0, 1)]);
     this.#open.set(id, { atMs: nowMs(), isAnswered: false });
@@ -68,7 +68,7 @@ export class Questions {
     const answers = answer.readUInt16BE(6);
     const question = this.#open.get(answer.readUInt16BE(0));
     if (code === 3 || (code === 0 && answers === 0)) this.negative++;
-    // Others say that this gateway does not know: a resolver asks the next one.
+    // Any other code means that this gateway does not know, and a resolver would try the next one.
     else if (code === 0 && question !== undefined) question.isAnswered = true;
   }
 }

@@ -1,17 +1,17 @@
 import { Agent, request } from 'node:http';
 import { nowMs, pause } from '../wait.ts';
 
-/** A request may take so long, and is a failed one then. */
+/** A request that takes longer counts as failed. */
 const patienceMs = 15_000;
-/** A client rests between two requests: starting programs need the processors too. */
+/** The delay between a client's requests, which leaves CPU time for starting programs. */
 const betweenMs = 100;
 const methods = ['GET', 'GET', 'GET', 'PUT', 'DELETE'];
 
-/** Clients that ask a service for what may be asked again: who finds a gateway gone asks the next one. */
+/** Clients that send idempotent requests to a service, and try the next gateway if one is down. */
 export class Requests {
   count = 0;
   longestMs = 0;
-  /** Why requests failed. */
+  /** The reasons why requests failed. */
   readonly failures: string[] = [];
   readonly #gateways: readonly string[];
   readonly #host: string;
@@ -43,7 +43,7 @@ export class Requests {
     }
   }
 
-  /** Why it failed; `null`: it did not. */
+  /** Returns the reason for the failure, or `null` on success. */
   async #ask(n: number): Promise<string | null> {
     const method = methods[n % methods.length] ?? '';
     let failure = '';
