@@ -11,7 +11,7 @@ import { nowMs } from './support/wait.ts';
 /** The function that each drill.ts exports. */
 export type Drill = (scratch: Scratch, story: Story, words: readonly string[]) => Promise<void>;
 
-type Ending = 'ok' | 'failed' | 'left out';
+type Ending = 'ok' | 'failed' | 'skipped';
 
 /** A drill that exceeds its requested duration by this much is considered hung. */
 const drillMsMax = 10 * 60_000;
@@ -89,7 +89,7 @@ async function runDrill(name: string, words: readonly string[]): Promise<Ending>
   for (const signal of signals) process.on(signal, stop);
   if (isInner) process.on('disconnect', stop);
   const hung = setTimeout(() => {
-    process.stdout.write(`not ok: ${name} hangs; its folder is ${scratch.folder}\n`);
+    process.stdout.write(`not ok: ${name} hangs; its directory is ${scratch.folder}\n`);
     void scratch.tidy(true).finally(() => process.exit(1));
   }, patienceMs(words));
   try {
@@ -102,8 +102,8 @@ async function runDrill(name: string, words: readonly string[]): Promise<Ending>
     if (stopping) return await new Promise<never>(() => {});
     if (error instanceof UsageError) throw error;
     if (error instanceof CannotRun) {
-      process.stdout.write(`left out: ${name}: ${error.message}\n`);
-      return 'left out';
+      process.stdout.write(`skipped: ${name}: ${error.message}\n`);
+      return 'skipped';
     }
     keep = true;
     const again = story.seed === null ? '' : ` (--seed ${story.seed})`;
@@ -111,7 +111,7 @@ async function runDrill(name: string, words: readonly string[]): Promise<Ending>
     for (const node of scratch.nodes.slice(-10)) {
       process.stdout.write(`--- the log of ${node.address} (pid ${node.pid})\n${node.tail()}\n`);
     }
-    process.stdout.write(`its folder is kept: ${scratch.folder}\n`);
+    process.stdout.write(`its directory is kept: ${scratch.folder}\n`);
     return 'failed';
   } finally {
     clearTimeout(hung);
@@ -135,7 +135,7 @@ async function runApart(name: string, words: readonly string[]): Promise<Ending>
     detached: true,
   });
   const hung = setTimeout(() => {
-    process.stdout.write(`not ok: ${name} hangs, and is killed\n`);
+    process.stdout.write(`not ok: ${name} hangs and is being killed\n`);
     if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
   }, patienceMs(words) + tidyMsMax);
   child.on('message', (row: Row) => rows.push(row));
@@ -143,13 +143,13 @@ async function runApart(name: string, words: readonly string[]): Promise<Ending>
   const output = child.stdout === null ? '' : await text(child.stdout);
   const status = await ended;
   clearTimeout(hung);
-  const ending = status === 0 ? 'ok' : status === leftOutStatus ? 'left out' : 'failed';
+  const ending = status === 0 ? 'ok' : status === leftOutStatus ? 'skipped' : 'failed';
   process.stdout.write(`\n# ${name}\n${output}${ending === 'ok' ? `ok: ${name}\n` : ''}`);
   return ending;
 }
 
 function printTable(): void {
-  const head = ['drill', 'operations', 'faults', 'unknown', 'violations', 'longest silence'];
+  const head = ['drill', 'operations', 'faults', 'unknown', 'violations', 'longest outage'];
   const lines = rows.map((row) => [
     row.drill,
     String(row.operations),
@@ -167,7 +167,7 @@ function printTable(): void {
 
 async function main(wanted: string, words: readonly string[]): Promise<number> {
   const startMs = nowMs();
-  const endings: Record<Ending, number> = { ok: 0, failed: 0, 'left out': 0 };
+  const endings: Record<Ending, number> = { ok: 0, failed: 0, skipped: 0 };
   if (wanted === 'all') {
     const apart = new Set([...onlyByName, longest, ...alone]);
     const left = [longest, ...names.filter((name) => !apart.has(name))];
@@ -181,15 +181,13 @@ async function main(wanted: string, words: readonly string[]): Promise<number> {
   } else {
     endings[await runDrill(wanted, words)]++;
   }
-  const { ok, failed, 'left out': leftOut } = endings;
+  const { ok, failed, skipped } = endings;
   if (!isInner) {
     if (rows.length > 0) printTable();
     const seconds = Math.round((nowMs() - startMs) / 1000);
-    process.stdout.write(
-      `\n${ok} passed, ${failed} failed, ${leftOut} left out, in ${seconds} s\n`,
-    );
+    process.stdout.write(`\n${ok} passed, ${failed} failed, ${skipped} skipped, in ${seconds} s\n`);
   }
-  return failed > 0 ? 1 : leftOut > 0 ? leftOutStatus : 0;
+  return failed > 0 ? 1 : skipped > 0 ? leftOutStatus : 0;
 }
 
 const [wanted = '', ...words] = process.argv.slice(2);

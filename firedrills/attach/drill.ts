@@ -15,7 +15,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   const cluster = await DrillCluster.plan(scratch, 5);
   await cluster.three(story);
   await fill(cluster.address(0));
-  story.tell(`wrote ${bodies} times ${bodyBytes} bytes`);
+  story.tell(`wrote ${bodies} values of ${bodyBytes} bytes`);
   const load = new Load(
     [0, 1, 2].map((place) => cluster.address(place)),
     16,
@@ -28,14 +28,16 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
     expect(status === 0, 'a slot is added');
   }
   for (const name of ['3', '4']) await cluster.slot([0], name, 60_000);
-  story.figure(`two empty nodes, attached at once, vote after ${Math.round(nowMs() - startMs)} ms`);
+  story.figure(
+    `two empty nodes attached concurrently became voters after ${Math.round(nowMs() - startMs)} ms`,
+  );
   await load.stop();
   for (const place of [3, 4]) {
     const read = await acknowledgedAreThere(cluster.address(place), load.acknowledged);
-    story.figure(`the node at place ${place} holds all ${read} writes acknowledged meanwhile`);
+    story.figure(`node ${place} has all ${read} writes acknowledged in the meantime`);
   }
   const installed = fresh.filter((node) => node.tail(10_000).includes('snapshot installed'));
-  expect(installed.length === 2, 'both were fed a snapshot');
+  expect(installed.length === 2, 'both nodes installed a snapshot');
 }
 
 async function fill(address: string): Promise<void> {

@@ -103,7 +103,7 @@ async function faults(campaign: Campaign): Promise<void> {
     await client.close();
   }
   campaign.story.figure(
-    `${tally.flips} times rot, ${tally.noticed} times told in the log, ${tally.replaced} nodes refused to start and were replaced`,
+    `${tally.flips} corruptions, ${tally.noticed} reported in the log, ${tally.replaced} nodes refused to start and were replaced`,
   );
 }
 
@@ -136,7 +136,7 @@ async function starts(
   campaign.start(place);
   const node = campaign.node(place);
   campaign.mayEnd.add(node);
-  const { value: runs } = await until('the damaged node to run or to refuse', withinMs, () =>
+  const { value: runs } = await until('the corrupted node to start or exit', withinMs, () =>
     answersOrEnded(node),
   );
   // Its last output may not have reached the file yet.
@@ -145,17 +145,25 @@ async function starts(
   const told = noticed.test(said) || existsSync(join(folderOf(campaign.scratch, place), 'damaged'));
   if (told && flips.length > 0) tally.noticed++;
   const last = said.trim().split('\n').at(-1)?.slice(0, 220) ?? '';
-  campaign.story.tell(runs ? `it runs${told ? ', and told of it' : ''}` : `it refuses: ${last}`);
+  campaign.story.tell(
+    runs
+      ? `the node runs${told ? ' and reported the corruption' : ''}`
+      : `the node refuses to start: ${last}`,
+  );
   if (!runs) {
     const named = flips.some(({ file }) => last.includes(basename(file)));
-    expect(named || noticed.test(last), `a node that refuses to start says why (${last})`);
+    expect(
+      named || noticed.test(last),
+      `a node that refuses to start reports the reason (${last})`,
+    );
   }
   // Corruption of a synced record must be detected. The vote and the end of a snapshot each have a
   // redundant copy.
   if (kind === 'segment' && flips.length > 0) {
-    expect(told, `rot in ${flips[0]?.file} at byte ${flips[0]?.byte} is noticed`);
+    expect(told, `corruption in ${flips[0]?.file} at byte ${flips[0]?.byte} is detected`);
   }
-  if (kind === 'vote, both copies') expect(!runs || told, 'a node without its vote does not go on');
+  if (kind === 'vote, both copies')
+    expect(!runs || told, 'a node that lost its vote exits or reports the loss');
   return runs;
 }
 

@@ -13,7 +13,7 @@ async function faults(campaign: Campaign): Promise<void> {
   while (!campaign.isOver) {
     await campaign.rest(200, 1500);
     await Promise.all(places.map((place) => campaign.kill(place)));
-    campaign.fault('blackout', 'killed all');
+    campaign.fault('blackout', 'killed all nodes');
     await pause(campaign.between(0, 300));
     // Power returns to one machine at a time.
     const first = campaign.random.below(places.length);
@@ -22,6 +22,6 @@ async function faults(campaign: Campaign): Promise<void> {
       if (campaign.random.below(3) === 0) await pause(campaign.between(0, 400));
     }
     const tookMs = await campaign.progress();
-    campaign.story.tell(`something succeeds again ${tookMs} ms after the last was started`);
+    campaign.story.tell(`requests succeed again ${tookMs} ms after the last node started`);
   }
 }

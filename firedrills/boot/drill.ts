@@ -36,7 +36,7 @@ export async function drill(scratch: Scratch, story: Story, words: readonly stri
     }
     const [typical, longest] = [median(formedMs), Math.max(...formedMs)];
     story.figure(
-      `-${way}: ${rounds} of ${rounds} times one cluster; all vote ${typical} ms after the last start (median), ${longest} ms at most`,
+      `-${way}: ${rounds} of ${rounds} rounds formed one cluster; all nodes were voters ${typical} ms after the last start (median), ${longest} ms at most`,
     );
   }
 }
@@ -99,7 +99,7 @@ class Round {
     if (again) await this.#allDieAndComeBack(cluster, id);
     await this.#end();
     this.#story.tell(
-      `${this.#name}: ${this.#count} nodes, ${atOnce ? 'at once' : 'one by one'}, ${this.#kills} killed meanwhile: one cluster, all vote after ${tookMs} ms${again ? '; the same after all were killed' : ''}`,
+      `${this.#name}: ${this.#count} nodes started ${atOnce ? 'at once' : 'one by one'}, ${this.#kills} killed during startup: one cluster, all voters after ${tookMs} ms${again ? '; unchanged after killing all nodes' : ''}`,
     );
     return tookMs;
   }
@@ -148,7 +148,7 @@ class Round {
     const clients = await Promise.all(cluster.addresses.map((address) => inCluster(address)));
     try {
       const [first] = clients;
-      if (first === undefined) throw new Error('a cluster has nodes');
+      if (first === undefined) throw new Error('the cluster has no nodes');
       // With `-seed`, the bootstrapping node has already created the slots.
       if (this.#way === 'b') {
         for (let slot = 1; slot < this.#count; slot++) await ensureSlot(first, `/ctl/cal/${slot}`);
@@ -160,11 +160,17 @@ class Round {
         const path = `/from/${i}`;
         const revision = await client.set(path, this.#name, -1);
         for (const other of clients) {
-          expect((await other.get(path))?.revision === revision, `${path} is read from all`);
+          expect(
+            (await other.get(path))?.revision === revision,
+            `${path} is readable through every node`,
+          );
         }
       }
       const founded = new Set(cluster.addresses.flatMap((_, place) => this.#foundedBy(place)));
-      expect(founded.size === 1, `founded once, not ${[...founded].join()}`);
+      expect(
+        founded.size === 1,
+        `exactly one cluster was bootstrapped, not ${[...founded].join()}`,
+      );
       return [...ids].join();
     } finally {
       await Promise.all(clients.map((client) => client.close()));
@@ -209,7 +215,7 @@ class Round {
     await this.#end();
     for (const place of this.#shuffled()) this.#nodes[place] = cluster.start(place);
     const after = await this.#oneCluster(cluster);
-    expect(after === id, `the same cluster after all were killed: ${id}, not ${after}`);
+    expect(after === id, `the cluster id is still ${id} after killing all nodes, not ${after}`);
   }
 
   async #end(): Promise<void> {
@@ -253,12 +259,13 @@ function optionsOf(words: readonly string[]): {
     const isKnown = name === '--rounds' || name === '--seed';
     if (!isKnown || !Number.isInteger(value) || value < 0) {
       throw new UsageError(
-        `"${name} ${words[i + 1] ?? ''}": there are --rounds N, --seed N, --way seed|b`,
+        `invalid option "${name} ${words[i + 1] ?? ''}": use --rounds N, --seed N or --way seed|b`,
       );
     }
     given[name] = value;
   }
   const { '--rounds': rounds = roundsByDefault, '--seed': seed = randomInt(1_000_000) } = given;
-  if (rounds < 1 || rounds > 1000) throw new UsageError(`--rounds ${rounds}: from 1 to 1000`);
+  if (rounds < 1 || rounds > 1000)
+    throw new UsageError(`--rounds ${rounds}: must be from 1 to 1000`);
   return { rounds, seed, ways };
 }

@@ -14,14 +14,14 @@ async function faults(campaign: Campaign): Promise<void> {
   for (let place = 0; !campaign.isOver; place = (place + 1) % 3) {
     await campaign.kill(place);
     campaign.start(place);
-    campaign.fault('bounce', `killed and started again: ${cluster.address(place)}`);
+    campaign.fault('bounce', `killed and restarted ${cluster.address(place)}`);
     const tookMs = await campaign.answers(place);
-    story.tell(`it answers after ${tookMs} ms`);
+    story.tell(`the node responds after ${tookMs} ms`);
     await campaign.rest(0, 400);
   }
   await Promise.all(campaign.places.map((place) => campaign.kill(place)));
   for (const place of campaign.places) campaign.start(place);
-  campaign.fault('bounce of all', 'killed all three and started them again');
+  campaign.fault('bounce of all', 'killed and restarted all three nodes');
   for (const place of campaign.places) await campaign.answers(place);
   expect((await cluster.slots([0])) === slotsBefore, 'no slot changed');
 }

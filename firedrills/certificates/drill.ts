@@ -36,25 +36,27 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   const startMs = nowMs();
   for (let round = 1; round <= rounds; round++) {
     current = await replaceAll(scratch, places, clientCa, current, round);
-    story.tell(`round ${round}: CA and all certificates are new; ${load.requests} requests so far`);
+    story.tell(
+      `round ${round}: replaced the CA and all certificates; ${load.requests} requests so far`,
+    );
   }
   const tookMs = Math.round(nowMs() - startMs);
   await load.stop();
   const { requests, connections, oldRequests, failures } = load;
   story.figure(
-    `${rounds} CAs and ${3 * rounds} certificates replaced in ${tookMs} ms under ${requests} requests, ${connections} connections made meanwhile: ${failures.length} failed`,
+    `${rounds} CAs and ${3 * rounds} certificates replaced in ${tookMs} ms during ${requests} requests on ${connections} connections: ${failures.length} failed`,
   );
-  story.figure(`${oldRequests} of them on one connection of doozer's own protocol, never closed`);
+  story.figure(`${oldRequests} of the requests used one legacy connection that stayed open`);
   expect(failures.length === 0, `no request fails (${failures.slice(0, 3).join('; ')})`);
-  expect(requests > requestsMin && oldRequests > 20, 'there was a load');
+  expect(requests > requestsMin && oldRequests > 20, 'the clients made enough requests');
 
   await restartAll(scratch, story, places, uri);
   const { status, stderr } = await scratch.doozer(uriOf(places, first.file), ['rev']);
   expect(
     status !== 0 && stderr.includes('not signed by a trusted CA'),
-    `the first CA is out: ${stderr}`,
+    `the first CA is no longer in use: ${stderr}`,
   );
-  story.tell(`a client of the first CA hears: ${stderr.trim()}`);
+  story.tell(`a client that trusts only the first CA gets: ${stderr.trim()}`);
 }
 
 const uriOf = (places: readonly Place[], caFile: string): string =>
@@ -86,7 +88,7 @@ async function startThree(
     const node = scratch.doozerd(where.address, [...wordsOf(where), ...through]);
     places.push({ ...where, node });
     const uri = uriOf(places.slice(-1), clientCa);
-    await until(`the node at ${where.address} to answer`, 10_000, async () =>
+    await until(`the node at ${where.address} to respond`, 10_000, async () =>
       (await scratch.doozer(uri, ['rev'])).status === 0 ? true : null,
     );
   }
@@ -94,7 +96,7 @@ async function startThree(
   for (const name of ['1', '2']) {
     const { status, stderr } = await scratch.doozer(uri, ['add', `/ctl/cal/${name}`]);
     expect(status === 0, `slot ${name} is added (${stderr.trim()})`);
-    await until(`slot ${name} to be taken`, 10_000, async () =>
+    await until(`slot ${name} to be filled`, 10_000, async () =>
       (await scratch.doozer(uri, ['get', `/ctl/cal/${name}`])).stdout === '' ? null : true,
     );
   }
@@ -133,7 +135,7 @@ async function onEach(
     work(place);
     if (byHand) process.kill(place.node.pid, 'SIGHUP');
   }
-  await until('all nodes to take the new files', 15_000, () =>
+  await until('all nodes to load the new files', 15_000, () =>
     places.every((place, i) => replacements(place) > (before[i] ?? 0)) ? true : null,
   );
 }
@@ -156,11 +158,11 @@ async function restartAll(
     await place.node.ended;
     place.node = scratch.doozerd(place.address, wordsOf(place));
     const own = uri.replace(/ca=[0-9.:&ca=]+&tlsca/, `ca=${place.address}&tlsca`);
-    await until(`the restarted node at ${place.address} to answer`, 15_000, async () =>
+    await until(`the restarted node at ${place.address} to respond`, 15_000, async () =>
       (await scratch.doozer(own, ['rev'])).status === 0 ? true : null,
     );
   }
   const { status, stderr } = await scratch.doozer(uri, ['set', '/load/after', '-1'], 'x');
-  expect(status === 0, `writes go on after all restarts (${stderr.trim()})`);
-  story.tell('all three restarted one by one with what is new, and writes go on');
+  expect(status === 0, `writes succeed after all restarts (${stderr.trim()})`);
+  story.tell('restarted all three nodes one at a time with the new certificates; writes succeed');
 }

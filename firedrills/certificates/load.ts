@@ -67,7 +67,8 @@ export class TlsLoad {
       await client.set(path, body, -1);
       this.requests++;
       const file = await client.get(path);
-      if (Buffer.from(file?.body ?? []).toString() !== body) throw new Error('read something else');
+      if (Buffer.from(file?.body ?? []).toString() !== body)
+        throw new Error('the value read differs from the value written');
     });
     await client.close();
   }
@@ -85,7 +86,7 @@ export class TlsLoad {
   }
 
   async #old(client: DoozerClient): Promise<void> {
-    await this.#repeat("doozer's own protocol", async () => {
+    await this.#repeat('legacy client', async () => {
       const request = { verb: verbs.set, path: '/load/old', value: Buffer.from('x'), rev: -1 };
       const { errCode, errDetail } = await client.ask(request);
       if (errCode !== null) throw new Error(`error ${errCode} ${errDetail}`);

@@ -79,11 +79,14 @@ function judge(story: Story, campaign: Campaign, tally: Tally, final: number): v
   const { refused, sums, unknown } = tally;
   const twice = sums.length - new Set(sums).size;
   const violations: string[] = [];
-  if (final < sums.length) violations.push(`${sums.length - final} that succeeded are not in it`);
+  if (final < sums.length)
+    violations.push(`${sums.length - final} acknowledged increments are missing`);
   if (final > sums.length + unknown) {
-    violations.push(`${final - sums.length - unknown} more than anybody can have done`);
+    violations.push(
+      `the counter is ${final - sums.length - unknown} higher than the requests can explain`,
+    );
   }
-  if (twice > 0) violations.push(`${twice} sums were told twice`);
+  if (twice > 0) violations.push(`${twice} values were returned twice`);
   story.row = {
     drill: 'counter',
     operations: sums.length + refused + unknown,
@@ -93,7 +96,7 @@ function judge(story: Story, campaign: Campaign, tally: Tally, final: number): v
     longestSilenceMs: Math.round(tally.longestSilenceMs),
   };
   story.figure(
-    `${clients} clients, ${faultsOf(campaign)} leaders killed: ${sums.length} done, ${refused} certainly not, ` +
+    `${clients} clients, ${faultsOf(campaign)} leaders killed: ${sums.length} succeeded, ${refused} rejected, ` +
       `${unknown} unknown; the counter is ${final}`,
   );
   if (violations.length > 0) throw new Error(violations.join('; '));

@@ -61,7 +61,7 @@ class Program {
         this.process.off('exit', fail);
         resolve(message as Extract<FromProgram, { kind: K }>);
       };
-      const fail = () => reject(new Error(`the program at ${this.address} ended`));
+      const fail = () => reject(new Error(`the program at ${this.address} exited`));
       this.process.on('message', hear);
       this.process.once('exit', fail);
     });
@@ -79,7 +79,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
       ),
   );
   await Promise.all(programs.map((program) => program.ready()));
-  story.tell('three programs run, each with a node inside');
+  story.tell('three programs are running, each with an embedded node');
   const observer = await connect({ addresses });
   scratch.atEnd(() => observer.close());
   /** Returns the current leader and term. */
@@ -96,14 +96,14 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   });
   const leaderOf = (id: string): Program => {
     const found = programs.find((program) => program.id === id);
-    if (found === undefined) throw new Error(`nobody started ${id}`);
+    if (found === undefined) throw new Error(`no program has the node ${id}`);
     return found;
   };
   await Promise.all(programs.map((program) => program.seen()));
 
   const before = await leading();
   const blocked = leaderOf(before.leader);
-  story.tell(`the program of the leader, ${blocked.address}, computes for ${blockMs} ms`);
+  story.tell(`the leader's program, ${blocked.address}, blocks its event loop for ${blockMs} ms`);
   await blocked.block();
   const after = await leading();
   const seen = await Promise.all(programs.map((program) => program.seen()));
@@ -111,7 +111,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   story.figure(
     `a program blocked for ${blockMs} ms: term ${before.term} before and ${after.term} after; the other two had ${told(free)}`,
   );
-  expect(after.term === before.term, 'no election while the program of the leader is blocked');
+  expect(after.term === before.term, "no election occurs while the leader's program is blocked");
   expect(!seen.some(({ isLeaseLost }) => isLeaseLost), 'no lease is lost');
   expect(
     seen.every(({ failed }) => failed.length === 0),
@@ -120,7 +120,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
 
   const killed = leaderOf(after.leader);
   const rest = programs.filter((program) => program !== killed);
-  story.tell(`kill -9 of the program of the leader, ${killed.address}`);
+  story.tell(`kill -9 of the leader's program, ${killed.address}`);
   killed.process.kill('SIGKILL');
   await pause(afterMs);
   const left = await Promise.all(rest.map((program) => program.seen()));
@@ -133,7 +133,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   for (const program of rest) program.say({ kind: 'stop' });
   expect(
     (await Promise.all(rest.map(({ ended }) => ended))).every((status) => status === 0),
-    'both end in order',
+    'both programs exit cleanly',
   );
 }
 

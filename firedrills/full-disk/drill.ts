@@ -85,7 +85,7 @@ function fill(file: string): void {
   try {
     const piece = Buffer.alloc(64 * 1024, 1);
     for (let written = 0; written <= diskMib * mib; ) written += writeSync(handle, piece);
-    throw new Error(`${file} is on no small disk`);
+    throw new Error(`${file} is not on a small disk`);
   } catch (error) {
     if (!(error instanceof Error && 'code' in error && error.code === 'ENOSPC')) throw error;
   } finally {
@@ -122,11 +122,11 @@ class FullDisks {
         await pause(50);
       }
       const [asked = 0] = full;
-      campaign.story.tell(`asked while full: ${await this.#behaviour(asked)}`);
+      campaign.story.tell(`responses while full: ${await this.#behaviour(asked)}`);
       for (const place of full) rmSync(this.#ballast(place));
       await this.#recovers(full);
     }
-    campaign.story.figure(`processes that ended because their disk was full: ${this.#ended}`);
+    campaign.story.figure(`processes that exited because their disk was full: ${this.#ended}`);
   }
 
   #name(places: readonly number[]): string {
@@ -172,7 +172,7 @@ class FullDisks {
       const words = node.tail(3).trim().split('\n').at(-1)?.slice(0, 200) ?? '';
       if (/ENOSPC|no space|full/i.test(words)) mayEnd.add(node);
       this.#ended++;
-      story.tell(`${cluster.address(place)} ended: ${words}`);
+      story.tell(`${cluster.address(place)} exited: ${words}`);
       await pause(restartMs);
       this.#campaign.start(place);
     }
@@ -208,7 +208,7 @@ class FullDisks {
   async #recovers(full: readonly number[]): Promise<void> {
     const freedMs = nowMs();
     for (const place of full) {
-      await until(`${this.#name([place])} to take a write again`, 60_000, async () => {
+      await until(`${this.#name([place])} to accept a write again`, 60_000, async () => {
         await this.#supervise();
         const said = await this.#behaviour(place);
         if (!said.includes('write: done')) throw new Error(said);
@@ -216,6 +216,8 @@ class FullDisks {
       });
     }
     const tookMs = Math.round(nowMs() - freedMs);
-    this.#campaign.story.tell(`${this.#name(full)} takes writes ${tookMs} ms after there was room`);
+    this.#campaign.story.tell(
+      `${this.#name(full)} accepts writes ${tookMs} ms after space was freed`,
+    );
   }
 }

@@ -35,13 +35,13 @@ export async function drill(scratch: Scratch, story: Story, words: readonly stri
   story.figure(`before: ${inMib(before)}, ${await told(target)}`);
   const slow = startSlow(target.address);
   const attacks = [
-    ['requests at random', () => atRandom(target.address, seed)],
-    ['waits that are answered', () => waits(target.address, true)],
-    ['waits that are left', () => waits(target.address, false)],
+    ['random requests', () => atRandom(target.address, seed)],
+    ['waits that complete', () => waits(target.address, true)],
+    ['abandoned waits', () => waits(target.address, false)],
     ['connections', () => connections(target.address, story)],
     ['connections, again', () => connections(target.address, story)],
-    ['half frames', () => halfFrames(target.address)],
-    ['half frames, again', () => halfFrames(target.address)],
+    ['half-sent frames', () => halfFrames(target.address)],
+    ['half-sent frames, again', () => halfFrames(target.address)],
   ] as const;
   for (const [name, attack] of attacks) {
     const startMs = nowMs();
@@ -56,14 +56,17 @@ export async function drill(scratch: Scratch, story: Story, words: readonly stri
       `${name}: ${what}, in ${tookMs} ms; ${times}; ${inMib(peak)}, then ${inMib(after)}`,
     );
   }
-  story.figure(`a byte a second: ${await slow}`);
+  story.figure(`one byte per second: ${await slow}`);
   for (const node of nodes) isUnharmed(node);
 }
 
 async function told({ address }: Doozerd): Promise<string> {
   const { medianMs, maxMs } = await answerTimes(address);
-  expect(maxMs < answerMsMax, `the slowest answer took ${maxMs} ms, less than ${answerMsMax}`);
-  return `SET and GET take others ${medianMs.toFixed(1)} ms, ${maxMs.toFixed(1)} ms at most`;
+  expect(
+    maxMs < answerMsMax,
+    `responses take less than ${answerMsMax} ms, but the slowest took ${maxMs} ms`,
+  );
+  return `SET and GET of other clients take ${medianMs.toFixed(1)} ms, ${maxMs.toFixed(1)} ms at most`;
 }
 
 /** A connection that only counts the bytes it receives. */
@@ -104,11 +107,11 @@ async function atRandom(address: string, seed: number): Promise<string> {
   all.at(-1)?.socket.end();
   await ended(all);
   const bytes = all.reduce((sum, one) => sum + one.bytes, 0);
-  return `${requests} on ${all.length} connections, ${bytes} bytes of answers (seed ${seed})`;
+  return `${requests} on ${all.length} connections, ${bytes} bytes of responses (seed ${seed})`;
 }
 
 const ended = (all: readonly Crude[]) =>
-  until('connections to end', 30_000, () => (all.every(({ closed }) => closed) ? true : null), 1);
+  until('connections to close', 30_000, () => (all.every(({ closed }) => closed) ? true : null), 1);
 
 async function startSlow(address: string): Promise<string> {
   const slow = new Crude(address);
@@ -120,9 +123,9 @@ async function startSlow(address: string): Promise<string> {
     slow.socket.write(frame.subarray(sent, ++sent));
     await pause(1000);
     const tookMs = nowMs() - startMs;
-    expect(tookMs < 2 * limits.unfinishedMs, 'a slow frame is ended in time');
+    expect(tookMs < 2 * limits.unfinishedMs, 'the node closes a slow connection in time');
   }
-  return `ended after ${Math.round((nowMs() - startMs) / 1000)} s and ${sent} bytes`;
+  return `closed after ${Math.round((nowMs() - startMs) / 1000)} s and ${sent} bytes`;
 }
 
 async function waits(address: string, answered: boolean): Promise<string> {
@@ -139,20 +142,20 @@ async function waits(address: string, answered: boolean): Promise<string> {
   const last = await Promise.all(results.slice(-beyond));
   expect(
     last.every((text) => text.startsWith('overloaded')),
-    `beyond the bound: ${last[0]}`,
+    `waits beyond the limit are rejected: ${last[0]}`,
   );
   if (!answered) {
     client.close();
     await Promise.all(results);
-    return `${limits.watchersPerConnectionMax} waits left behind`;
+    return `${limits.watchersPerConnectionMax} waits abandoned`;
   }
   const startMs = nowMs();
   const value = Buffer.from('x');
   await client.ask({ verb: verbs.set, path: '/hostile/woken', value, rev: -1 });
   const events = (await Promise.all(results)).filter((text) => text === 'event').length;
-  expect(events === limits.watchersPerConnectionMax, `${events} waits were answered`);
+  expect(events === limits.watchersPerConnectionMax, `all waits complete, not only ${events}`);
   client.close();
-  return `${events} waits answered by one write within ${Math.round(nowMs() - startMs)} ms; ${beyond} more: "${last[0]}"`;
+  return `${events} waits completed by one write within ${Math.round(nowMs() - startMs)} ms; ${beyond} more: "${last[0]}"`;
 }
 
 async function halfFrames(address: string): Promise<string> {
@@ -161,10 +164,12 @@ async function halfFrames(address: string): Promise<string> {
   const all = Array.from({ length: 100 }, () => new Crude(address));
   for (const one of all) one.socket.write(begun);
   const isDone = () => all.every(({ closed, socket }) => closed || socket.writableLength === 0);
-  await until('all half frames to be taken or closed', 60_000, () => (isDone() ? true : null));
+  await until('all partial frames to be sent or their connections closed', 60_000, () =>
+    isDone() ? true : null,
+  );
   await pause(200);
   const ended = all.filter(({ closed }) => closed).length;
-  expect(ended > 0, 'some are closed');
+  expect(ended > 0, 'the node closes some of the connections');
   for (const { socket } of all) socket.destroy();
   return `100 of 8 MiB, ${ended} of them closed`;
 }
@@ -187,20 +192,20 @@ async function connections(address: string, story: Story): Promise<string> {
   const answered = () => all.filter(({ bytes }) => bytes > 0).length;
   // The drill's own clients may occupy a few connection slots.
   const due = all.length - 20;
-  await until('connections to be answered', 60_000, () => (answered() >= due ? true : null));
+  await until('a response on every connection', 60_000, () => (answered() >= due ? true : null));
   const more = Array.from({ length: beyond }, () => new Crude(address));
   for (const { socket } of more) socket.write(self);
   // The node accepts a few extra connections because they come from its own machine.
   const closed = () => more.filter((one) => one.closed).length;
-  await until('the rest to be closed', 30_000, () =>
+  await until('the excess connections to be closed', 30_000, () =>
     closed() >= beyond - limits.connectionsOperators ? true : null,
   );
   const open = answered();
   for (const { socket } of [...all, ...more]) socket.destroy();
-  await until('room for others', 30_000, async () => {
+  await until('the node to accept new connections', 30_000, async () => {
     const client = await DoozerClient.connect(address);
     await client.ask({ verb: verbs.rev }).finally(() => client.close());
     return true;
   });
-  return `${open} of ${all.length} answered at once, ${closed()} of ${beyond} more closed`;
+  return `${open} of ${all.length} concurrent connections served, ${closed()} of ${beyond} more closed`;
 }

@@ -28,7 +28,7 @@ export async function drill(
     layCables();
   } else {
     story.tell(
-      `without networks of their own machines are processes that are killed together: ${via}`,
+      `network namespaces are unavailable, so each machine is a group of processes that are killed together: ${via}`,
     );
   }
   const town = await Town.open(scratch, story, isInside);

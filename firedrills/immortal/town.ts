@@ -103,7 +103,7 @@ export class Town {
     const failures = this.#open.failures.slice(failuresBefore);
     const requests = this.#open.requests - requestsBefore;
     this.#story.figure(
-      `${away.length} times the program was killed, ${keepers} times a keeper: ${failures.length} of ${requests} requests failed; the program answers again ${timesOf(away)}`,
+      `killed the program ${away.length} times and its supervisor or watchdog ${keepers} times: ${failures.length} of ${requests} requests failed; the program responded again ${timesOf(away)}`,
     );
     expect(failures.length === 0, `no request fails: ${failures.slice(0, 5).join('; ')}`);
   }
@@ -124,16 +124,16 @@ export class Town {
       ? Number.POSITIVE_INFINITY
       : Date.parse(this.#kept(place).savedAt ?? '');
     await this.#servers[place]?.lose();
-    const { value: next } = await until('another machine to have the shop', withinMs, () => {
+    const { value: next } = await until('another machine to run the shop', withinMs, () => {
       const { last } = this.#open;
       return last !== null && last.token > shop.token ? last : null;
     });
     const tookMs = next.atMs - startMs;
     const lost = await this.#missing(savedAtMs);
     this.#awayMs[inOrder ? 'stopped' : 'cut'].push(tookMs);
-    const how = inOrder ? 'was stopped, and lost' : 'was lost';
+    const how = inOrder ? 'was stopped and then lost' : 'was lost';
     this.#story.tell(
-      `${shop.server} ${how}: ${next.server} answers after ${tookMs} ms; ${lost} orders were not saved`,
+      `${shop.server} ${how}: ${next.server} responds after ${tookMs} ms; ${lost} orders were not saved`,
     );
     await this.#start(place);
     await this.#isWhole();
@@ -150,10 +150,10 @@ export class Town {
     await this.#servers[place]?.lose();
     await pause(2 * lengthMs);
     const now = this.#current;
-    expect(now.token === token && now.pid === pid, `${server} has the same shop`);
+    expect(now.token === token && now.pid === pid, `the same shop still runs on ${server}`);
     const failures = this.#open.failures.slice(failuresBefore);
     expect(failures.length === 0, `no request fails: ${failures.slice(0, 5).join('; ')}`);
-    this.#story.tell(`${names[place]} was lost, which stood by: nobody noticed`);
+    this.#story.tell(`the standby ${names[place]} was lost: no request failed`);
     await this.#start(place);
     await this.#isWhole();
   }
@@ -162,10 +162,12 @@ export class Town {
     await this.#open.end();
     const { cut, stopped } = this.#awayMs;
     this.#story.figure(
-      `${cut.length} times the machine died, with a lease of ${lengthMs} ms: another one answers ${timesOf(cut)}`,
+      `${cut.length} machines were lost, with a lease of ${lengthMs} ms: another responded ${timesOf(cut)}`,
     );
     if (stopped.length > 0) {
-      this.#story.figure(`${stopped.length} times it was stopped in order: ${timesOf(stopped)}`);
+      this.#story.figure(
+        `${stopped.length} machines were stopped gracefully: another responded ${timesOf(stopped)}`,
+      );
     }
     const { confirmed } = this.#open;
     this.#story.figure(`${confirmed.size} orders, ${this.#lost.size} lost before a save`);
@@ -177,7 +179,7 @@ export class Town {
   }
 
   get #open(): Customers {
-    if (this.#customers === null) throw new Error('there are no customers yet');
+    if (this.#customers === null) throw new Error('the customers have not started yet');
     return this.#customers;
   }
 
@@ -186,7 +188,7 @@ export class Town {
   }
 
   get #current(): Shop {
-    if (this.#shop === null) throw new Error('nobody has seen the shop yet');
+    if (this.#shop === null) throw new Error('the shop has not responded yet');
     return this.#shop;
   }
 
@@ -226,7 +228,7 @@ export class Town {
     await until('the nodes on all servers to vote', withinMs, vote, everyMs);
     const queue = async () => (await cluster.files(places, '/run/shop/lock')).size;
     const stand = async () => ((await queue()) === places.length ? true : null);
-    await until('two servers to stand by', withinMs, stand, everyMs);
+    await until('two servers to be on standby', withinMs, stand, everyMs);
   }
 
   async #loseKeeper(which: 'keeper' | 'second'): Promise<void> {
@@ -242,11 +244,11 @@ export class Town {
     const { pid, server, token } = this.#current;
     const startMs = Date.now();
     this.#run(names.indexOf(server), `kill -KILL ${pid}`);
-    const { value } = await until('the program to answer again', withinMs, () => {
+    const { value } = await until('the program to respond again', withinMs, () => {
       const { last } = this.#open;
       return last !== null && last.pid !== pid ? last : null;
     });
-    expect(value.token === token, 'a program that dies stays on its machine');
+    expect(value.token === token, 'a program that dies is restarted on the same machine');
     return value.atMs - startMs;
   }
 
@@ -283,7 +285,10 @@ export class Town {
     );
     const gone = confirmed.filter(([order]) => !orders.has(order));
     const saved = gone.filter(([, atMs]) => atMs <= savedAtMs);
-    expect(saved.length === 0, `no saved order is gone, as ${saved.slice(0, 5).join(' ')}`);
+    expect(
+      saved.length === 0,
+      `no saved order is lost, but these are: ${saved.slice(0, 5).join(' ')}`,
+    );
     for (const [order] of gone) this.#lost.add(order);
     return gone.length;
   }
@@ -295,16 +300,16 @@ export class Town {
       if (writer !== writers.at(-1)) writers.push(writer);
     }
     const tokens = writers.map((writer) => Number.parseInt(writer, 10));
-    expect(new Set(writers).size === writers.length, 'never two shops write');
+    expect(new Set(writers).size === writers.length, 'two shops never write concurrently');
     expect(
       tokens.every((token, i) => token >= (tokens[i - 1] ?? 0)),
-      'tokens only rise',
+      'tokens never decrease',
     );
-    this.#story.figure(`${writers.length} shops, one after the other`);
+    this.#story.figure(`${writers.length} shops ran, one at a time`);
   }
 }
 
 const timesOf = (ms: readonly number[]): string =>
   ms.length === 0
-    ? 'at no time'
-    : `after ${Math.round(median(ms))} ms (median), ${Math.max(...ms)} ms at the most`;
+    ? '(not measured)'
+    : `after ${Math.round(median(ms))} ms (median), ${Math.max(...ms)} ms at most`;

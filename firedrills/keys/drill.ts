@@ -45,7 +45,7 @@ export async function drill(
 
   rmSync(link);
   moving.abort();
-  story.tell('the old cluster does not see the store any more, and goes on');
+  story.tell('the old cluster has lost access to the store and keeps running');
   await restore(scratch, cluster, store, revision);
   const ageS = ((nowMs() - oldMs) / 1000).toFixed(1);
   story.tell(`revision ${revision}, ${ageS} s old, was restored`);
@@ -58,8 +58,8 @@ export async function drill(
   faults += await breakNodes(cluster, nodes, newPlaces, chance, nowMs() + 2 * partMs);
   const since = (await setsOf(cluster, oldPlaces)) - left;
   await takers.end();
-  expect(since > 0, 'the old cluster gives keys to the end');
-  story.figure(`the old cluster gave ${since} sets while its successor was there`);
+  expect(since > 0, 'the old cluster issues keys until the end');
+  story.figure(`the old cluster issued ${since} sets while its successor was running`);
   judge(story, tally, faults);
 }
 
@@ -73,7 +73,7 @@ async function planned(scratch: Scratch) {
   for (const place of oldPlaces) cluster.argsAt.set(place, ['-backup', link]);
   for (const place of newPlaces) cluster.argsAt.set(place, ['-backup', store]);
   const { status, stderr } = await cluster.doozer([0], ['backup', 'init', store]);
-  expect(status === 0, `the store is marked (${stderr})`);
+  expect(status === 0, `the store is initialised (${stderr})`);
   return { cluster, store, link };
 }
 
@@ -166,7 +166,10 @@ function judge(story: Story, { ranges, ...tally }: Tally, faults: number): void 
     longestSilenceMs: Math.round(tally.longestSilenceMs),
   };
   story.figure(
-    `${clients} clients took ${tally.sets} sets with ${ranges.keys} keys, and ${twice.length} ranges came twice; ${tally.failed} sets came to nobody`,
+    `${clients} clients took ${tally.sets} sets with ${ranges.keys} keys; ${twice.length} ranges were duplicated; ${tally.failed} requests failed`,
   );
-  expect(twice.length === 0, `no key comes twice, as did ${twice.slice(0, 5).join('; ')}`);
+  expect(
+    twice.length === 0,
+    `no key is issued twice, but these were: ${twice.slice(0, 5).join('; ')}`,
+  );
 }

@@ -86,7 +86,10 @@ function overHttp(addresses: readonly string[]) {
       if (!answer.ok) throw new Error(text);
       const keys = text.trimEnd().split('\n');
       if (keys.length === count) return keys;
-      throw new ClusterError('ERR_BAD_ARGUMENT', `${keys.length} keys came, not ${count}`);
+      throw new ClusterError(
+        'ERR_BAD_ARGUMENT',
+        `received ${keys.length} keys instead of ${count}`,
+      );
     } catch (error) {
       at = (at + 1) % addresses.length;
       throw error;

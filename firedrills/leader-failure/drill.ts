@@ -23,7 +23,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
     await pause(1000);
     const silence = Math.round(load.longestGap(killedMs, nowMs()));
     silences.push(silence);
-    story.tell(`killed ${cluster.address(place)}, which led: no write for ${silence} ms`);
+    story.tell(`killed the leader ${cluster.address(place)}: no write succeeded for ${silence} ms`);
     nodes[place] = cluster.start(place);
     await cluster.ready(place);
   }
@@ -31,7 +31,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   const read = await acknowledgedAreThere(cluster.address(0), load.acknowledged);
   const worst = Math.max(...silences);
   story.figure(
-    `no write after kill -9 of the leader: median ${median(silences)} ms, worst ${worst} ms of ${kills}; ${read} acknowledged writes, none missing`,
+    `write outage after kill -9 of the leader: median ${median(silences)} ms, worst ${worst} ms of ${kills}; ${read} acknowledged writes, none missing`,
   );
   expect(median(silences) < medianMsMax, `the median is under ${medianMsMax} ms`);
 }

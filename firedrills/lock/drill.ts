@@ -54,10 +54,7 @@ class Course {
       this.#standing = child;
       this.paused.add(token);
       const ms = campaign.between(pauseMsMin, pauseMsMax);
-      campaign.fault(
-        'pause of the holder',
-        `the holder with token ${token} stands still for ${ms} ms`,
-      );
+      campaign.fault('pause of the holder', `pausing the holder with token ${token} for ${ms} ms`);
       child.kill('SIGSTOP');
       await pause(ms);
       child.kill('SIGCONT');
@@ -87,7 +84,7 @@ export async function drill(
     child.on('message', (message: FromClients) => course.hear(child, message));
     return child;
   });
-  await until('the first turns', 30_000, () => (course.turns.length > 3 ? true : null));
+  await until('the first lock acquisitions', 30_000, () => (course.turns.length > 3 ? true : null));
   campaign.startClock();
   await killLeaders(campaign);
   for (const child of children) say(child, { kind: 'stop' });
@@ -119,13 +116,13 @@ function judge(
   };
   const kills = faultsOf(campaign) - paused.size;
   story.figure(
-    `${processes * clientsEach} clients, ${kills} leaders killed, ${paused.size} holders paused: ${turns.length} turns; ` +
-      `${of('done')} guarded writes done, ${of('refused')} refused (${refused.length} of holders that had stood still), ` +
-      `${of('failed')} of unknown outcome or not done; other failures ${JSON.stringify(failures)}`,
+    `${processes * clientsEach} clients, ${kills} leaders killed, ${paused.size} holders paused: ${turns.length} acquisitions; ` +
+      `${of('done')} guarded writes succeeded, ${of('refused')} rejected (${refused.length} from paused holders), ` +
+      `${of('failed')} failed or have an unknown outcome; other failures ${JSON.stringify(failures)}`,
   );
   if (violations.length === 0) return;
   const kept = join(scratch.folder, 'turns.json');
   writeFileSync(kept, JSON.stringify({ turns, paused: [...paused], violations }));
   for (const violation of violations.slice(0, 10)) story.tell(`VIOLATION: ${violation}`);
-  throw new Error(`${violations.length} violations; all turns are in ${kept}`);
+  throw new Error(`${violations.length} violations; all acquisitions are in ${kept}`);
 }

@@ -28,19 +28,24 @@ async function ofTwo(scratch: Scratch, story: Story): Promise<void> {
   await pause(loadMs);
   await Promise.all(nodes.map((node) => node.kill()));
   rmSync(folderOf(scratch, cluster, 0), { recursive: true });
-  story.tell('killed both under load; the folder of the founder is gone');
+  story.tell("killed both nodes under load and deleted the first node's data directory");
   const startMs = nowMs();
   const { output } = await newEpoch(scratch, cluster, 1, 0, '--yes');
-  expect(output.includes('all that was ever acknowledged'), 'it says that nothing is lost');
+  expect(
+    output.includes('all that was ever acknowledged'),
+    'new-epoch reports that nothing is lost',
+  );
   cluster.start(1);
   await cluster.ready(1);
-  story.figure(`of two: the survivor serves ${Math.round(nowMs() - startMs)} ms after the command`);
+  story.figure(
+    `two voters: the survivor serves requests ${Math.round(nowMs() - startMs)} ms after the command`,
+  );
   await load.stop();
   const read = await acknowledgedAreThere(cluster.address(1), load.acknowledged);
-  story.figure(`of two: all ${read} acknowledged writes are there`);
+  story.figure(`two voters: all ${read} acknowledged writes are present`);
   cluster.start(2, 1);
   await cluster.slot([1], '0', 20_000);
-  story.tell('an empty node took the place of the lost one');
+  story.tell('an empty node replaced the lost one');
   await Promise.all(scratch.nodes.map((node) => node.kill()));
 }
 
@@ -54,32 +59,32 @@ async function ofThree(scratch: Scratch, story: Story): Promise<void> {
   await Promise.all(nodes.map((node) => node.kill()));
   rmSync(folderOf(scratch, cluster, 0), { recursive: true });
   const late = cluster.start(1);
-  await until('the second to say who it is', 10_000, () => cluster.id(1));
+  await until('the second node to report its id', 10_000, () => cluster.id(1));
   const { output: refusal } = await newEpoch(scratch, cluster, 2, 2, '--yes');
-  expect(refusal.includes(cluster.address(1)), 'the command names who still answers');
+  expect(refusal.includes(cluster.address(1)), 'the command names the member that still responds');
   await late.kill();
   await newEpoch(scratch, cluster, 2, 0, '--yes');
   cluster.start(2);
   await cluster.ready(2);
-  expect((await cluster.get([2], '/kept')) === 'before', 'the file is there');
+  expect((await cluster.get([2], '/kept')) === 'before', 'the file is present');
   const rev = Number((await cluster.doozer([2], ['rev'])).stdout);
   expect(rev > seen + jump, `the revision jumped: ${seen}, then ${rev}`);
   const watch = await cluster.doozer([2], ['-r', String(seen), 'watch', '/kept']);
-  expect(watch.status !== 0, `a watch from revision ${seen} does not go on (${watch.stderr})`);
-  story.tell(`the third goes on alone: revision ${seen}, then ${rev}`);
+  expect(watch.status !== 0, `a watch from revision ${seen} fails (${watch.stderr})`);
+  story.tell(`the third node continues alone: revision ${seen}, then ${rev}`);
   const again = cluster.start(1);
   const advice = `start ${await cluster.id(1)} with an empty data directory`;
-  await until('the second to hear that it is of an epoch that is over', 10_000, () =>
+  await until('the second node to learn that its epoch has ended', 10_000, () =>
     again.tail(10_000).includes(advice) ? true : null,
   );
   const { stdout } = await cluster.doozer([2], ['members']);
-  expect(!stdout.includes(cluster.address(1)), 'it is no member');
+  expect(!stdout.includes(cluster.address(1)), 'the second node is not a member');
   await again.kill();
   rmSync(folderOf(scratch, cluster, 1), { recursive: true });
   cluster.start(1, 2);
   cluster.start(3, 2);
   for (const name of ['0', '1', '2']) await cluster.slot([2], name, 20_000);
-  story.figure('of three: an old member is kept out, and comes back with an empty folder');
+  story.figure('three voters: an old member is rejected, and rejoins with an empty data directory');
 }
 
 async function addSlot(cluster: DrillCluster, name: string): Promise<void> {
@@ -103,6 +108,6 @@ async function newEpoch(
   const command = scratch.doozerd(`epoch:${place}`, ['new-epoch', ...words, folder]);
   const ended = await command.ended;
   const output = readFileSync(command.logFile, 'utf8');
-  expect(ended === status, `new-epoch ends with ${status}, not ${ended}: ${output}`);
+  expect(ended === status, `new-epoch exits with ${status}, not ${ended}: ${output}`);
   return { output };
 }

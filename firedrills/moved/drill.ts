@@ -13,7 +13,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   const load = new Load(addresses, 4, 2000);
   const cluster = new Moving(scratch, addresses.slice(0, 3));
   cluster.start(0, 1, 2);
-  story.tell(`three nodes vote after ${await cluster.whole()} ms`);
+  story.tell(`three nodes are voters after ${await cluster.whole()} ms`);
 
   await cluster.kill(0, 1, 2);
   cluster.at = addresses.slice(3, 6);
@@ -29,18 +29,20 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   }
   cluster.at[2] = addresses[8] ?? '';
   cluster.start(2);
-  story.figure(`one was off while the others moved: healthy after ${await cluster.whole()} ms`);
+  story.figure(
+    `one node was down while the others moved: healthy after ${await cluster.whole()} ms`,
+  );
 
   await cluster.kill(0, 1, 2);
   const [first = '', second = '', third = ''] = cluster.at;
   cluster.at = [second, first, third];
   cluster.start(0, 1, 2);
-  story.figure(`two have swapped their addresses: healthy after ${await cluster.whole()} ms`);
+  story.figure(`two nodes swapped addresses: healthy after ${await cluster.whole()} ms`);
 
   await load.stop();
   const read = await acknowledgedAreThere(third, load.acknowledged);
-  expect(read > 0, 'writes were answered');
-  story.figure(`all ${read} answered writes are there`);
+  expect(read > 0, 'some writes were acknowledged');
+  story.figure(`all ${read} acknowledged writes are present`);
 }
 
 /** Three nodes whose data directories stay the same while their addresses change. */

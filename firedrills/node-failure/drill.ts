@@ -22,7 +22,7 @@ const cases: readonly Case[] = [
   { title: 'the second node is stopped', victim: 'second', spare: false },
   { title: 'the leader is stopped', victim: 'leader', spare: false },
   { title: 'the first node is stopped', victim: 'first', spare: false },
-  { title: 'a spare waits', victim: 'second', spare: true },
+  { title: 'a spare is attached', victim: 'second', spare: true },
 ];
 
 /** Runs the steps of drill.md for each of the four cases. */
@@ -69,15 +69,15 @@ async function run(scratch: Scratch, story: Story, one: Case): Promise<readonly 
   const writes = writeOn(cluster.address(asked));
 
   await slotChanges(cluster, story, one, { asked, slot, oldId, stoppedMs });
-  await until('its entries to go', patienceMs, async () =>
+  await until("the node's files in /ctl/node to be deleted", patienceMs, async () =>
     (await cluster.files([asked], `/ctl/node/${oldId}`)).size === 0 ? true : null,
   );
   const { succeeded, failed, longestMs } = await writes.stop();
   story.figure(
-    `${one.title}: meanwhile ${succeeded} writes through another succeeded, ${failed} failed, longest wait ${longestMs} ms`,
+    `${one.title}: meanwhile ${succeeded} writes through another node succeeded, ${failed} failed, longest wait ${longestMs} ms`,
   );
   expect(failed === 0 || victim !== 1, 'no write through a live node fails');
-  await until('the watch to go on', patienceMs, () =>
+  await until('the watch to continue', patienceMs, () =>
     seen.records() > recordsBefore ? true : null,
   );
 
@@ -85,7 +85,7 @@ async function run(scratch: Scratch, story: Story, one: Case): Promise<readonly 
     nodes.push(cluster.start(3, asked));
     const { tookMs, value } = await cluster.slot([asked], slot, patienceMs);
     expect(value === (await cluster.id(3)), 'the fourth node took the slot');
-    story.figure(`${one.title}: a fresh fourth holds the slot ${tookMs} ms after its start`);
+    story.figure(`${one.title}: a new fourth node holds the slot ${tookMs} ms after its start`);
   }
   await wake(cluster, story, one, nodes[victim], victim, asked, oldId);
   seen.stop();
@@ -98,15 +98,18 @@ async function slotChanges(
   one: Case,
   at: { asked: number; slot: string; oldId: string; stoppedMs: number },
 ): Promise<void> {
-  const { value } = await until('the slot to be given up', patienceMs, async () => {
+  const { value } = await until('the slot to be released', patienceMs, async () => {
     const body = await cluster.get([at.asked], `/ctl/cal/${at.slot}`);
     return body === at.oldId ? null : { body };
   });
   const tookMs = Math.round(nowMs() - at.stoppedMs);
   const what = value.body === '' ? 'is empty' : `went to ${value.body} in one step`;
   story.figure(`${one.title}: slot ${at.slot} ${what} ${tookMs} ms after the stop`);
-  expect((value.body !== '') === one.spare, 'a spare takes the place at once, else it is empty');
-  expect(tookMs >= removedMsMin, 'not before -timeout has passed');
+  expect(
+    (value.body !== '') === one.spare,
+    'a spare fills the slot immediately; without a spare the slot is empty',
+  );
+  expect(tookMs >= removedMsMin, 'the node is not removed before -timeout has passed');
 }
 
 async function wake(
@@ -119,10 +122,10 @@ async function wake(
   oldId: string,
 ): Promise<void> {
   const slotsBefore = await cluster.slots([asked]);
-  story.tell(`${one.title}: wake ${cluster.address(place)} (kill -CONT)`);
+  story.tell(`${one.title}: resume ${cluster.address(place)} (kill -CONT)`);
   node?.signal('SIGCONT');
   const { value, tookMs } = await until(
-    'the woken node to come back as a spare',
+    'the resumed node to rejoin as a spare',
     patienceMs,
     async () => {
       const id = await cluster.id(place);
@@ -131,15 +134,14 @@ async function wake(
       return address === cluster.address(place) ? id : null;
     },
   );
-  story.figure(`${one.title}: the woken node is a spare under a new id after ${tookMs} ms`);
-  expect(
-    (await cluster.slots([asked])) === slotsBefore,
-    'it harmed nobody: all slots are as they were',
-  );
+  story.figure(`${one.title}: the resumed node is a spare under a new id after ${tookMs} ms`);
+  expect((await cluster.slots([asked])) === slotsBefore, 'the resumed node changed no slot');
   const { status } = await cluster.doozer([asked], ['add', '/ctl/cal/9']);
-  expect(status === 0, 'a slot is added for it');
+  expect(status === 0, 'a slot is added for the resumed node');
   const taken = await cluster.slot([asked], '9', patienceMs, value);
-  story.figure(`${one.title}: it took a slot ${taken.tookMs} ms after one was added`);
+  story.figure(
+    `${one.title}: the resumed node filled a slot ${taken.tookMs} ms after it was added`,
+  );
 }
 
 const showsInPs = (node: Doozerd): boolean => {

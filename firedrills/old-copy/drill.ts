@@ -57,12 +57,17 @@ async function putBack(campaign: Campaign, client: Client, place: number): Promi
   rmSync(folder, { recursive: true });
   cpSync(copy, folder, { recursive: true });
   campaign.start(place);
-  campaign.fault('old copy', `put back on an older copy of its folder: ${cluster.address(place)}`);
+  campaign.fault(
+    'old copy',
+    `restarted ${cluster.address(place)} from an older copy of its data directory`,
+  );
   const aside = await until('the copy to be set aside', withinMs, () =>
     existsSync(join(folder, 'aside', '1')) ? true : null,
   );
   const votingMs = await allVote(campaign, client, voters);
-  story.tell(`set aside after ${aside.tookMs} ms, a voter again ${votingMs} ms later`);
+  story.tell(
+    `the copy was set aside after ${aside.tookMs} ms, and the node was a voter again ${votingMs} ms later`,
+  );
 }
 
 /** Kills one of the other two nodes, so that the quorum depends on the node that rejoined. */
@@ -71,7 +76,7 @@ async function loseAnother(campaign: Campaign, client: Client, place: number): P
   await campaign.kill(other);
   campaign.fault('kill', `killed ${campaign.cluster.address(other)}`);
   const tookMs = await campaign.progress();
-  campaign.story.tell(`writes go on after ${tookMs} ms`);
+  campaign.story.tell(`writes succeed again after ${tookMs} ms`);
   campaign.start(other);
   await campaign.answers(other);
   await allVote(campaign, client, voters);

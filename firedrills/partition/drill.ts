@@ -84,18 +84,18 @@ async function cut(campaign: Campaign): Promise<Cut> {
   const cuts: (() => Cut | Promise<Cut>)[] = [
     async () => {
       const leader = (await campaign.leader()) ?? one;
-      return { kind: 'leader alone', reach: (a, b) => a !== leader && b !== leader };
+      return { kind: 'leader isolated', reach: (a, b) => a !== leader && b !== leader };
     },
     async () => {
       const leader = (await campaign.leader()) ?? one;
-      return { kind: 'leader unheard', reach: (a) => a !== leader };
+      return { kind: 'leader cannot send', reach: (a) => a !== leader };
     },
     async () => {
       const leader = (await campaign.leader()) ?? one;
-      return { kind: 'leader deaf', reach: (_, b) => b !== leader };
+      return { kind: 'leader cannot receive', reach: (_, b) => b !== leader };
     },
     () => ({ kind: 'two sides', reach: (a, b) => isIn(a) === isIn(b) }),
-    () => ({ kind: 'two sides, one hears', reach: (a, b) => isIn(a) === isIn(b) || isIn(a) }),
+    () => ({ kind: 'two sides, one way', reach: (a, b) => isIn(a) === isIn(b) || isIn(a) }),
     () => ({
       kind: 'bridge',
       reach: (a, b) => a === middle || b === middle || isIn(a) === isIn(b),
@@ -105,7 +105,7 @@ async function cut(campaign: Campaign): Promise<Cut> {
       reach: (a, b) => !((a === one && b === other) || (a === other && b === one)),
     }),
     () => ({ kind: 'one link, one way', reach: (a, b) => !(a === one && b === other) }),
-    () => ({ kind: 'each alone', reach: () => false }),
+    () => ({ kind: 'all isolated', reach: () => false }),
   ];
   return campaign.pick(cuts)();
 }
@@ -114,5 +114,5 @@ const describe = (places: readonly number[], reach: Reach): string => {
   const lost = places.flatMap((a) =>
     places.filter((b) => a !== b && !reach(a, b)).map((b) => `${a}>${b}`),
   );
-  return lost.length === 0 ? 'nothing is lost' : `lost ${lost.join(' ')}`;
+  return lost.length === 0 ? 'no link is cut' : `cut ${lost.join(' ')}`;
 };

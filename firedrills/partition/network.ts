@@ -34,7 +34,7 @@ export class Network {
 
   /** @throws CannotRun without root, iproute2 or kernel support. */
   static make(places: number): Network {
-    needRoot('it makes network namespaces');
+    needRoot('it creates network namespaces');
     try {
       run('ip', '-V');
     } catch {
@@ -47,7 +47,7 @@ export class Network {
     } catch (error) {
       network.remove();
       const reason = error instanceof Error ? error.message : String(error);
-      throw new CannotRun(`cannot make network namespaces: ${reason}`);
+      throw new CannotRun(`cannot create network namespaces: ${reason}`);
     }
     return network;
   }

@@ -49,10 +49,10 @@ export async function drill(
   );
   const { negative, unanswered } = questions;
   story.figure(
-    `DNS: of ${questions.count} questions ${unanswered} were unanswered by both gateways, ${negative} answered with "no such name"`,
+    `DNS: of ${questions.count} queries, ${unanswered} were unanswered by both gateways and ${negative} got "no such name"`,
   );
   expect(failures.length === 0, `no request fails: ${failures.slice(0, 5).join('; ')}`);
-  expect(unanswered + negative === 0, 'DNS answers every question');
+  expect(unanswered + negative === 0, 'every DNS query is answered');
 }
 
 /** A cluster, two gateways, and three servers of one service. */
@@ -115,7 +115,7 @@ class Registry {
     this.#story.tell('all nodes were killed');
     for (const n of this.gateways.keys()) await this.#restartGateway(n);
     const [old, other] = this.#backends;
-    if (old === undefined || other === undefined) throw new Error('there are three servers');
+    if (old === undefined || other === undefined) throw new Error('expected three servers');
     await other.kill();
     await other.start();
     await old.leave();
@@ -130,7 +130,7 @@ class Registry {
     const ages = await Promise.all(this.gateways.map((gateway) => gateway.told()));
     const seen = ages.map(({ ageMs }) => Math.round((ageMs ?? 0) / 1000)).join(' and ');
     this.#story.figure(
-      `the cluster was away for ${Math.round((nowMs() - startMs) / 1000)} s; the gateways' tables are ${seen} s old`,
+      `the cluster was down for ${Math.round((nowMs() - startMs) / 1000)} s; the gateways' tables are ${seen} s old`,
     );
     await this.#startNodes();
     await this.#isKnown();
@@ -155,20 +155,20 @@ class Registry {
     await Promise.all(this.#nodes.map((node) => node.kill()));
     rmSync(join(this.#scratch.folder, 'prod.doozer'), { recursive: true });
     await this.#startNodes();
-    const { tookMs } = await until('the servers to be registered anew', withinMs, async () => {
+    const { tookMs } = await until('the servers to register again', withinMs, async () => {
       const files = await this.#cluster.files(this.#places, '/service/web');
       return files.size === this.#backends.length ? true : null;
     });
-    this.#story.figure(`founded anew: all servers are registered again ${tookMs} ms later`);
+    this.#story.figure(`new cluster: all servers registered again within ${tookMs} ms`);
     await this.#isKnown();
   }
 
   async #startNodes(): Promise<void> {
     this.#nodes = this.#places.map((place) => this.#cluster.start(place));
-    const { tookMs } = await until('the cluster to answer', withinMs, () =>
+    const { tookMs } = await until('the cluster to respond', withinMs, () =>
       this.#cluster.ask(this.#places, (client) => client.rev()),
     );
-    this.#story.tell(`all nodes were started, and answer after ${tookMs} ms`);
+    this.#story.tell(`all nodes were started, and respond after ${tookMs} ms`);
   }
 
   async #restartGateway(n: number): Promise<void> {
@@ -182,6 +182,6 @@ class Registry {
     const addresses = this.#backends.map(({ address }) => address);
     const known = this.gateways.map((gateway) => gateway.knows('web', addresses, withinMs));
     await Promise.all(known);
-    this.#story.tell('both gateways know which servers there are');
+    this.#story.tell('both gateways list the current servers');
   }
 }

@@ -36,7 +36,7 @@ async function faults(campaign: Campaign): Promise<void> {
       await lose(campaign, client);
       if (!withSpare) await attachFresh(campaign, client, next++);
       const tookMs = await allVote(campaign, client, voters);
-      campaign.story.tell(`three vote again after another ${tookMs} ms`);
+      campaign.story.tell(`three voters again after another ${tookMs} ms`);
       await campaign.rest(0, 500);
     }
   } finally {
@@ -60,14 +60,14 @@ async function lose(campaign: Campaign, client: Client): Promise<void> {
   if (wakes) node.signal('SIGSTOP');
   else await node.kill();
   campaign.fault(wakes ? 'stop' : 'kill', `${wakes ? 'stopped' : 'killed'} ${address}`);
-  const { tookMs } = await until('it to be removed', withinMs, async () =>
+  const { tookMs } = await until('the node to be removed', withinMs, async () =>
     (await membersOf(client)).voters.includes(address) ? null : true,
   );
-  campaign.story.tell(`it votes no more after ${tookMs} ms`);
+  campaign.story.tell(`the node is no longer a voter after ${tookMs} ms`);
   if (wakes) {
     // The resumed node must not disrupt the cluster. After that it is no longer needed.
     node.signal('SIGCONT');
-    campaign.fault('wake of a removed one', `woke ${address}`);
+    campaign.fault('resume of a removed node', `resumed ${address}`);
     await campaign.rest(300, 1500);
     await node.kill();
   }

@@ -58,7 +58,7 @@ export class Counting {
     const [acknowledged, unknown] = [this.#acknowledged, this.#unknown];
     const range = `from ${acknowledged} to ${acknowledged + unknown}`;
     const isRight = total >= acknowledged && total <= acknowledged + unknown;
-    expect(isRight, `the counters say ${range} together, not ${total}`);
+    expect(isRight, `the counters total ${range}, not ${total}`);
     return { acknowledged, unknown, total };
   }
 

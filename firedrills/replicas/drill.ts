@@ -45,8 +45,8 @@ export async function drill(
   await counting.stop();
   const { acknowledged, unknown, total } = await counting.judge();
   story.figure(
-    `${kills} kills of ${replicas.length} replicas, which had the cluster's files each time; ` +
-      `${acknowledged} additions succeeded, ${unknown} are unknown, and the counters say ${total}`,
+    `${kills} kills of ${replicas.length} replicas, which matched the cluster after each restart; ` +
+      `${acknowledged} increments succeeded, ${unknown} have an unknown outcome, and the counters total ${total}`,
   );
 }
 
@@ -74,7 +74,10 @@ async function isSame(cluster: DrillCluster, place: number): Promise<void> {
   const [own, theirs] = await Promise.all(
     [place, 0].map((each) => cluster.ask([each], (client) => digestAt(client, revision))),
   );
-  expect(own === theirs, `${cluster.address(place)} has the files of the cluster at ${revision}`);
+  expect(
+    own === theirs,
+    `${cluster.address(place)} has the same files as the cluster at revision ${revision}`,
+  );
 }
 
 async function digestAt(client: Client, revision: number): Promise<string> {

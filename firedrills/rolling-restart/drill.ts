@@ -37,7 +37,7 @@ export async function drill(
   for (const backend of backends) {
     await backend.leave();
     await backend.stop();
-    story.tell(`${backend.address} left, and finished what it had`);
+    story.tell(`${backend.address} deregistered and finished its requests`);
     await pause(seconds * 1000);
     await backend.start();
     backend.register(scratch, uri, 'web', '10s');

@@ -25,19 +25,19 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   await until('a thousand writes', patienceMs, () => (acknowledged.length >= 1000 ? true : null));
   const second = west.start(folder);
   await refused(second, 'east');
-  story.tell('a node in another place is refused, and told who has the folder');
+  story.tell('a node on another machine is rejected and names the holder of the directory');
 
   process.kill(east.pidOf(first), 'SIGSTOP');
   const stoodStillMs = nowMs();
   const third = west.start(folder);
   await ready(third);
-  story.figure(`taken from a holder that stands still after ${since(stoodStillMs)}`);
+  story.figure(`took the directory over from a paused holder after ${since(stoodStillMs)}`);
   const later: number[] = [];
   west.load(1_000_000, later);
   await until('a thousand writes', patienceMs, () => (later.length >= 1000 ? true : null));
   first.signal('SIGCONT');
   await refused(first, 'west');
-  story.tell('the one that stood still wakes up, and ends');
+  story.tell('the paused node resumed and exited');
   acknowledged.push(...later);
 
   process.kill(west.pidOf(third), 'SIGKILL');
@@ -45,18 +45,18 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   const killedMs = nowMs();
   const fourth = west.start(folder);
   await ready(fourth);
-  story.figure(`after kill -9 there is a node again in the same place after ${since(killedMs)}`);
-  expect(waitedMs(folder, fourth) < takeOverMs, 'it did not wait for the dead one');
+  story.figure(`after kill -9, a node runs again on the same machine after ${since(killedMs)}`);
+  expect(waitedMs(folder, fourth) < takeOverMs, 'the node did not wait for the dead holder');
 
   process.kill(west.pidOf(fourth), 'SIGKILL');
   const againMs = nowMs();
   const fifth = east.start(folder);
   await ready(fifth);
-  story.figure(`and in the other place after ${since(againMs)}`);
+  story.figure(`and on the other machine after ${since(againMs)}`);
 
   const there = east.files();
   const missing = acknowledged.filter((n) => !there.has(n));
-  expect(missing.length === 0, `no acknowledged write is gone (${missing.slice(0, 5)})`);
+  expect(missing.length === 0, `no acknowledged write is lost (${missing.slice(0, 5)})`);
   story.figure(`${acknowledged.length} acknowledged writes, none missing`);
 }
 
@@ -68,12 +68,12 @@ async function ready(node: Doozerd): Promise<void> {
 }
 
 async function refused(node: Doozerd, holder: string): Promise<void> {
-  const { value: status } = await until('the node to end', patienceMs, async () =>
+  const { value: status } = await until('the node to exit', patienceMs, async () =>
     node.isRunning ? null : { is: await node.ended },
   );
   const said = node.tail(3);
   const names = new RegExp(`process \\d+ holds it, on host "${holder}" since `);
-  expect(status.is === 1 && names.test(said), `it ends and names its holder: ${said}`);
+  expect(status.is === 1 && names.test(said), `the node exits and names the holder: ${said}`);
 }
 
 /** Returns the time from requesting the directory's lock to recovering the log. */

@@ -31,7 +31,7 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   await longDirectory(writer, clients, story);
   for (const node of nodes) isUnharmed(node);
   story.figure(
-    `memory in the end: ${nodes.map((node: Doozerd) => inMib(residentBytes(node))).join(', ')}`,
+    `final memory use: ${nodes.map((node: Doozerd) => inMib(residentBytes(node))).join(', ')}`,
   );
   for (const client of clients) client.close();
 }
@@ -58,7 +58,7 @@ async function many(
 }
 
 const isDone = ({ errCode, errDetail }: DoozerResponse, what: string): void =>
-  expect(errCode === null, `${what} is done, not error ${errCode} ${errDetail ?? ''}`);
+  expect(errCode === null, `${what} succeeds, but got error ${errCode} ${errDetail ?? ''}`);
 
 async function boundsHold(
   writer: DoozerClient,
@@ -89,12 +89,14 @@ async function boundsHold(
     rev: -1,
   });
   for (const { errCode, errDetail } of [tooLarge, tooLong]) {
-    expect(errCode === isOther, 'a byte more is refused');
-    story.tell(`a byte more: ${(errDetail ?? '').replace(/p{20,}/, 'ppp')}`);
+    expect(errCode === isOther, 'one byte more is rejected');
+    story.tell(`one byte more: ${(errDetail ?? '').replace(/p{20,}/, 'ppp')}`);
   }
   const after = await writer.ask({ verb: verbs.rev });
-  expect((after.rev ?? 0) - (before.rev ?? 0) < 10, 'what is refused takes no revision');
-  story.figure('1 MiB and 4 KiB are taken and read on three nodes, a byte more is refused');
+  expect((after.rev ?? 0) - (before.rev ?? 0) < 10, 'a rejected write consumes no revision');
+  story.figure(
+    'a 1 MiB value and a 4 KiB path are accepted and read on three nodes; one byte more is rejected',
+  );
 }
 
 async function bigFilesAreThere(
@@ -118,7 +120,7 @@ async function bigFilesAreThere(
       (n) => ({ verb: verbs.get, path: path(n) }),
       ({ value }, n) => expect(value !== null && body(n).equals(value), `${path(n)} is as written`),
     );
-    story.figure(`the node at place ${place} gives them all in ${readMs} ms`);
+    story.figure(`node ${place} serves them all in ${readMs} ms`);
   }
 }
 
@@ -153,11 +155,11 @@ async function longDirectory(
           else expect(path === `${before}${name(n)}`, `${word} ${n} is ${name(n)}, not ${path}`);
         },
       );
-      story.figure(`the node at place ${place}: ${word} of all, and RANGE, in ${tookMs} ms`);
+      story.figure(`node ${place}: ${word} of all names, up to RANGE, in ${tookMs} ms`);
     }
   }
   const one = await oneByOne(writer);
-  story.figure(`GETDIR one after the other: the first ${one.count} in ${one.tookMs} ms`);
+  story.figure(`sequential GETDIR: the first ${one.count} in ${one.tookMs} ms`);
 }
 
 const getdir = 14;
@@ -168,7 +170,7 @@ async function oneByOne(client: DoozerClient): Promise<{ count: number; tookMs: 
   const startMs = nowMs();
   for (let offset = 0; offset < count; offset++) {
     const { errCode } = await client.ask({ verb: getdir, path: '/long', offset });
-    expect(errCode === null, `offset ${offset} is there`);
+    expect(errCode === null, `offset ${offset} exists`);
   }
   return { count, tookMs: Math.round(nowMs() - startMs) };
 }

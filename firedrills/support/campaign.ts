@@ -162,7 +162,7 @@ export class Campaign {
 
   node(place: number): Doozerd {
     const node = this.nodes[place];
-    if (node === undefined || node === null) throw new Error(`nothing runs at place ${place}`);
+    if (node === undefined || node === null) throw new Error(`node ${place} is not running`);
     return node;
   }
 
@@ -178,10 +178,10 @@ export class Campaign {
   /** Waits until the node serves a linearizable read, and returns the elapsed time. */
   async answers(place: number, withinMs = 30_000): Promise<number> {
     const address = this.cluster.address(place);
-    const { tookMs } = await until(`the node at ${address} to answer`, withinMs, async () => {
+    const { tookMs } = await until(`the node at ${address} to respond`, withinMs, async () => {
       const node = this.nodes[place];
       if (node?.endedByItself === true && !this.mayEnd.has(node)) {
-        throw new Error(`the process ended by itself`);
+        throw new Error(`the process exited unexpectedly`);
       }
       const client = await DoozerClient.connect(address);
       try {
@@ -197,7 +197,7 @@ export class Campaign {
   /** Waits for the next successful operation that needs a quorum, and returns the elapsed time. */
   async progress(withinMs = 30_000): Promise<number> {
     const sinceMs = nowMs();
-    const { tookMs } = await until('anything to succeed again', withinMs, () =>
+    const { tookMs } = await until('an operation to succeed again', withinMs, () =>
       this.recorder.lastSuccessMs > sinceMs ? true : null,
     );
     return tookMs;
@@ -209,7 +209,7 @@ export class Campaign {
    */
   async finish(): Promise<number> {
     const load = this.#load;
-    if (load === null) throw new Error('there is no load');
+    if (load === null) throw new Error('the load was not started');
     await load.stop();
     const client = await connect({ addresses: this.addresses, openTimeoutMs: 30_000 });
     try {
@@ -222,7 +222,7 @@ export class Campaign {
           return { kind: 'wrote', revision: await client.set(path, body, -1) };
         });
         if (told.kind === 'wrote') last = told.revision ?? 0;
-        else if (n >= 10) throw new Error('the last write was never done');
+        else if (n >= 10) throw new Error('the final write never succeeded');
       }
       await this.#drained(last);
       return last;
@@ -241,12 +241,12 @@ export class Campaign {
         return isOver || told >= revision ? [] : [`${workload} at ${told}`];
       });
     try {
-      await until('every watch to come to the end', 30_000, () =>
+      await until('every watch to reach the final revision', 30_000, () =>
         behind().length === 0 ? true : null,
       );
     } catch {
       // The checker reports the missing events.
-      this.story.tell(`watches that hang before ${revision}: ${behind().join(', ')}`);
+      this.story.tell(`watches stalled before revision ${revision}: ${behind().join(', ')}`);
     }
   }
 

@@ -66,7 +66,7 @@ function violationOf(recorded: Recorded): string[] {
 const endedByThemselves = ({ scratch, mayEnd }: Campaign): string[] =>
   scratch.nodes
     .filter((node) => node.endedByItself && !mayEnd.has(node))
-    .map((node) => `${node.address}, pid ${node.pid} ended by itself: ${node.tail(5)}`);
+    .map((node) => `${node.address}, pid ${node.pid} exited unexpectedly: ${node.tail(5)}`);
 
 function tell(story: Story, name: string, campaign: Campaign, violations: readonly string[]): void {
   const { recorder } = campaign;
@@ -79,14 +79,14 @@ function tell(story: Story, name: string, campaign: Campaign, violations: readon
   const kinds = Object.entries(campaign.faults).map(([kind, count]) => `${count} ${kind}`);
   const lines: [string, string | number][] = [
     ['operations', report.operations],
-    ['  done', report.done],
-    ['  guard did not hold', report.mismatches],
-    ['  certainly not done', report.notDone],
+    ['  succeeded', report.done],
+    ['  guard failed', report.mismatches],
+    ['  rejected', report.notDone],
     ['  unknown', report.unknown],
     ['events watched', report.events],
     ['faults', `${faults} (${kinds.join(', ')})`],
     ['violations', violations.length],
-    ['longest time without success', `${report.longestSilenceMs} ms`],
+    ['longest outage', `${report.longestSilenceMs} ms`],
   ];
   for (const [what, value] of lines) process.stdout.write(`  ${what.padEnd(30)}${value}\n`);
   const { seconds, seed } = campaign.options;

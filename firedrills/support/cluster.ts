@@ -54,7 +54,7 @@ export class DrillCluster {
 
   address(place: number): string {
     const address = this.addresses[place];
-    if (address === undefined) throw new Error(`no address was set aside for place ${place}`);
+    if (address === undefined) throw new Error(`no address was reserved for node ${place}`);
     return address;
   }
 
@@ -95,7 +95,7 @@ export class DrillCluster {
 
   async get(places: readonly number[], path: string): Promise<string> {
     const file = await this.ask(places, (client) => client.get(path));
-    if (file === null) throw new Error(`nothing is at ${path}`);
+    if (file === null) throw new Error(`${path} does not exist`);
     return Buffer.from(file.body).toString();
   }
 
@@ -112,7 +112,7 @@ export class DrillCluster {
 
   /** Waits until the node serves a linearizable read. */
   async ready(place: number, withinMs = 30_000): Promise<void> {
-    await until(`the node at ${this.address(place)} to answer`, withinMs, () =>
+    await until(`the node at ${this.address(place)} to respond`, withinMs, () =>
       this.ask([place], (client) => client.rev()),
     );
   }

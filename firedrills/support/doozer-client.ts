@@ -79,7 +79,7 @@ export class DoozerClient {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         this.#asked.delete(tag);
-        reject(new Error(`no answer within ${patienceMs} ms`));
+        reject(new Error(`no response within ${patienceMs} ms`));
       }, patienceMs);
       const settle =
         <T>(then: (value: T) => void) =>

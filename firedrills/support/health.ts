@@ -18,9 +18,9 @@ export async function answerTimes(address: string): Promise<{ medianMs: number; 
       { verb: verbs.set, path: '/health/file', value, rev: -1 },
       10_000,
     );
-    expect(wrote.errCode === null, `a write is taken (${wrote.errDetail})`);
+    expect(wrote.errCode === null, `a write succeeds (${wrote.errDetail})`);
     const read = await client.ask({ verb: verbs.get, path: '/health/file' }, 10_000);
-    expect(read.value?.[0] === n % 256, 'what was written is read');
+    expect(read.value?.[0] === n % 256, 'a read returns the value written');
     times.push(nowMs() - startMs);
   }
   client.close();
@@ -33,7 +33,7 @@ export function residentBytes(node: Doozerd): number {
     const status = readFileSync(`/proc/${node.pid}/status`, 'utf8');
     return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)?.[1]) * 1024;
   } catch {
-    throw new CannotRun('memory is read from /proc, which this system has not');
+    throw new CannotRun('needs /proc to measure memory');
   }
 }
 
@@ -46,7 +46,7 @@ async function stir(address: string): Promise<void> {
   await client.ask({ verb: verbs.set, path: '/health/large', value, rev: 0 }, 10_000);
   for (let n = 0; n < rounds; n++) {
     const { value: read } = await client.ask({ verb: verbs.get, path: '/health/large' }, 10_000);
-    expect(read?.length === value.length, 'a large file is read whole');
+    expect(read?.length === value.length, 'a large file is read completely');
   }
   client.close();
 }
@@ -72,12 +72,12 @@ export async function memoryIsBack(node: Doozerd, bytesMax: number): Promise<num
 
 /** Verifies that the node is still running and that its log contains no internal error. */
 export function isUnharmed(node: Doozerd): void {
-  expect(node.isRunning, `${node.address} runs`);
+  expect(node.isRunning, `${node.address} is running`);
   const log = readFileSync(node.logFile, 'utf8');
   const trace = log
     .split('\n')
     // A drill that opens too many connections raises this alarm on purpose.
     .filter((line) => !line.includes('"alarm":"connections-full"'))
     .find((line) => /^\s+at |"stack"|Assertion|"level":"error"/.test(line));
-  expect(trace === undefined, `the log of ${node.address} holds no stack trace: ${trace}`);
+  expect(trace === undefined, `the log of ${node.address} contains no stack trace: ${trace}`);
 }

@@ -22,7 +22,7 @@ export class Machine {
 
   /** @throws CannotRun without root, util-linux, iproute2 or kernel support. */
   static async make(scratch: Scratch, name: string): Promise<Machine> {
-    needRoot('it makes namespaces');
+    needRoot('it creates namespaces');
     const kinds = ['--uts', '--net', '--pid', '--mount-proc', '--fork', '--kill-child'];
     // The shell reaps orphans, as an init process does.
     const stay = 'while :; do sleep 1000 & wait $!; done';
@@ -31,7 +31,8 @@ export class Machine {
     scratch.atEnd(async () => void outer.kill('SIGKILL'));
     const said: string[] = [];
     await new Promise<void>((resolve, reject) => {
-      const refuse = () => reject(new CannotRun(`cannot make namespaces: ${said.join('').trim()}`));
+      const refuse = () =>
+        reject(new CannotRun(`cannot create namespaces: ${said.join('').trim()}`));
       outer.once('error', (error) => reject(new CannotRun(`needs "unshare": ${error.message}`)));
       outer.once('exit', refuse);
       outer.stderr.on('data', (chunk: Buffer) => said.push(chunk.toString()));
@@ -58,6 +59,7 @@ export class Machine {
 
 export function childOf({ pid }: ChildProcess): number {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
-  if (!/^\d+$/.test(children)) throw new Error(`process ${pid} has not one child: "${children}"`);
+  if (!/^\d+$/.test(children))
+    throw new Error(`process ${pid} does not have exactly one child: "${children}"`);
   return Number(children);
 }

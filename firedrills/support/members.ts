@@ -12,7 +12,7 @@ export type Members = { readonly voters: readonly string[]; readonly learners: r
 /** Returns the addresses of the voters and learners. @throws during a membership change. */
 export async function membersOf(client: Client): Promise<Members> {
   const { membership } = await client.members();
-  if (membership.outgoing !== null) throw new Error('a change of members is under way');
+  if (membership.outgoing !== null) throw new Error('a membership change is in progress');
   const addressOf = (id: (typeof membership.voters)[number]) => membership.addresses.get(id) ?? '';
   return {
     voters: [...membership.voters].map(addressOf),
@@ -25,7 +25,7 @@ export async function membersOf(client: Client): Promise<Members> {
  * Returns the elapsed time.
  */
 export async function allVote(campaign: Campaign, client: Client, voters: number): Promise<number> {
-  const { tookMs } = await until(`${voters} that run to vote`, withinMs, async () => {
+  const { tookMs } = await until(`${voters} running nodes to be voters`, withinMs, async () => {
     const { voters: now } = (await client.members()).membership;
     if (now.length !== voters) return null;
     // A node that lost its data returns at the same address with a new id, while its old id is
@@ -55,8 +55,8 @@ export async function attachFresh(
 ): Promise<void> {
   const address = campaign.cluster.address(place);
   campaign.start(place, campaign.pick(campaign.places));
-  campaign.story.tell(`attached a fresh one: ${address}`);
-  await until('the fresh one to be a member', withinMs, async () => {
+  campaign.story.tell(`attached a new node: ${address}`);
+  await until('the new node to become a member', withinMs, async () => {
     const { voters, learners } = await membersOf(client);
     return voters.includes(address) || learners.includes(address) ? true : null;
   });

@@ -28,11 +28,11 @@ export function numbersGiven<T extends Readonly<Record<string, number>>>(
     const name = word.replace(/^--/, '');
     if (!word.startsWith('--') || !Object.hasOwn(options, name)) {
       const known = Object.keys(options).map((each) => `--${each} N`);
-      throw new UsageError(`"${word}" is no option; there are ${known.join(' and ')}`);
+      throw new UsageError(`unknown option "${word}"; the options are ${known.join(' and ')}`);
     }
     const value = Number(text);
     if (text === '' || !Number.isInteger(value) || value < 0 || value > 2 ** 31) {
-      throw new UsageError(`${word} ${text}: a whole number is wanted`);
+      throw new UsageError(`${word} ${text}: must be a whole number`);
     }
     given[name] = value;
   }

@@ -31,7 +31,7 @@ async function check(client: DoozerClient, { path, value, rev }: Acknowledged): 
   const found = Buffer.from(response.value ?? []).toString();
   if (response.rev === rev && found === value) return;
   throw new Error(
-    `Acknowledged and lost: ${path} was "${value}" at revision ${rev}, and is "${found}" at ${response.rev}`,
+    `Lost an acknowledged write: ${path} was "${value}" at revision ${rev}, and is "${found}" at ${response.rev}`,
   );
 }
 

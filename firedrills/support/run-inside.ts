@@ -32,7 +32,7 @@ export async function runInside(
     story.row = row;
   });
   const status = await ended;
-  if (status !== 0) throw new Error(`the drill inside ended with ${status}; see above`);
+  if (status !== 0) throw new Error(`the inner drill exited with ${status}; see above`);
 }
 
 /** Terminates the inner process when the outer one exits, so that nothing is left running. */

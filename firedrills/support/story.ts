@@ -27,6 +27,6 @@ export class Story {
   /** Prints a measurement, which is repeated at the end. */
   figure(text: string): void {
     this.figures.push(text);
-    this.tell(`figure: ${text}`);
+    this.tell(`result: ${text}`);
   }
 }

@@ -30,7 +30,7 @@ export async function until<T>(
     }
     if (nowMs() - startMs > patienceMs) {
       const seen = last instanceof Error ? ` (last: ${last.message})` : '';
-      throw new Error(`Waited ${patienceMs} ms in vain for ${what}${seen}`);
+      throw new Error(`Timed out after ${patienceMs} ms waiting for ${what}${seen}`);
     }
     await pause(everyMs);
   }

@@ -47,7 +47,7 @@ export async function drill(
   nodes = await comeBack(scratch, cluster, story, files);
   const lostByStop = await missing(cluster, stopped);
   expect(lostByStop.length === 0, `after SIGTERM nothing is missing, not ${lostByStop.length}`);
-  story.figure(`SIGTERM: all ${stopped.acknowledged.size} acknowledged writes are there`);
+  story.figure(`SIGTERM: all ${stopped.acknowledged.size} acknowledged writes are present`);
 }
 
 async function planned(scratch: Scratch, given: string | null): Promise<DrillCluster> {
@@ -57,7 +57,7 @@ async function planned(scratch: Scratch, given: string | null): Promise<DrillClu
   const cluster = DrillCluster.at(scratch, seeds, ...more);
   if (given === null) mkdirSync(store);
   const { status, stderr } = await cluster.doozer([0], ['backup', 'init', store]);
-  expect(status === 0, `the store is marked (${stderr})`);
+  expect(status === 0, `the store is initialised (${stderr})`);
   return cluster;
 }
 
@@ -73,7 +73,7 @@ function optionsOf(words: readonly string[]): Options {
     ['--store', '--files', '--seconds'].includes(name),
   );
   if (isKnown && options.files >= 0 && options.seconds > 0) return options;
-  throw new UsageError('there are --seconds N, --files N and --store STORE');
+  throw new UsageError('the options are --seconds N, --files N and --store STORE');
 }
 
 const open = (
@@ -151,11 +151,11 @@ async function comeBack(
   const startMs = nowMs();
   const nodes = places.map((place) => cluster.start(place));
   // Any node may be the first to serve. The others join it.
-  await until('the cluster to answer', patienceMs, () =>
+  await until('the cluster to respond', patienceMs, () =>
     cluster.ask(places, (client) => client.rev()),
   );
   const took = Math.round(nowMs() - startMs);
-  story.figure(`all folders lost: back with ${files} files ${took} ms after the start`);
+  story.figure(`all data directories lost: restored ${files} files ${took} ms after the start`);
   await until('one cluster of three', 30_000, () =>
     cluster.ask([0], async (client) => {
       const { membership } = await client.members();

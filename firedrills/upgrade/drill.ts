@@ -61,7 +61,7 @@ async function roll(campaign: Campaign, released: string): Promise<void> {
  */
 async function finish(campaign: Campaign, release: Release): Promise<void> {
   const doozer = (...words: string[]) => campaign.cluster.doozer(campaign.places, words);
-  await until('doozer status to say what is left to do', 10_000, async () => {
+  await until('doozer status to report whether the upgrade must be finished', 10_000, async () => {
     const { stdout } = await doozer('-json', 'status');
     return JSON.parse(stdout).upgradeWaits === release.behaviourVersion < newestVersion
       ? true
@@ -81,10 +81,10 @@ async function restart(campaign: Campaign, place: number, release: string | null
   if (release === null) cluster.releaseAt.delete(place);
   else cluster.releaseAt.set(place, release);
   campaign.start(place);
-  const { tookMs } = await until('doozer status to say healthy', 120_000, async () =>
+  const { tookMs } = await until('doozer status to report healthy', 120_000, async () =>
     (await cluster.doozer(campaign.places, ['status'])).status === 0 ? true : null,
   );
-  const [kind, which] = release === null ? ['upgrade', 'new'] : ['way back', 'old'];
+  const [kind, which] = release === null ? ['upgrade', 'new'] : ['rollback', 'old'];
   const text = `${cluster.address(place)} runs the ${which} release, healthy after ${tookMs} ms`;
   campaign.fault(kind, text);
 }
@@ -99,7 +99,7 @@ async function startProgram(released: string, addresses: readonly string[]) {
     for (; !stopping.signal.aborted; count += 2) {
       const revision = await client.set('/program', String(count), -1);
       const file = await client.get('/program');
-      expect(file?.revision === revision, `the file is of revision ${revision}`);
+      expect(file?.revision === revision, `the file has revision ${revision}`);
     }
     return count;
   };
@@ -124,6 +124,6 @@ function noneFailed({ recorder, story }: Campaign): void {
     ({ told }) =>
       told?.kind === 'unknown' || (told?.kind === 'refused' && told.code !== 'ERR_REV_MISMATCH'),
   );
-  story.figure(`${asked.length} requests of our library, ${failed.length} failed`);
+  story.figure(`${asked.length} requests of the current library, ${failed.length} failed`);
   expect(failed.length === 0, `no request fails: ${JSON.stringify(failed.slice(0, 3))}`);
 }

@@ -18,10 +18,10 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
   const uri = `doozer:?ca=${cluster.address(0)}`;
   const watch = follow(scratch.client(uri, ['-json', '-r', '1', 'watch', '/**']));
   const wait = follow(scratch.client(uri, ['-json', 'wait', '/the/end']));
-  await until('the watch to begin', 10_000, () => (watch.out() === '' ? null : true));
+  await until('the watch to start', 10_000, () => (watch.out() === '' ? null : true));
   // A command that cannot reach a node at startup exits, so wait until both are connected.
   const bothAreThere = async () => ((await connectionsTo(cluster.address(0))) >= 2 ? true : null);
-  await until('both to be connected', 10_000, bothAreThere);
+  await until('both commands to connect', 10_000, bothAreThere);
 
   const load = new Load(cluster.addresses, writers, 2000);
   for (let round = 0; round < rounds; round++) {
@@ -31,29 +31,33 @@ export async function drill(scratch: Scratch, story: Story): Promise<void> {
       nodes[place] = cluster.start(place);
       await cluster.ready(place);
     }
-    story.tell(`each of the three was killed and started again, ${round + 1} of ${rounds}`);
+    story.tell(`killed and restarted each of the three nodes, round ${round + 1} of ${rounds}`);
   }
   await load.stop();
   for (const node of nodes) await node.kill();
-  story.tell('all three are killed');
-  await until('the watch to say so', awayMs, () => (/no node has/.test(watch.err()) ? true : null));
+  story.tell('killed all three nodes');
+  await until('the watch to report the outage', awayMs, () =>
+    /no node has/.test(watch.err()) ? true : null,
+  );
   story.tell(watch.err().trim());
   for (const place of places) nodes[place] = cluster.start(place);
   await cluster.ready(0);
   const { stdout } = await cluster.doozer([0], ['set', '/the/end', '-1'], 'x');
   const end = Number(stdout);
-  await until('the watch to get there', 20_000, () => (lastOf(watch.out()) >= end ? true : null));
+  await until('the watch to reach the final revision', 20_000, () =>
+    lastOf(watch.out()) >= end ? true : null,
+  );
 
   const revisions = revisionsOf(watch.out());
   const from = revisions[0] ?? 0;
   const wrong = revisions.findIndex((revision, i) => revision !== from + i);
-  expect(wrong < 0, `revision ${from + wrong} is at its place, not ${revisions[wrong]}`);
-  await until('the wait to end', 20_000, () => (wait.child.exitCode === null ? null : true));
-  expect(wait.child.exitCode === 0, `wait ends well: ${wait.err()}`);
-  expect(wait.out().includes(`"revision":${end},`), `wait tells revision ${end}: ${wait.out()}`);
+  expect(wrong < 0, `the next revision is ${from + wrong}, not ${revisions[wrong]}`);
+  await until('the wait to exit', 20_000, () => (wait.child.exitCode === null ? null : true));
+  expect(wait.child.exitCode === 0, `wait exits with status 0: ${wait.err()}`);
+  expect(wait.out().includes(`"revision":${end},`), `wait prints revision ${end}: ${wait.out()}`);
   // The command checks every five seconds, so its notice may come after the event.
   const isBack = () => (/reconnected to the cluster/.test(watch.err()) ? true : null);
-  await until('the watch to say that a node is there again', awayMs, isBack);
+  await until('the watch to report that a node responds again', awayMs, isBack);
   story.figure(
     `watch over ${rounds * places.length} kills and the loss of all nodes: ${revisions.length} records, each revision from ${from} to ${from + revisions.length - 1} once`,
   );

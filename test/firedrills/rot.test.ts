@@ -37,7 +37,7 @@ test('corruption is detected in every record of a sync that the ring lists', asy
   expect(length).toBe(6);
   for (let i = 0; i < length; i++) {
     const disk = await threeSyncs();
-    const record = must(completeRecords(bytesOf(disk))[i], 'it is there');
+    const record = must(completeRecords(bytesOf(disk))[i], 'the record exists');
     const said = await saidAfterFlip(disk, record.from + 45 - (i % 2) * 20);
     expect(
       said.some((line) => /suspect|damaged|rotten/.test(line)),
@@ -56,6 +56,6 @@ test('a last sync without a slot is excluded, because it counts as a torn tail',
     if (is !== 0) disk.rot(segment, i, is);
   }
   expect(completeRecords(bytesOf(disk))).toEqual(whole.slice(0, 4));
-  const last = must(whole[4], 'it is there');
+  const last = must(whole[4], 'the record exists');
   expect(await saidAfterFlip(disk, last.from + 45)).toContain('torn end of the log was truncated');
 });

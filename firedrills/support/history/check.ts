@@ -79,7 +79,10 @@ function replay({ history, finals, baseline, newest }: Recorded): NaiveTree {
     const isNews = other === undefined || (other.by === undefined && change.by !== undefined);
     if (isNews) changes.set(change.revision, change);
     else if (!agrees(change, other)) {
-      throw new Violation('stateMachine', `${who} tells ${shown(change)}, others ${shown(other)}`);
+      throw new Violation(
+        'stateMachine',
+        `${who} reports ${shown(change)}, but others report ${shown(other)}`,
+      );
     }
   };
   for (const { node, changes } of finals) for (const change of changes) take(node, change);
@@ -94,7 +97,7 @@ function replay({ history, finals, baseline, newest }: Recorded): NaiveTree {
       tree.begin({ by, wallSeconds: (by?.time ?? 0) / 1000 });
       tree.follow({ ...change, path: change.path as Path, body: utf8(change.body) });
     } else if (revision <= baseline) tree.nop();
-    else throw new Violation('revision', `nobody tells of revision ${revision}`);
+    else throw new Violation('revision', `no node or watch reports revision ${revision}`);
   }
   return tree;
 }
@@ -114,7 +117,7 @@ function checkFinal({ node, oldest, changes, files }: FinalState, tree: NaiveTre
   const [wanted, held] = [made.filter(isOfDrill), files.filter(isOfDrill)];
   const at = differAt(wanted, held);
   if (at === -1) return;
-  throw new Violation('model', `${node} holds ${shown(held[at])}, and not ${shown(wanted[at])}`);
+  throw new Violation('model', `${node} has ${shown(held[at])} instead of ${shown(wanted[at])}`);
 }
 
 /**

@@ -32,7 +32,7 @@ export class OldClient {
 
   /** @throws ERR_UNREACHABLE if nothing was sent. */
   readonly ask = async (asked: Asked): Promise<Told> => {
-    if (!isSingle(asked)) throw new TypeError(`doozer of 2011 knows no ${asked.kind}`);
+    if (!isSingle(asked)) throw new TypeError(`the legacy protocol does not support ${asked.kind}`);
     const client = await this.#connected();
     const withinMs = asked.kind === 'wait' ? waitPatienceMs : patienceMs;
     const response = await client.ask(requestOf(asked), withinMs).catch(() => null);

@@ -44,7 +44,7 @@ export async function readFinal(
       }
       const isSame = (await client.status()).address === address && (await client.self()) === node;
       if (isSame) return { node, oldest, changes, files };
-      last = new Error('another node answered');
+      last = new Error('another node responded');
     } catch (error) {
       last = error;
     } finally {
@@ -52,7 +52,7 @@ export async function readFinal(
     }
   }
   const reason = last instanceof Error ? last.message : String(last);
-  throw new Error(`${address} did not tell its history: ${reason}`);
+  throw new Error(`cannot read the history of ${address}: ${reason}`);
 }
 
 async function history(

@@ -53,7 +53,7 @@ export class Backend {
   /** Waits for the next request from a gateway. */
   async isAsked(): Promise<void> {
     const before = this.#asked;
-    const what = `${this.address} to be asked again`;
+    const what = `${this.address} to receive a request again`;
     await until(what, 20_000, () => (this.#asked > before ? true : null));
   }
 

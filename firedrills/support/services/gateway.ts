@@ -67,7 +67,7 @@ export class DrillGateway {
   /** Waits until the gateway lists exactly these instances of `service`. */
   async knows(service: string, addresses: readonly string[], withinMs: number): Promise<void> {
     const wanted = [...addresses].sort().join(' ');
-    await until(`${wanted} to be what a gateway knows of "${service}"`, withinMs, async () => {
+    await until(`a gateway to list ${wanted} for "${service}"`, withinMs, async () => {
       const { services } = await this.told();
       const there = (services[service] ?? []).filter(({ gone }) => !gone);
       const known = there.map(({ instance }) => instance?.address ?? '');

@@ -30,12 +30,12 @@ export async function findBucket(url: string, env: Env): Promise<Bucket> {
   const parts = rest.split('/').filter((part) => part !== '');
   if (bucket === '' || parts.some((part) => /^\.\.?$/.test(part)))
     throw bad(
-      'A store in S3 is named s3://BUCKET/PREFIX; credentials, endpoint and region come from the environment',
+      'Invalid S3 URL: use s3://BUCKET/PREFIX; credentials, endpoint and region come from the environment',
     );
   const profile = await readProfile(env);
   const endpoint = endpointOf(env, profile, 's3');
   if (endpoint !== null && !isEndpoint(endpoint))
-    throw bad('The endpoint of S3 in AWS_ENDPOINT_URL is no URL like https://HOST:PORT');
+    throw bad('Invalid S3 endpoint in AWS_ENDPOINT_URL: use a URL of the form https://HOST:PORT');
   return {
     bucket,
     prefix: parts.map((part) => `${part}/`).join(''),

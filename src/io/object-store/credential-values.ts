@@ -22,8 +22,7 @@ export function keys(
 ): Credentials | null {
   const [id, secret] = [trimmed(accessKeyId), trimmed(secretAccessKey)];
   if (id === '' && secret === '') return null;
-  if (id === '' || secret === '')
-    throw refused(`of the credentials for S3 one half is missing: set both ${source}`);
+  if (id === '' || secret === '') throw refused(`incomplete S3 credentials: set both ${source}`);
   return {
     accessKeyId: id,
     secretAccessKey: secret,
@@ -70,7 +69,7 @@ export function complete(source: string, found: Readonly<Record<string, unknown>
     typeof found[name] === 'string' ? found[name] : undefined;
   const token = word('SessionToken') ?? word('Token');
   const given = keys(source, word('AccessKeyId'), word('SecretAccessKey'), token);
-  if (given === null) throw refused(`${source} gave no credentials for S3`);
+  if (given === null) throw refused(`${source} returned no S3 credentials`);
   const endsMs = Date.parse(word('Expiration') ?? '');
   return { ...given, endsMs: Number.isNaN(endsMs) ? null : endsMs };
 }

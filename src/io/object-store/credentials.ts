@@ -87,15 +87,13 @@ export async function findCredentials(
   if (given !== null && !isSource) return given;
   if (given === null && tokenFile && role) return assumeRoleWithWebIdentity(sts, role, tokenFile);
   if (profile.settings === null && env['AWS_PROFILE'])
-    throw refused(
-      `there is no profile "${profile.name}", which AWS_PROFILE names, in ~/.aws/config`,
-    );
+    throw refused(`the profile "${profile.name}" in AWS_PROFILE does not exist in ~/.aws/config`);
   const found =
     (await inProfile(env, sts, profile, [])) ?? (await ofContainer(env)) ?? (await ofInstance(env));
   if (found !== null) return found;
   const unread = profile.unreadable.map((what) => `; cannot read ${what}`).join('');
   throw refused(
-    `there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give this user a file ~/.aws/credentials or this machine a role${unread}`,
+    `no S3 credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, create ~/.aws/credentials for this user, or assign a role to this machine${unread}`,
   );
 }
 
@@ -174,13 +172,13 @@ async function ownCredentials(env: Env, { name, settings }: Profile): Promise<Cr
   const command = settings?.get('credential_process');
   if (command !== undefined) return byCommand(env, command, source);
   if (settings?.has('sso_session') || settings?.has('sso_start_url'))
-    throw needsLogin(name, 'logs in by SSO');
+    throw needsLogin(name, 'uses SSO login');
   return null;
 }
 
 const needsLogin = (name: string, reason: string): ClusterError =>
   refused(
-    `the profile "${name}" ${reason}; let AWS_PROFILE name a profile that has: credential_process = aws configure export-credentials --profile ${name} --format process`,
+    `the profile "${name}" ${reason}; set AWS_PROFILE to a profile with: credential_process = aws configure export-credentials --profile ${name} --format process`,
   );
 
 async function byCommand(env: Env, command: string, source: string): Promise<Credentials> {
@@ -196,8 +194,9 @@ async function byCommand(env: Env, command: string, source: string): Promise<Cre
     if (error instanceof ClusterError) throw error;
     // The command's stdout may contain the secret, so only stderr is quoted.
     const stderr = error instanceof Error && 'stderr' in error ? String(error.stderr) : '';
-    const why = trimmed(stderr).split('\n').at(-1)?.slice(0, 200) || 'it failed or took too long';
-    throw refused(`${what} gave no credentials: ${why}`);
+    const why =
+      trimmed(stderr).split('\n').at(-1)?.slice(0, 200) || 'the command failed or timed out';
+    throw refused(`${what} returned no credentials: ${why}`);
   }
 }
 
@@ -208,9 +207,7 @@ async function ofContainer(env: Env): Promise<Credentials | null> {
   if (url === '') return null;
   const source = "the container's role";
   if (!mayHaveToken(url))
-    throw refused(
-      'AWS_CONTAINER_CREDENTIALS_FULL_URI is neither https nor an address of this machine',
-    );
+    throw refused('AWS_CONTAINER_CREDENTIALS_FULL_URI must use HTTPS or a local address');
   const file = env['AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE'];
   // The token is rotated while the process runs, so read it on every request.
   const token = file

@@ -6,30 +6,33 @@ import { refused, unreachable } from './failure.ts';
 export function folderFailure(root: string, cause: unknown): unknown {
   const code = codeOf(cause);
   if (cause instanceof ClusterError || code === '') return cause;
-  const folder = `The folder of backups "${root}"`;
+  const folder = `The backup directory "${root}"`;
   switch (code) {
     case 'ENOENT':
     case 'ENOTDIR':
-      return refused(`${folder} does not exist: mount it, or make it first`, cause);
+      return refused(`${folder} does not exist: mount or create it first`, cause);
     case 'EACCES':
     case 'EPERM':
-      return refused(`${folder} may not be used by this user: change its owner or mode`, cause);
+      return refused(`${folder} is not accessible to this user: change its owner or mode`, cause);
     case 'EROFS':
       return refused(
-        `${folder} is read-only here: mount it for writing, or name it in the service's ReadWritePaths=`,
+        `${folder} is read-only: mount it read-write, or add it to the service's ReadWritePaths=`,
         cause,
       );
     case 'ENOSPC':
-      return refused(`${folder} has no room left: make room there`, cause);
+      return refused(`${folder} is full: free some space`, cause);
     case 'EDQUOT':
-      return refused(`${folder} has no room left for this user: raise the quota`, cause);
+      return refused(`${folder} has reached this user's quota: raise the quota`, cause);
     case 'ESTALE':
     case 'ENOTCONN':
-      return unreachable(`${folder} has lost its file server: mount it anew if it stays so`, cause);
+      return unreachable(
+        `${folder} is disconnected from its file server: remount it if this persists`,
+        cause,
+      );
     case 'ETIMEDOUT':
-      return unreachable(`${folder} does not answer: look at its file server`, cause);
+      return unreachable(`${folder} does not respond: check its file server`, cause);
     default:
-      return unreachable(`${folder} does not work: ${code}; look at its disk or server`, cause);
+      return unreachable(`${folder} failed with ${code}: check its disk or file server`, cause);
   }
 }
 

@@ -71,7 +71,7 @@ export class FolderStore implements ObjectStore {
       givenUp = true;
       if (!begun || !(error instanceof ClusterError) || error.code !== 'ERR_STORE_UNREACHABLE')
         throw error;
-      const message = `It is not known whether "${name}" was claimed: ${error.message}`;
+      const message = `Cannot determine whether "${name}" was claimed: ${error.message}`;
       throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause: error });
     }
     return isOurs;
@@ -184,7 +184,7 @@ export class FolderStore implements ObjectStore {
   }
 
   #at(name: string): string {
-    assert(isObjectName(name), `"${name}" can be the name of an object`);
+    assert(isObjectName(name), `"${name}" is a valid object name`);
     return join(this.#root, name);
   }
 
@@ -270,7 +270,7 @@ class Turns {
         if (at !== -1 && this.#live > 0) return void timer.refresh();
         if (at !== -1) this.#waiting.splice(at, 1);
         endLive();
-        reject(Object.assign(new Error(`no answer within ${boundMs} ms`), { code: 'ETIMEDOUT' }));
+        reject(Object.assign(new Error(`no response within ${boundMs} ms`), { code: 'ETIMEDOUT' }));
       }, boundMs);
       if (this.#free > 0) begin();
       else this.#waiting.push(begin);

@@ -14,13 +14,13 @@ import { FolderStore } from './folder.ts';
  * @throws ERR_BAD_ARGUMENT
  */
 export async function openStore(url: string, env: Env): Promise<ObjectStore> {
-  if (url === '') throw bad('the name of a store of backups is empty');
+  if (url === '') throw bad('the URL of the backup store is empty');
   const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(url)?.[1]?.toLowerCase();
   if (scheme === undefined) return new FolderStore(resolve(url));
   if (scheme === 'file') return new FolderStore(resolve(pathOf(url)));
   if (scheme === 's3') return openBucket(url, env);
   // The rest of the URL may contain a secret.
-  throw bad(`"${scheme}://" names no store of backups: take s3://BUCKET/PREFIX or a folder`);
+  throw bad(`unsupported backup store "${scheme}://": use s3://BUCKET/PREFIX or a directory`);
 }
 
 /** Tests override `tryMs` and `pageNames` to get short timeouts and small pages. */
@@ -46,7 +46,7 @@ function pathOf(url: string): string {
   try {
     return fileURLToPath(url);
   } catch {
-    throw bad(`"${url}" names no folder of this machine: write file:///PATH`);
+    throw bad(`"${url}" is not a local directory: use file:///PATH`);
   }
 }
 

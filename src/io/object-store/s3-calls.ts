@@ -92,7 +92,7 @@ export class S3Calls {
   }
 
   #error(call: S3Call, failure: Failure, tries: number, isSent: boolean): ClusterError {
-    const often = tries > 1 ? ` (${tries} tries)` : '';
+    const often = tries > 1 ? ` (${tries} attempts)` : '';
     const object = failure.isAboutObject ? `"${call.key}" in ` : '';
     const message = `Cannot use ${object}${placeOf(this.#bucket)}: ${failure.message}${often}`;
     return new ClusterError(failure.code, message, {
@@ -184,7 +184,7 @@ export class S3Calls {
       url = redirectTarget(url, location, call.key);
     }
     throw refused(
-      `it redirects more than ${limits.storeRedirectsMax} times: correct AWS_ENDPOINT_URL`,
+      `the server redirects more than ${limits.storeRedirectsMax} times: correct AWS_ENDPOINT_URL`,
     );
   }
 

@@ -39,7 +39,7 @@ const isOriginStatus = (status: number): boolean => status >= 520 && status <= 5
 export const unencrypted: Failure = {
   code: 'ERR_STORE_REFUSED',
   message:
-    'it stored an object without confirming server-side encryption: unset DOOZER_S3_SSE and DOOZER_S3_SSE_KMS_KEY_ID, and use -backup-key',
+    'the server stored an object without confirming server-side encryption: unset DOOZER_S3_SSE and DOOZER_S3_SSE_KMS_KEY_ID, and use -backup-key',
   isPassing: false,
   isSent: true,
 };
@@ -54,19 +54,22 @@ export const credentialCodes: ReadonlySet<string> = new Set([
 ]);
 
 const advice = new Map([
-  ['NoSuchBucket', 'there is no such bucket: create it, or correct its name'],
+  ['NoSuchBucket', 'the bucket does not exist: create it, or correct its name'],
   [
     'AccessDenied',
-    'this user has no right to that: s3:GetObject, s3:PutObject and s3:ListBucket are needed, and s3:DeleteObject to remove old backups; a bucket policy may also require DOOZER_S3_SSE',
+    'access denied: grant s3:GetObject, s3:PutObject and s3:ListBucket, and s3:DeleteObject to prune old backups; a bucket policy may also require DOOZER_S3_SSE',
   ],
-  ['InvalidAccessKeyId', 'it does not know the access key: correct the credentials'],
-  ['SignatureDoesNotMatch', 'the secret key does not fit the access key: correct the credentials'],
-  ['ExpiredToken', 'the credentials have expired: log in again, or give this machine a role'],
+  ['InvalidAccessKeyId', 'unknown access key: correct the credentials'],
+  [
+    'SignatureDoesNotMatch',
+    'the secret key does not match the access key: correct the credentials',
+  ],
+  ['ExpiredToken', 'the credentials have expired: log in again, or assign a role to this machine'],
   [
     'InvalidObjectState',
     'the object is in cold storage: restore it there first (aws s3api restore-object), and exclude this prefix from lifecycle rules',
   ],
-  ['RequestTimeTooSkewed', "this machine's clock is off: correct it"],
+  ['RequestTimeTooSkewed', "this machine's clock is wrong: correct it"],
 ]);
 
 /** Classifies an error response. `region` is the region for which the request was signed. */
@@ -79,12 +82,13 @@ export function answerFailure(answer: S3Answer, region: string, source: string):
   if (other !== null && other !== region && status < 500)
     why = `the bucket is in the region ${other}, not ${region}: set AWS_REGION=${other}`;
   if (/Quota|StorageFull|TooManyKeys/i.test(code) || status === 507)
-    why = 'it has no room left: make room there, or raise the quota';
+    why = 'the store is full: free some space, or raise the quota';
   if (code === '' && !isPassing)
-    why = `it answers with status ${status} as no S3 server does: correct AWS_ENDPOINT_URL`;
+    why = `the response (status ${status}) is not from an S3 server: correct AWS_ENDPOINT_URL`;
   return {
     code: isPassing ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
-    message: why ?? `it answers ${code || `status ${status}`}${said(answer.message)}`,
+    message:
+      why ?? `the server responded with ${code || `status ${status}`}${said(answer.message)}`,
     ...(code === 'InvalidObjectState' && { cause: { isArchived: true }, isAboutObject: true }),
     isPassing,
     isSent: isPassing && status !== 503 && status !== 429,
@@ -120,8 +124,8 @@ export function networkFailure(error: unknown): Failure {
   return {
     code: isRefused ? 'ERR_STORE_REFUSED' : 'ERR_STORE_UNREACHABLE',
     message: isRefused
-      ? `no safe connection${via}: ${code}; give its authority's certificate in AWS_CA_BUNDLE or NODE_EXTRA_CA_CERTS, or correct AWS_ENDPOINT_URL`
-      : `no answer${via}: ${code || message}; look at the server and the way to it`,
+      ? `TLS connection failed${via}: ${code}; set AWS_CA_BUNDLE or NODE_EXTRA_CA_CERTS to the server's CA certificate, or correct AWS_ENDPOINT_URL`
+      : `no response${via}: ${code || message}; check the server and the network`,
     cause: error,
     isPassing: !isRefused,
     isSent: !isRefused && !notSent.test(code),

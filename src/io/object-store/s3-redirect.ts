@@ -9,14 +9,16 @@ import { refused } from './failure.ts';
 export function redirectTarget(from: URL, location: string, key: string): URL {
   const to = URL.canParse(location, from.href) ? new URL(location, from) : null;
   if (to === null || !/^https?:$/.test(to.protocol) || to.username + to.password !== '')
-    throw refused('it redirects to an invalid location: correct AWS_ENDPOINT_URL');
+    throw refused('the server redirects to an invalid location: correct AWS_ENDPOINT_URL');
   if (from.protocol === 'https:' && to.protocol === 'http:')
     throw refused(
-      `it redirects from HTTPS to unencrypted ${to.origin}: correct the server or AWS_ENDPOINT_URL`,
+      `the server redirects from HTTPS to unencrypted ${to.origin}: correct the server or AWS_ENDPOINT_URL`,
     );
   // Otherwise a PUT or DELETE could reach another object, or the bucket itself.
   if (key !== '' && !decodedPath(to).endsWith(`/${key}`))
-    throw refused(`it redirects to another object at ${to.origin}: correct AWS_ENDPOINT_URL`);
+    throw refused(
+      `the server redirects to another object at ${to.origin}: correct AWS_ENDPOINT_URL`,
+    );
   // A listing without its parameters would return other objects.
   const missing = [...from.searchParams].filter(([name]) => !to.searchParams.has(name));
   const added = missing.map(([name, value]) => `${encoded(name)}=${encoded(value)}`);

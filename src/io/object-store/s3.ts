@@ -51,7 +51,7 @@ export class S3Store implements ObjectStore {
     const found = await this.read(name).catch(() => null);
     if (found !== null) return sameBytes(found, body);
     // A request that is still in flight may be executed later.
-    const message = `It is not known whether "${name}" was claimed: ${why.message}`;
+    const message = `Cannot determine whether "${name}" was claimed: ${why.message}`;
     throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause: why });
   }
 
@@ -79,7 +79,10 @@ export class S3Store implements ObjectStore {
       answer.status !== 206 ||
       (Number(from) === range.from &&
         part.length === Math.min(range.bytes, Number(all) - range.from));
-    if (!isWhole) throw unreachable(`Cannot use ${this.name}: it gave another part of "${name}"`);
+    if (!isWhole)
+      throw unreachable(
+        `Cannot use ${this.name}: the server returned the wrong range of "${name}"`,
+      );
     return part;
   }
 
@@ -91,7 +94,7 @@ export class S3Store implements ObjectStore {
         // Not every server supports `start-after`.
         if (!isObjectName(object.name) || object.name <= after) continue;
         if (object.name <= last)
-          throw refused(`${this.name} does not list names in order: take another kind of bucket`);
+          throw refused(`${this.name} does not list objects in order: use another type of bucket`);
         last = object.name;
         yield object;
       }
@@ -123,13 +126,13 @@ export class S3Store implements ObjectStore {
       const answer = await this.#calls.ask({ method: 'GET', key: '', query });
       const page = parseXml(textOf(answer.body));
       if (page?.name !== 'ListBucketResult')
-        throw unreachable(`Cannot use ${this.name}: it gave no list of objects`);
+        throw unreachable(`Cannot use ${this.name}: the response is not a list of objects`);
       yield page;
       if (textIn(page, 'IsTruncated') !== 'true') return;
       const token = textIn(page, 'NextContinuationToken');
       // A repeated token would loop forever.
       if (token === undefined || token === query['continuation-token'])
-        throw refused(`${this.name} does not list page by page: take another server`);
+        throw refused(`${this.name} does not support paginated listings: use another server`);
       delete query['start-after'];
       query['continuation-token'] = token;
     }

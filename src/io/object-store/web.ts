@@ -14,7 +14,7 @@ export async function bodyOf(
     onChunk?.();
     pieces.push(piece);
     bytes += piece.length;
-    if (bytes > bytesMax) throw new Error(`an answer of more than ${bytesMax} bytes`);
+    if (bytes > bytesMax) throw new Error(`the response exceeds ${bytesMax} bytes`);
   }
   const [only] = pieces;
   if (only !== undefined && pieces.length === 1) return only;

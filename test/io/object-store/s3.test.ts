@@ -29,7 +29,8 @@ async function failureOf(call: Promise<unknown>): Promise<ClusterError> {
     () => null,
     (reason: unknown) => reason,
   );
-  if (!(error instanceof ClusterError)) throw new Error(`no refusal, but ${String(error)}`);
+  if (!(error instanceof ClusterError))
+    throw new Error(`expected a ClusterError, got ${String(error)}`);
   // Neither the secret nor the signature may reach a log.
   expect(error.message).not.toMatch(/SKTEST|Signature=/);
   return error;
@@ -53,11 +54,11 @@ describe('S3', () => {
   });
 
   test.each([
-    ['it is told to slow down', { status: 503, code: 'SlowDown' }],
-    ['a good status carries an error', { status: 200, code: 'InternalError' }],
-    ['others write the same name', { status: 409, code: 'ConditionalRequestConflict' }],
-    ['an answer is cut', 'cut' as const],
-    ['an answer is lost', 'lost' as const],
+    ['the server responds with SlowDown', { status: 503, code: 'SlowDown' }],
+    ['a 200 response contains an error', { status: 200, code: 'InternalError' }],
+    ['another client writes the same name', { status: 409, code: 'ConditionalRequestConflict' }],
+    ['a response is truncated', 'cut' as const],
+    ['a response is lost', 'lost' as const],
   ])('retries when %s', async (_, fault) => {
     const store = await open();
     first(2, 'PUT', fault);
