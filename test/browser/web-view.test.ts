@@ -95,11 +95,11 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect((await texts(page, '.facts dd')).at(-1)).toBe('none');
     await page.click('text=Text');
     const granted = node.apply({ kind: 'grant', lengthMs: 9000, window: 0 });
-    if (granted.kind !== 'granted') throw new Error('no lease');
+    if (granted.kind !== 'granted') throw new Error('the lease was not granted');
     const { lease } = granted;
     node.apply({ kind: 'set', path: path('/config'), body: utf8('new'), guard: -1, lease });
     await bodyIs(page, 'new');
-    expect((await texts(page, '.facts dd')).at(-1)).toContain('9.0 s beyond each sign of life');
+    expect((await texts(page, '.facts dd')).at(-1)).toContain('9.0 s after each renewal');
     expect(await texts(page, '.past tbody td.n:first-child')).toEqual(['5', '3']);
     // A link to a file expands only its ancestors.
     await page.goto(`${at}/svc/web/2/`);
@@ -111,10 +111,8 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('expands and collapses the tree by mouse and keyboard, and explains /ctl', async () => {
     const { page } = await look();
     await page.click(item('/ctl'));
-    expect(await textAt(page, '.words')).toContain('What the cluster keeps about itself');
-    expect(await textAt(page, `${item('/ctl/cal')} .hint`)).toBe(
-      'slots: how many voters are wanted',
-    );
+    expect(await textAt(page, '.words')).toContain('Metadata that the cluster stores about itself');
+    expect(await textAt(page, `${item('/ctl/cal')} .hint`)).toBe('voter slots');
     const focused = () => page.evaluate(() => document.activeElement?.getAttribute('data-path'));
     const press = async (key: string, to: string) => {
       await page.keyboard.press(key);
@@ -128,7 +126,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.keyboard.press('Enter');
     await page.waitForSelector(item('/ctl/cal/0'));
     await press('ArrowRight', '/ctl/cal/0');
-    expect(await textAt(page, '.words')).toContain('The id of the node that votes here');
+    expect(await textAt(page, '.words')).toContain('The id of the voter in this slot');
     await press('ArrowLeft', '/ctl/cal');
     await press('End', '/svc');
     await press('ArrowUp', '/ctl/cal/0');
@@ -153,7 +151,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await pathsShown(page)).toEqual(['/svc/web/1']);
     expect(page.url()).toBe(`${at}/?filter=%2Fsvc%2F*%2F1`);
     await page.fill('#filter', 'a b');
-    await page.waitForSelector('text=no glob');
+    await page.waitForSelector('text=invalid glob');
     await page.fill('#filter', '');
     await page.waitForSelector(item('/config'));
   });
@@ -208,7 +206,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector('.body');
     expect(await textAt(page, '.body')).toBe(evil);
     await page.goto(`${at}/${encodeURIComponent(evil)}/`);
-    await page.waitForSelector('.selected:has-text("No file is here.")');
+    await page.waitForSelector('.selected:has-text("No file at this path.")');
     await page.waitForSelector(item('/svc'));
     expect(await textAt(page, '.banner strong')).toBe('');
     expect(await textAt(page, '.trail')).toContain('<img src=x');
@@ -267,7 +265,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     node.leader = node.id;
     await page.waitForSelector('.banner.none', { state: 'attached' });
     node.age = 4000;
-    await says('This node does not hear its leader');
+    await says('This node cannot reach the leader');
     expect(await textAt(page, '.age')).toMatch(/^4\.\d s old$/);
     node.age = null;
     await says('This node is catching up');
@@ -295,7 +293,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
     );
     expect(await textAt(page, '[data-slot="1"]')).toContain('empty');
     expect(await page.locator('svg[role=img]').count()).toBe(3);
-    expect(await textAt(page, '.foot')).toContain('in the backup is 3.0 s old; nothing is missing');
+    expect(await textAt(page, '.foot')).toContain(
+      'in the backup is 3.0 s old; the backup is up to date',
+    );
     expect(await textAt(page, '.foot')).toMatch(/uses 2.* of the memory quota of 1/);
     alarms.raise({ name: 'slot-empty', cause: 'slot 1 is empty', next: '`doozer promote ID`' });
     await page.waitForSelector('.alarms code:has-text("doozer promote ID")');
@@ -304,9 +304,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
       '.timeline li:first-child:has-text("slot 1 was taken by 127.0.0.1:8047")',
     );
     node.leader = null;
-    await page.waitForSelector('.timeline li:first-child:has-text("leads no more")');
+    await page.waitForSelector('.timeline li:first-child:has-text("is no longer the leader")');
     node.leader = otherId;
-    await page.waitForSelector('text=127.0.0.1:8047 leads in term 1');
+    await page.waitForSelector('text=127.0.0.1:8047 is the leader in term 1');
     await page.goBack();
     await page.waitForSelector(item('/ctl'));
   });
@@ -335,7 +335,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await before.client.close();
     await before.kill();
     await page.waitForSelector('.banner.bad:has-text("No connection to this node.")');
-    expect(await textAt(page, '.banner .detail')).toMatch(/Shown is revision \d+, as of .* Trying/);
+    expect(await textAt(page, '.banner .detail')).toMatch(
+      /Showing revision \d+, as of .* Reconnecting/,
+    );
     // The page keeps its data.
     expect(await pathsShown(page)).toContain('/f/deleted');
     // The page stays offline while the restarted node accepts writes, and then catches up.
@@ -345,7 +347,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await client.set('/f/changed', 'y', -1);
     await page.context().setOffline(false);
     await Promise.all([
-      page.waitForSelector('.banner.good:has-text("Connected again.")'),
+      page.waitForSelector('.banner.good:has-text("Reconnected.")'),
       page.waitForSelector(`${item('/f/changed')}.lit`),
       page.waitForSelector(`${item('/f/deleted')}.gone`),
     ]);

@@ -1,8 +1,9 @@
-# Prometheus alert rules for doozer clusters; docs/operations/metrics.md explains the numbers, docs/operations/troubleshooting.md what to do.
+# Prometheus alert rules for doozer clusters.
+# See docs/operations/metrics.md for the metrics and docs/operations/troubleshooting.md for remedies.
 groups:
   - name: doozer
     rules:
-      # Of a node that is down counts the cluster it was in within the last day.
+      # A node that is down counts towards the cluster that it reported within the last day.
       - alert: DoozerNoLeader
         expr: |
           count by (job, cluster) (
@@ -16,13 +17,13 @@ groups:
         labels: { severity: critical }
         annotations:
           {
-            summary: "Nobody leads cluster {{ $labels.cluster }}: nothing can be written. Next: doozer status",
+            summary: "Cluster {{ $labels.cluster }} has no leader and cannot accept writes. Next: doozer status",
           }
       - alert: DoozerNodeDown
         expr: up{job="doozer"} == 0
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} does not answer. Next: doozer status" }
+        annotations: { summary: "{{ $labels.instance }} is down. Next: doozer status" }
       - alert: DoozerNotReady
         expr: doozer_ready{job="doozer"} == 0
         for: 1m
@@ -38,35 +39,35 @@ groups:
         labels: { severity: critical }
         annotations:
           {
-            summary: "{{ $labels.instance }} leads, and writes have no effect. Next: doozer status",
+            summary: "{{ $labels.instance }} is the leader but cannot complete writes. Next: doozer status",
           }
       - alert: DoozerAlarm
         expr: doozer_alarm{job="doozer",alarm!~"no-leader|no-commit"} == 1
         labels: { severity: warning }
         annotations:
           {
-            summary: "{{ $labels.instance }} has the alarm {{ $labels.alarm }}. Next: doozer status",
+            summary: "{{ $labels.instance }} has raised the alarm {{ $labels.alarm }}. Next: doozer status",
           }
       - alert: DoozerDiskFillsUp
         expr: predict_linear(doozer_disk_free_bytes{job="doozer"}[6h], 86400) < 0 or doozer_disk_free_bytes{job="doozer"} < 1e9
         for: 10m
         labels: { severity: warning }
         annotations:
-          { summary: "The disk of {{ $labels.instance }} is full within a day. Next: make room" }
+          { summary: "The disk of {{ $labels.instance }} is almost full or will fill up within a day. Next: free disk space" }
       - alert: DoozerClockDiffers
         expr: abs(doozer_clock_seconds{job="doozer"} - timestamp(doozer_clock_seconds{job="doozer"})) > 2
         for: 5m
         labels: { severity: warning }
         annotations:
           {
-            summary: "The clock of {{ $labels.instance }} is {{ $value }} s off that of Prometheus. Next: timedatectl status",
+            summary: "The clock of {{ $labels.instance }} differs from that of Prometheus by {{ $value }} s. Next: timedatectl status",
           }
       - alert: DoozerLeaderChangesOften
         expr: increase(doozer_leader_changes_total{job="doozer"}[15m]) > 5
         labels: { severity: warning }
         annotations:
           {
-            summary: "{{ $labels.instance }} saw more than 5 leaders in 15 minutes. Next: look at disks, network and event loop",
+            summary: "{{ $labels.instance }} saw more than 5 leader changes in 15 minutes. Next: check disk, network and event loop latency",
           }
       - alert: DoozerEventLoopStands
         expr: nodejs_eventloop_lag_max_seconds{job="doozer"} > 0.3
@@ -74,5 +75,5 @@ groups:
         labels: { severity: warning }
         annotations:
           {
-            summary: "{{ $labels.instance }} stands still for more than 0.3 s again and again. Next: look at CPU and memory",
+            summary: "The event loop of {{ $labels.instance }} repeatedly stalls for more than 0.3 s. Next: check CPU and memory",
           }

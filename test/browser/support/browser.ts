@@ -51,7 +51,7 @@ export class Chromium {
     page.on('pageerror', (error) => this.#complaints.push(error.message));
     page.on('request', (request) => {
       const url = new URL(request.url());
-      if (url.hostname !== '127.0.0.1') this.#complaints.push(`asks ${url.href}`);
+      if (url.hostname !== '127.0.0.1') this.#complaints.push(`unexpected request to ${url.href}`);
     });
     return page;
   }

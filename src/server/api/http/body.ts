@@ -20,16 +20,16 @@ export function bodyOf(
   const tooLarge = (bytes: string): Problem =>
     new Problem(
       'ERR_TOO_LARGE',
-      `A body has at most ${bytesMax} bytes here, this one has ${bytes}`,
+      `The request body is too large: the limit is ${bytesMax} bytes, got ${bytes}`,
     );
   const coding = headers['content-encoding'];
   if (coding !== undefined && coding.toLowerCase() !== 'identity') {
-    const why = `The body is packed ("${coding.slice(0, 80)}"), and would be kept so: send it as it is`;
+    const why = `Content-Encoding "${coding.slice(0, 80)}" is not supported: send the body uncompressed`;
     const told = { status: 415, headers: { 'accept-encoding': 'identity' } };
     throw new Problem('ERR_BAD_ARGUMENT', why, told);
   }
   if (headers['content-range'] !== undefined) {
-    throw new Problem('ERR_BAD_ARGUMENT', 'A part of a file cannot be written, only all of it');
+    throw new Problem('ERR_BAD_ARGUMENT', 'Content-Range is not supported: write the whole file');
   }
   if (Number(headers['content-length'] ?? 0) > bytesMax) {
     throw tooLarge(String(headers['content-length']));

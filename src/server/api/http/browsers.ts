@@ -35,8 +35,8 @@ export function checkOrigin(
   const isWebView =
     from?.hostname === nameIn(own) && from.port !== '' && Number(from.port) === webPort();
   if (!isWebView && !origins.includes(origin)) {
-    const why = `a page of ${origin.slice(0, 200)} may not ask ${own || 'this node'}`;
-    const next = 'if it should, start the nodes with -origin';
+    const why = `origin ${origin.slice(0, 200)} may not access ${own || 'this node'}`;
+    const next = 'to allow it, start the nodes with -origin';
     throw new Problem('ERR_ACCESS_DENIED', `Refused: ${why}; ${next}`);
   }
   response.setHeader('access-control-allow-origin', origin);
@@ -51,8 +51,8 @@ const nameIn = (host: string): string => host.replace(/:[0-9]*$/, '');
 export function hostRefusal(host: string, allowed: readonly string[]): string | null {
   const name = nameIn(host.toLowerCase()).replace(/\.$/, '');
   if (isOwnHost(host) || allowed.includes(name)) return null;
-  const why = `without a secret this node is not called "${name.slice(0, 200)}"`;
-  return `Refused: ${why}; if it is, start the nodes with -host`;
+  const why = `host name "${name.slice(0, 200)}" is not allowed without a secret`;
+  return `Refused: ${why}; to allow it, start the nodes with -host`;
 }
 
 /**

@@ -57,11 +57,8 @@ function revisionsIn(text: string, withWeak: boolean): Named {
   for (const [tag] of text.matchAll(/(?:W\/)?"[^"]*"|[^\s,]+/g)) {
     const [, weak, inside] = /^(W\/)?"([^"]*)"$/.exec(tag) ?? [];
     if (inside === undefined) {
-      const why = `a revision stands in quotes, as "42"; or * alone`;
-      throw new Problem(
-        'ERR_BAD_ARGUMENT',
-        `Cannot read the condition ${tag.slice(0, 80)}: ${why}`,
-      );
+      const why = `expected * or a revision in quotes, such as "42"`;
+      throw new Problem('ERR_BAD_ARGUMENT', `Invalid entity tag ${tag.slice(0, 80)}: ${why}`);
     }
     const isOurs = /^[1-9][0-9]{0,15}$/.test(inside);
     if (isOurs && (weak === undefined || withWeak)) revisions.push(Number(inside));

@@ -138,7 +138,7 @@ export class HttpConnection {
     const unread = writableNeedDrain && !destroyed ? writableLength : 0;
     unsent.bytes += unread - this.#unread;
     this.#unread = unread;
-    assert(unsent.bytes >= 0, 'N3: what clients do not read is counted once');
+    assert(unsent.bytes >= 0, 'N3: unsent bytes are counted exactly once');
     if (unread > 0 && unsent.bytes > 2 * unsent.bytesMax) this.#socket.destroy();
   }
 

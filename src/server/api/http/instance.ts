@@ -19,17 +19,18 @@ export function checkInstance(path: string, body: Uint8Array): void {
   if (file === null || !path.startsWith(`${servicesFolder}/`)) return;
   const why = whyNoInstance(placeOf(file), body);
   if (why === null) return;
-  const detail = `"${path}" is no instance of a service: ${why}`;
+  const detail = `"${path}" is not a valid service instance: ${why}`;
   throw new Problem('ERR_BAD_ARGUMENT', detail);
 }
 
 function whyNoInstance(place: ReturnType<typeof placeOf>, body: Uint8Array): string | null {
-  if (place === null) return `the path has to be ${servicesFolder}/NAME/INSTANCE`;
+  if (place === null) return `the path must be ${servicesFolder}/NAME/INSTANCE`;
   for (const name of [place.service, place.id]) {
     const why = whyNoName(name);
-    if (why !== null) return `"${name}" is no name, ${why}`;
+    if (why !== null) return `"${name}" is not a valid name: ${why}`;
   }
-  if (place.isWeight) return parseWeight(body) === null ? 'a weight is from 0 to 1000' : null;
+  if (place.isWeight)
+    return parseWeight(body) === null ? 'the weight must be from 0 to 1000' : null;
   const instance = parseInstance(body);
   return typeof instance === 'string' ? instance : null;
 }

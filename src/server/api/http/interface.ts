@@ -138,10 +138,11 @@ export class HttpInterface {
     const secret = server.guarded ? secretIn(request) : '';
     if (secret === '') checkHost(target.host, browsers, server.guarded);
     if (method === undefined) {
-      const words = `${request.method} is nothing to do here: there are ${allow}`;
+      const words = `Method ${request.method} is not allowed here: use one of ${allow}`;
       throw new Problem('ERR_UNKNOWN_VERB', words, { status: 405, headers: { allow } });
     }
-    if (connection.isQuiet) throw new Problem('ERR_STOPPED', 'This node stops: ask another one');
+    if (connection.isQuiet)
+      throw new Problem('ERR_STOPPED', 'This node is shutting down: retry on another node');
     const session = await connection.session(secret);
     const { writes } = session;
     try {
@@ -191,7 +192,7 @@ function resourceAt({ path }: Target) {
   if (path === '/v1/watch') return { methods: watching, path };
   if (path === '/v1/transaction') return { methods: transactions, path };
   const there = '/v1/tree/PATH, /v1/watch, /v1/transaction and /v1/keys/SPACE';
-  const words = `Nothing is at ${path.slice(0, 80)}: there are ${there}`;
+  const words = `No route matches ${path.slice(0, 80)}: the routes are ${there}`;
   throw new Problem('ERR_UNKNOWN_VERB', words, { status: 404 });
 }
 

@@ -12,7 +12,7 @@ export async function takeKeys(exchange: Exchange, space: string): Promise<void>
   const { parameters, request, response, session } = exchange;
   const { headers } = request;
   if (Number(headers['content-length'] ?? 0) > 0 || headers['transfer-encoding'] !== undefined) {
-    const words = 'What is wanted stands in the URL, as in "?n=1000", and not in a body';
+    const words = 'This request takes no body: pass parameters in the URL, as in "?n=1000"';
     throw new Problem('ERR_BAD_ARGUMENT', words);
   }
   const set = await session.ask({

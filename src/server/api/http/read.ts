@@ -71,13 +71,13 @@ function showFile(
  * it does not exist.
  */
 export function mismatch(path: string, revision: number): Problem {
-  const is = revision === 0 ? 'is not there' : `is at revision ${revision}`;
-  const words = `The condition does not hold: "${path}" ${is}`;
+  const is = revision === 0 ? 'does not exist' : `is at revision ${revision}`;
+  const words = `Precondition failed: "${path}" ${is}`;
   return new Problem('ERR_REV_MISMATCH', words, { revision });
 }
 
 const missing = (path: string, headers: Record<string, string | number>): Problem =>
-  new Problem('ERR_NO_ENTRY', `Nothing is at "${path}"`, { headers });
+  new Problem('ERR_NO_ENTRY', `"${path}" does not exist`, { headers });
 
 /** Sends all names in a directory as one JSON value, reading them page by page. */
 async function list(exchange: Exchange, path: string, of: Freshness): Promise<void> {

@@ -157,7 +157,7 @@ export class Session {
       return await this.ask(request);
     } catch (error) {
       if (!(error instanceof Problem) || error.code !== 'ERR_CANCELLED') throw error;
-      const late = `Revision ${rev} is still to come, and did not within ${requestTimeoutMs} ms`;
+      const late = `Revision ${rev} was not reached within ${requestTimeoutMs} ms`;
       throw new Problem('ERR_TIMEOUT', late);
     } finally {
       end.cancel();

@@ -35,14 +35,15 @@ export function targetOf({ headers, url = '/' }: Pick<IncomingMessage, 'headers'
 export function treePath(escaped: string): string {
   const path = unescaped(escaped) || '/';
   if (path.length > limits.pathBytesMax + (path.endsWith('/') ? 1 : 0)) {
-    const most = `a path has at most ${limits.pathBytesMax} bytes, this one ${path.length}`;
-    throw new Problem('ERR_TOO_LARGE', `Cannot take "${path.slice(0, 80)}...": ${most}`, {
+    const most = `the limit is ${limits.pathBytesMax} bytes, got ${path.length}`;
+    throw new Problem('ERR_TOO_LARGE', `Path "${path.slice(0, 80)}..." is too long: ${most}`, {
       status: 414,
     });
   }
   if (/\/\.\.?(?:\/|$)/.test(path)) {
-    const why = 'clients and proxies take "." and ".." out of a URL: reach this name another way';
-    throw new Problem('ERR_BAD_PATH', `Cannot take "${path}": ${why}`);
+    const why =
+      'clients and proxies remove "." and ".." from URLs, so use another protocol for this path';
+    throw new Problem('ERR_BAD_PATH', `Invalid path "${path}": ${why}`);
   }
   return path;
 }
@@ -53,8 +54,8 @@ function unescaped(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    const why = 'a % is followed by two hexadecimal digits, and all of them are UTF-8';
-    throw new Problem('ERR_BAD_ARGUMENT', `Cannot read "${text.slice(0, 80)}": ${why}`);
+    const why = 'each % must be followed by two hexadecimal digits, and the result must be UTF-8';
+    throw new Problem('ERR_BAD_ARGUMENT', `Cannot decode "${text.slice(0, 80)}": ${why}`);
   }
 }
 
@@ -78,11 +79,14 @@ export class Parameters {
       const [escaped = '', ...value] = pair.split('=');
       const name = unescaped(escaped);
       if (!known.includes(name)) {
-        const there = known.length === 0 ? 'there is none here' : `there are ${known.join(', ')}`;
+        const there =
+          known.length === 0
+            ? 'this route takes no parameters'
+            : `expected one of ${known.join(', ')}`;
         throw new Problem('ERR_BAD_ARGUMENT', `Unknown parameter "${name.slice(0, 80)}": ${there}`);
       }
       if (this.#values.has(name)) {
-        throw new Problem('ERR_BAD_ARGUMENT', `The parameter "${name}" is given twice`);
+        throw new Problem('ERR_BAD_ARGUMENT', `Parameter "${name}" is given more than once`);
       }
       this.#values.set(name, unescaped(value.join('=')));
     }
@@ -96,7 +100,7 @@ export class Parameters {
     const value = this.text(name);
     if (value === null || value === 'false') return false;
     if (value === '' || value === 'true') return true;
-    throw new Problem('ERR_BAD_ARGUMENT', `"${name}" is true or false, not "${value}"`);
+    throw new Problem('ERR_BAD_ARGUMENT', `"${name}" must be true or false, not "${value}"`);
   }
 
   /** Returns a duration in milliseconds, which must be within the given bounds. */
@@ -105,8 +109,8 @@ export class Parameters {
     if (value === null) return null;
     const ms = parseDuration(value);
     if (ms !== null && ms >= msMin && ms <= msMax) return Math.ceil(ms);
-    const what = `a length of time from ${msMin / 1000}s to ${msMax / 1000}s, such as 30s`;
-    throw new Problem('ERR_BAD_ARGUMENT', `"${name}" is ${what}, not "${value.slice(0, 80)}"`);
+    const what = `a duration from ${msMin / 1000}s to ${msMax / 1000}s, such as 30s`;
+    throw new Problem('ERR_BAD_ARGUMENT', `"${name}" must be ${what}, not "${value.slice(0, 80)}"`);
   }
 
   whole(name: string): number | null {
@@ -116,7 +120,7 @@ export class Parameters {
     if (Number.isSafeInteger(n)) return n;
     throw new Problem(
       'ERR_BAD_ARGUMENT',
-      `"${name}" is a whole number, not "${value.slice(0, 80)}"`,
+      `"${name}" must be a non-negative integer, not "${value.slice(0, 80)}"`,
     );
   }
 
@@ -125,7 +129,10 @@ export class Parameters {
     const found = words.find((word) => word === value);
     if (value === null || found !== undefined) return found ?? null;
     const there = `one of ${words.join(', ')}`;
-    throw new Problem('ERR_BAD_ARGUMENT', `"${name}" is ${there}, not "${value.slice(0, 80)}"`);
+    throw new Problem(
+      'ERR_BAD_ARGUMENT',
+      `"${name}" must be ${there}, not "${value.slice(0, 80)}"`,
+    );
   }
 
   revision(name: string): number | null {
@@ -135,7 +142,7 @@ export class Parameters {
     if (revision > 0 && Number.isSafeInteger(revision)) return revision;
     throw new Problem(
       'ERR_BAD_ARGUMENT',
-      `"${name}" is a revision, a number above 0, not "${value}"`,
+      `"${name}" must be a revision (a positive integer), not "${value}"`,
     );
   }
 }

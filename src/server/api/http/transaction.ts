@@ -72,12 +72,15 @@ function parsed(bytes: Uint8Array): unknown {
     );
   }
   try {
-    if (text === null) throw new Error('it is not in UTF-8');
+    if (text === null) throw new Error('it is not valid UTF-8');
     if (isTooDeep(text)) throw new Error(tooDeep);
     return JSON.parse(text);
   } catch (error) {
-    const why = error instanceof Error ? error.message : 'it is none';
-    throw new Problem('ERR_BAD_ARGUMENT', `The transaction is no JSON: ${why.slice(0, 200)}`);
+    const why = error instanceof Error ? error.message : 'unknown error';
+    throw new Problem(
+      'ERR_BAD_ARGUMENT',
+      `The transaction is not valid JSON: ${why.slice(0, 200)}`,
+    );
   }
 }
 
@@ -148,13 +151,13 @@ class Fields {
   constructor(value: unknown, where: string) {
     this.#where = where;
     if (!isRecord(value)) {
-      throw this.#wrong('it is an object');
+      throw this.#wrong('expected an object');
     }
     this.#values = new Map(Object.entries(value));
   }
 
   #wrong(why: string): Problem {
-    return new Problem('ERR_BAD_ARGUMENT', `Cannot read ${this.#where}: ${why}`);
+    return new Problem('ERR_BAD_ARGUMENT', `Cannot parse ${this.#where}: ${why}`);
   }
 
   #take(name: string): unknown {
@@ -166,27 +169,27 @@ class Fields {
   text(name: string): string {
     const value = this.#take(name);
     if (typeof value === 'string') return value;
-    throw this.#wrong(`"${name}" is a text`);
+    throw this.#wrong(`"${name}" must be a string`);
   }
 
   word<const Word extends string>(name: string, words: readonly Word[], usual?: Word): Word {
     const value = this.#take(name) ?? usual;
     const word = words.find((one) => one === value);
     if (word !== undefined) return word;
-    throw this.#wrong(`"${name}" is one of ${words.join(', ')}`);
+    throw this.#wrong(`"${name}" must be one of ${words.join(', ')}`);
   }
 
   whole(name: string, usual?: number): number {
     const value = this.#take(name) ?? usual;
     if (typeof value === 'number' && Number.isSafeInteger(value)) return value;
-    throw this.#wrong(`"${name}" is a whole number`);
+    throw this.#wrong(`"${name}" must be an integer`);
   }
 
   /** Returns the lease id, or 0 for no lease. */
   lease() {
     const id = this.whole('lease', noLease);
     if (id >= 0) return leaseId(id);
-    throw this.#wrong('"lease" is the id of a lease, or 0 for none');
+    throw this.#wrong('"lease" must be a lease id, or 0 for no lease');
   }
 
   /** Reads the body from `body` (text) or `bodyBase64`. */
@@ -195,17 +198,17 @@ class Fields {
       const text = this.text('body');
       // A lone surrogate has no UTF-8 encoding, and would be stored as a replacement character.
       if (!/\p{Surrogate}/u.test(text)) return Buffer.from(text);
-      throw this.#wrong('"body" has half a character: send bytes as "bodyBase64"');
+      throw this.#wrong('"body" contains a lone surrogate: send binary data as "bodyBase64"');
     }
     const text = this.text('bodyBase64');
     const bytes = Buffer.from(text, 'base64');
     if (unpadded(bytes.toString('base64')) === unpadded(text)) return bytes;
-    throw this.#wrong('"bodyBase64" is base64 (RFC 4648)');
+    throw this.#wrong('"bodyBase64" must be valid base64 (RFC 4648)');
   }
 
   list<T>(name: string, read: (fields: Fields) => T): readonly T[] {
     const value = this.#take(name) ?? [];
-    if (!Array.isArray(value)) throw this.#wrong(`"${name}" is a list`);
+    if (!Array.isArray(value)) throw this.#wrong(`"${name}" must be an array`);
     return value.map((item: unknown, i) => {
       const fields = new Fields(item, `${name}[${i}]`);
       const one = read(fields);
@@ -217,6 +220,6 @@ class Fields {
   /** Rejects any field that was not read. */
   end(): void {
     const [name] = this.#values.keys();
-    if (name !== undefined) throw this.#wrong(`"${name.slice(0, 80)}" has no meaning there`);
+    if (name !== undefined) throw this.#wrong(`unknown field "${name.slice(0, 80)}"`);
   }
 }

@@ -32,8 +32,8 @@ async function beginning({ parameters, request, session }: Exchange): Promise<nu
   if (id === null) return now();
   const [, cluster, digits] = /^(?:(.+)-)?([0-9]{1,16})$/.exec(id) ?? [];
   if (digits === undefined && id !== last) {
-    const what = 'an id that this cluster has given, a revision, or 0 for everything';
-    throw new Problem('ERR_BAD_ARGUMENT', `"from" is ${what}, not "${id.slice(0, 80)}"`);
+    const what = 'an id from this cluster, a revision, or 0 for all files';
+    throw new Problem('ERR_BAD_ARGUMENT', `"from" must be ${what}, not "${id.slice(0, 80)}"`);
   }
   const revision = Number(digits ?? 0);
   if (revision === 0 || (cluster !== undefined && cluster !== session.cluster)) return null;
@@ -79,7 +79,7 @@ class Watch {
     response.on('drain', () => {
       this.#missed = 0;
     });
-    connection.watches(() => this.#over(new Problem('ERR_STOPPED', 'This node stops')));
+    connection.watches(() => this.#over(new Problem('ERR_STOPPED', 'This node is shutting down')));
     try {
       const why = await this.#go(from);
       if (why !== null && !response.headersSent) throw why;

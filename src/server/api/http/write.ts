@@ -174,7 +174,10 @@ async function writeIf(
     if (succeeded) return { revision, isNew: before === 0 };
     before = null;
   }
-  throw new Problem('ERR_OVERLOADED', `"${path}" changes all the time: ${triesMax} tries failed`);
+  throw new Problem(
+    'ERR_OVERLOADED',
+    `"${path}" is being modified concurrently: gave up after ${triesMax} attempts`,
+  );
 }
 
 async function revisionOf(session: Session, path: string): Promise<number> {

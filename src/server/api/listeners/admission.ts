@@ -24,7 +24,11 @@ export function admit(
   if (verdict.kind === 'right') {
     then(verdict.rights);
   } else if (verdict.kind === 'unheard') {
-    plain(response, 429, 'Too many wrong secrets from this address: try again later.\n');
+    plain(
+      response,
+      429,
+      'Too many failed authentication attempts from this address: try again later.\n',
+    );
   } else if (verdict.kind === 'unknown') {
     plain(response, 503, `${verdict.why.message}\n`);
   } else {
@@ -46,5 +50,9 @@ export function secretIn({ headers }: IncomingMessage): string {
 
 function ask(response: ServerResponse): void {
   response.setHeader('www-authenticate', 'Basic realm="doozer", charset="UTF-8"');
-  plain(response, 401, 'This cluster has a secret: give it as the password, with any user name.\n');
+  plain(
+    response,
+    401,
+    "Authentication required: use the cluster's secret as the password, with any user name.\n",
+  );
 }

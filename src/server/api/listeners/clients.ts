@@ -71,7 +71,7 @@ export class Clients {
       webSocket.on('message', (data, isBinary) => {
         // With the default `binaryType`, a message is a single Buffer.
         if (isBinary) connection.received(data as Buffer);
-        else connection.drop(closeCodes.unsupported, 'messages are binary');
+        else connection.drop(closeCodes.unsupported, 'only binary messages are supported');
       });
       // ws closes the connection itself, so the error is only logged.
       webSocket.on('error', (error) => {

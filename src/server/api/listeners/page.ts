@@ -74,7 +74,7 @@ export function pageOf(facts: PageFacts): string {
 </head>
 <body>
 <h1>${escapeHtml(facts.clusterName)} ${trail(facts.path)}</h1>
-<p class="age">As this node knew it at revision ${facts.revision}.</p>
+<p class="age">The state of this node at revision ${facts.revision}.</p>
 ${alarmsOf(facts)}${namesOf(facts)}
 <h2>Members</h2>
 <table>
@@ -83,7 +83,7 @@ ${facts.members.map((member) => memberRow(member, facts)).join('\n')}
 </table>
 <p>This node: <code>${escapeHtml(facts.node)}</code> at ${escapeHtml(facts.address)}, ${escapeHtml(facts.life)}, ${escapeHtml(facts.role)}.
 Leader: ${facts.leader === null ? 'none known' : `<code>${escapeHtml(facts.leader)}</code>`}.</p>
-<p><a href="?">The same, live</a></p>
+<p><a href="?">Open the live view</a></p>
 </body>
 </html>
 `;
@@ -117,7 +117,7 @@ ${rows.join('\n')}
 }
 
 function namesOf(facts: PageFacts): string {
-  if (facts.names.length === 0) return '<p>Nothing here.</p>';
+  if (facts.names.length === 0) return '<p>No entries.</p>';
   const rows = facts.names.map((name) => nameRow(name)).join('\n');
   const more = facts.cut ? `\n<p>Only the first ${facts.names.length} names are listed.</p>` : '';
   return `<table>
@@ -136,6 +136,6 @@ function nameRow(name: PageName): string {
 }
 
 function memberRow(member: PageMember, facts: PageFacts): string {
-  const part = member.id === facts.leader ? `${member.part}, leads` : member.part;
+  const part = member.id === facts.leader ? `${member.part}, leader` : member.part;
   return `<tr><td><code>${escapeHtml(member.id)}</code></td><td>${escapeHtml(member.address)}</td><td>${escapeHtml(part)}</td></tr>`;
 }

@@ -195,14 +195,14 @@ export class Places {
   #tellFull(): void {
     const { openFilesMax = null, connectionsMax = limits.connectionsMax } = this.#parts;
     const isOfFiles = this.clientsMax < connectionsMax;
-    const why = isOfFiles ? `, since this process may open ${openFilesMax} files` : '';
+    const why = isOfFiles ? ` because this process may open only ${openFilesMax} files` : '';
     const more = isOfFiles
-      ? 'allow more open files (LimitNOFILE= of the unit, ulimit -n) and start the node again'
-      : 'spread them over more nodes';
+      ? 'raise the open-file limit (LimitNOFILE= in the unit, or ulimit -n) and restart the node'
+      : 'spread the clients over more nodes';
     this.#parts.alarms?.raise({
       name: nodeAlarm,
-      cause: `all ${this.clientsMax} places for connections are taken${why}: others are turned away`,
-      next: `see whose they are: \`doozer clients\`; end programs that leave connections open, or ${more}`,
+      cause: `the limit of ${this.clientsMax} connections is reached${why}: new connections are rejected`,
+      next: `list the connections with \`doozer clients\`; stop programs that leak connections, or ${more}`,
     });
   }
 
@@ -220,8 +220,8 @@ export class Places {
     }, limits.addressFullMs).unref();
     alarms.raise({
       name: addressAlarm,
-      cause: `${address} has all ${this.perAddressMax} connections that one address may have: more are turned away`,
-      next: `see what they are: \`doozer clients ${address}\`; end programs that leave connections open, or start the nodes with a higher -clients-per-ip`,
+      cause: `${address} has reached the per-address limit of ${this.perAddressMax} connections: new connections are rejected`,
+      next: `list the connections with \`doozer clients ${address}\`; stop programs that leak connections, or start the nodes with a higher -clients-per-ip`,
     });
   }
 }

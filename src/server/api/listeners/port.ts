@@ -39,14 +39,15 @@ export type PortParts = {
  * a capital letter.
  */
 const speaksHttp = (first: number): boolean => first >= 0x41 && first <= 0x5a;
-assert(limits.frameBytesMax < 0x41_00_00_00, 'the length of a frame never begins with a letter');
+assert(limits.frameBytesMax < 0x41_00_00_00, 'a frame length never starts with a letter');
 
 /**
  * The first byte of a TLS handshake (RFC 8446, 5.1). No HTTP request or valid frame starts with it.
  */
 const tlsHandshake = 0x16;
 
-const tlsOnly = '400 This node speaks TLS only, use https: or doozers:, or for a node -tlscert';
+const tlsOnly =
+  '400 This node accepts only TLS: use https: or doozers:, or start the connecting node with -tlscert';
 
 const endsOf = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
   `${localAddress} ${remoteAddress} ${remotePort}`;
@@ -100,7 +101,7 @@ export class Port {
   async listen(address: string): Promise<void> {
     await listenOn(this.#server, address);
     this.#server.on('error', ({ message }) => {
-      this.#parts.logger.error({ error: message }, 'a connection could not be taken');
+      this.#parts.logger.error({ error: message }, 'cannot accept a connection');
     });
     this.#address = addressOf(this.#server);
     // This event starts Node's checks for request timeouts.
@@ -112,7 +113,7 @@ export class Port {
    * after `close`.
    */
   get address(): string {
-    assert(this.#address !== '', 'a port has an address once it listens');
+    assert(this.#address !== '', 'the port must be listening before its address is read');
     return this.#address;
   }
 
@@ -221,7 +222,7 @@ export class Port {
       patience.cancel();
       if (first[0] !== tlsHandshake) {
         const from = raw.remoteAddress ?? null;
-        this.#parts.logger.debug({ from }, 'a client without TLS was turned away');
+        this.#parts.logger.debug({ from }, 'rejected a client without TLS');
         if (speaksHttp(first[0] ?? 0)) refuse(raw, tlsOnly);
         else raw.destroy();
         return;
@@ -270,13 +271,10 @@ export class Port {
       const uncertified = this.#parts.tls?.clientsCertified === true && !isCertified(socket);
       if (uncertified) {
         const from = socket.remoteAddress ?? null;
-        this.#parts.logger.debug({ from }, 'a client without a certificate was turned away');
+        this.#parts.logger.debug({ from }, 'rejected a client without a certificate');
       } else if (this.#secure === null && first[0] === tlsHandshake) {
         const from = socket.remoteAddress ?? null;
-        this.#parts.logger.debug(
-          { from },
-          'a client with TLS was turned away: there is no -tlscert',
-        );
+        this.#parts.logger.debug({ from }, 'rejected a TLS client because -tlscert is not set');
       }
       const refusal = uncertified ? certificateWanted : this.#parts.places.refusal(socket);
       if (refusal === null) doozer(socket, first);

@@ -45,8 +45,8 @@ ${preloads}
 <script type="module" src="${assetsPath}main.js"></script>
 </head>
 <body>
-<noscript><p>This page is live and needs scripts; all of them come from this node.
-Without them: <a href="?plain">the same as a plain page</a>.</p></noscript>
+<noscript><p>The live view requires JavaScript. All scripts are served by this node.
+Without JavaScript, use <a href="?plain">the plain page</a>.</p></noscript>
 <div id="app"></div>
 </body>
 </html>

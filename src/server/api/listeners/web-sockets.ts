@@ -71,7 +71,7 @@ export class WebSockets {
   /** Closes all streams. */
   stop(): void {
     for (const socket of this.#open) {
-      socket.close(goingAway, 'this node stops');
+      socket.close(goingAway, 'this node is shutting down');
       socket.terminate();
     }
   }
@@ -147,7 +147,7 @@ export class WebSockets {
    * it may no longer read.
    */
   #endWith(rights: Rights, webSocket: WebSocket, { headers, socket }: IncomingMessage): void {
-    const end = () => webSocket.close(policy, 'its rights changed');
+    const end = () => webSocket.close(policy, 'permissions changed');
     const address = plainAddress(socket.remoteAddress ?? '');
     const cancel = this.#parts.server.follow(rights, address, end, headers['user-agent']);
     webSocket.once('close', cancel);
@@ -157,7 +157,8 @@ export class WebSockets {
     const stream = this.#parts.live.open(sinkOf(webSocket), node);
     webSocket.once('close', () => stream.closed());
     webSocket.on('message', (data: RawData, isBinary) => {
-      if (isBinary || !(data instanceof Buffer)) webSocket.close(policy, 'text only');
+      if (isBinary || !(data instanceof Buffer))
+        webSocket.close(policy, 'only text messages are supported');
       else stream.receive(data.toString('utf8'));
     });
   }

@@ -181,7 +181,7 @@ export class WebListener {
 
   #show(request: IncomingMessage, response: ServerResponse, path: string, node: ClientNode): void {
     if (!node.serves()) {
-      plain(response, 503, 'The state of this node is condemned; ask another node.\n');
+      plain(response, 503, 'The state of this node is condemned: use another node.\n');
     } else {
       const { errors, scheduler } = this.#parts.server;
       const view = node.view();
@@ -266,6 +266,6 @@ function membersOf(status: NodeStatus): PageMember[] {
   return [...membership.addresses].map(([id, address]) => ({
     id,
     address,
-    part: isVoter(membership, id) ? 'votes' : 'spare',
+    part: isVoter(membership, id) ? 'voter' : 'spare',
   }));
 }

@@ -165,7 +165,7 @@ export class Audience {
       },
       threw: (error) => this.#threw(error),
     };
-    const all = must(compileGlob('/**'), 'the glob of all paths is one');
+    const all = must(compileGlob('/**'), '/** is a valid glob');
     const cancel = this.node.watch(all, nextRevision(this.node.view().revision), watcher);
     if (!isOver) this.#cancelWatch = cancel;
   }

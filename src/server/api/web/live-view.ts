@@ -72,7 +72,7 @@ export class LiveView {
     this.#stopped = true;
     this.#timer?.cancel();
     for (const audience of this.#audiences.values()) audience.unwatch();
-    for (const viewer of this.#viewers) viewer.end('this node stops');
+    for (const viewer of this.#viewers) viewer.end('this node is shutting down');
   }
 
   /** @param node The node, filtered by the page's permissions. */
@@ -115,10 +115,10 @@ export class LiveView {
     if (this.#stopped) return;
     if (!viewer.mayAsk(this.#parts.clock.now())) return viewer.end('too many requests');
     const request = readRequest(text);
-    if (request === null) viewer.refuse('No request that this node knows: load the page again');
+    if (request === null) viewer.refuse('Unknown request: reload the page');
     else if (request.kind === 'hello') this.#greet(viewer, request);
     else if (viewer.greeted) this.#serve(viewer, request);
-    else viewer.refuse('The first request is "hello"');
+    else viewer.refuse('The first request must be "hello"');
     viewer.flush();
   }
 

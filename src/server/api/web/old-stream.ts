@@ -55,7 +55,7 @@ export class OldStream {
   start(): void {
     const { node, sink, directory } = this.#parts;
     const glob = oldGlob(directory);
-    if (glob === null || !node.serves()) return sink.close('nothing to show');
+    if (glob === null || !node.serves()) return sink.close('invalid directory or condemned state');
     const view = node.view();
     const { revision } = view;
     const steps = matchesOf(view, glob).steps(null)[Symbol.iterator]();
@@ -64,7 +64,7 @@ export class OldStream {
       if (this.#over) return;
       // The pin also bounds what the view retains for a dashboard that reads slowly.
       if (revision > 0 && node.viewAt(revision) === 'compacted')
-        return this.#end('it reads too slowly');
+        return this.#end('the client reads too slowly');
       const slice = new Slice(this.#parts.clock, limits.webScanFiles);
       let left: number = limits.webOldFiles;
       while (sink.unsentBytes() <= limits.webUnsentBytesMax) {
@@ -125,7 +125,8 @@ export class OldStream {
     const { node, sink } = this.#parts;
     if (this.#over) return;
     if (!node.serves()) return this.#end('the state of this node is condemned');
-    if (sink.unsentBytes() > limits.webUnsentBytesMax) return this.#end('it does not read');
+    if (sink.unsentBytes() > limits.webUnsentBytesMax)
+      return this.#end('the client is not reading');
     const rev = { set: revision, delete: 0, nop: -3 }[kind];
     const mut = kind === 'nop' ? 'nop:' : `-1:${path}${kind === 'set' ? `=${textOf(body)}` : ''}`;
     this.#send({ seqn: revision, path, body, rev, mut });

@@ -41,10 +41,10 @@ export class Timeline {
     this.#members(before, scene, nowMs);
     this.#slots(before, scene, nowMs);
     for (const name of scene.alarms) {
-      if (!before.alarms.includes(name)) this.#note('alarm', `alarm ${name}`, nowMs);
+      if (!before.alarms.includes(name)) this.#note('alarm', `alarm ${name} raised`, nowMs);
     }
     for (const name of before.alarms) {
-      if (!scene.alarms.includes(name)) this.#note('alarm', `alarm ${name} is over`, nowMs);
+      if (!scene.alarms.includes(name)) this.#note('alarm', `alarm ${name} cleared`, nowMs);
     }
     return this.#n > count;
   }
@@ -63,7 +63,7 @@ export class Timeline {
   #leader(before: Scene, { leader, term, ...rest }: Scene, nowMs: number): void {
     if (leader === before.leader && (leader === null || term === before.term)) return;
     if (leader === null) {
-      this.#note('leader', `${named(before, before.leader ?? '')} leads no more`, nowMs);
+      this.#note('leader', `${named(before, before.leader ?? '')} is no longer the leader`, nowMs);
     } else {
       this.#note('leader', leads({ leader, term, ...rest }, leader), nowMs);
     }
@@ -74,9 +74,9 @@ export class Timeline {
       const was = before.members.get(id)?.part;
       if (was === part) continue;
       const who = named(scene, id);
-      if (was === undefined) this.#note('members', `${who} came, a ${part}`, nowMs);
-      else if (part === 'voter') this.#note('members', `${who} was promoted: it votes`, nowMs);
-      else this.#note('members', `${who} is a ${part} now`, nowMs);
+      if (was === undefined) this.#note('members', `${who} joined as a ${part}`, nowMs);
+      else if (part === 'voter') this.#note('members', `${who} was promoted to voter`, nowMs);
+      else this.#note('members', `${who} is now ${part === 'parked' ? part : 'a spare'}`, nowMs);
     }
     for (const id of before.members.keys()) {
       if (!scene.members.has(id)) this.#note('members', `${named(before, id)} was removed`, nowMs);
@@ -89,11 +89,11 @@ export class Timeline {
       if (was === holder) continue;
       if (holder !== '')
         this.#note('slot', `slot ${slot} was taken by ${named(scene, holder)}`, nowMs);
-      else if (was === undefined) this.#note('slot', `slot ${slot} was made, empty`, nowMs);
+      else if (was === undefined) this.#note('slot', `empty slot ${slot} was created`, nowMs);
       else this.#note('slot', `slot ${slot} was emptied`, nowMs);
     }
     for (const slot of before.slots.keys()) {
-      if (!scene.slots.has(slot)) this.#note('slot', `slot ${slot} was taken away`, nowMs);
+      if (!scene.slots.has(slot)) this.#note('slot', `slot ${slot} was deleted`, nowMs);
     }
   }
 
@@ -104,7 +104,7 @@ export class Timeline {
 }
 
 const leads = (scene: Scene, leader: string): string =>
-  `${named(scene, leader)} leads, term ${scene.term}`;
+  `${named(scene, leader)} is the leader in term ${scene.term}`;
 
 /** Formats a member as its address and the start of its id. */
 function named({ members }: Scene, id: string): string {

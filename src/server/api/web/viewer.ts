@@ -55,7 +55,7 @@ export class Viewer {
     if (this.room) this.#fullSinceMs = null;
     else this.#fullSinceMs ??= nowMs;
     const sinceMs = this.#fullSinceMs ?? nowMs;
-    if (nowMs - sinceMs > limits.webUnreadMs) this.end('it does not read');
+    if (nowMs - sinceMs > limits.webUnreadMs) this.end('the client is not reading');
   }
 
   /** Counts a request, and returns false if the page exceeds the rate limit. */

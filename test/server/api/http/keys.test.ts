@@ -37,11 +37,11 @@ test('returns a large batch of keys in full', async () => {
 
 test.each([
   ['POST /v1/keys/orders?form=number', 'has the form uuid for good'],
-  ['POST /v1/keys/orders?form=ulid', '"form" is one of uuid, number, short, not "ulid"'],
+  ['POST /v1/keys/orders?form=ulid', '"form" must be one of uuid, number, short, not "ulid"'],
   ['POST /v1/keys/orders?n=0', 'ask for 1 to 1000000'],
-  ['POST /v1/keys/orders?n=many', '"n" is a whole number'],
+  ['POST /v1/keys/orders?n=many', '"n" must be a non-negative integer'],
   ['POST /v1/keys/Orders%2FEU', 'take "orders-eu"'],
-  ['POST /v1/keys/orders?count=5', 'there are n, form, start, skip'],
+  ['POST /v1/keys/orders?count=5', 'expected one of n, form, start, skip'],
 ])('rejects %s and explains the fix', async (request, words) => {
   const served = await open();
   await ask(served, 'POST /v1/keys/orders');

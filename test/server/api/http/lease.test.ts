@@ -40,7 +40,7 @@ test('does not renew a lease shared with other files, and revokes an unused leas
   const { node } = served;
   node.found(2);
   const granted = node.apply({ kind: 'grant', lengthMs: 10_000, window: 0 });
-  if (granted.kind !== 'granted') throw new Error('no lease');
+  if (granted.kind !== 'granted') throw new Error('the lease was not granted');
   const { lease } = granted;
   const body = Buffer.from('x');
   for (const path of ['/a', '/b'] as never[])
@@ -60,7 +60,7 @@ test.each(['10', '10S', ' 10s ', '0s', '500ms', '1e3s', 'P1D', '-5s', '25h', '"1
     const query = encodeURIComponent(length);
     const { json } = await ask(served, `PUT /v1/tree/a?length=${query}`, { body: 'x' });
     expect(json.detail).toBe(
-      `"length" is a length of time from 1s to 86400s, such as 30s, not "${length}"`,
+      `"length" must be a duration from 1s to 86400s, such as 30s, not "${length}"`,
     );
   },
 );
@@ -96,10 +96,14 @@ test.each([
   ['service/web/i-7.weight', '0', null],
   ['service/web/i-7', '10.0.0.5:80', 'it is not valid JSON, such as {"address":"10.0.0.5:8080"}'],
   ['service/web/i-7', '{"address":"http://web/"}', 'must be an IP address and a port'],
-  ['service/Web/i-7', '{"address":"10.0.0.5:80"}', '"Web" is no name, it may contain only'],
-  ['service/web/i-7.weight', 'less', 'a weight is from 0 to 1000'],
-  ['service/web', '{"address":"10.0.0.5:80"}', 'the path has to be /service/NAME/INSTANCE'],
-  ['service/web/i/7', '{"address":"10.0.0.5:80"}', 'the path has to be /service/NAME/INSTANCE'],
+  [
+    'service/Web/i-7',
+    '{"address":"10.0.0.5:80"}',
+    '"Web" is not a valid name: it may contain only',
+  ],
+  ['service/web/i-7.weight', 'less', 'the weight must be from 0 to 1000'],
+  ['service/web', '{"address":"10.0.0.5:80"}', 'the path must be /service/NAME/INSTANCE'],
+  ['service/web/i/7', '{"address":"10.0.0.5:80"}', 'the path must be /service/NAME/INSTANCE'],
 ])('validates a service instance at %s with body %s: %s', async (path, body, why) => {
   const served = await Served.open();
   served.node.found(2);

@@ -63,31 +63,35 @@ test('rejects an invalid transaction, names the invalid field and writes nothing
     return json.detail;
   };
   const of = (operation: object) => wrong({ ifTrue: [{ operation: 'nop' }, operation].slice(1) });
-  expect(await wrong([])).toBe('Cannot read the transaction: it is an object');
-  expect(await wrong({ iftrue: [] })).toContain('"iftrue" has no meaning there');
-  expect(await wrong({ ifTrue: {} })).toContain('"ifTrue" is a list');
+  expect(await wrong([])).toBe('Cannot parse the transaction: expected an object');
+  expect(await wrong({ iftrue: [] })).toContain('unknown field "iftrue"');
+  expect(await wrong({ ifTrue: {} })).toContain('"ifTrue" must be an array');
   expect(await of({ operation: 'put', path: '/a' })).toBe(
-    'Cannot read ifTrue[0]: "operation" is one of set, del, get, create, count',
+    'Cannot parse ifTrue[0]: "operation" must be one of set, del, get, create, count',
   );
-  expect(await of({ operation: 'set', path: '/a' })).toContain('"body" is a text');
-  expect(await of({ operation: 'set', path: 7, body: '' })).toContain('"path" is a text');
-  expect(await of({ operation: 'set', path: '/a', bodyBase64: '?' })).toContain('is base64');
-  expect(await of({ operation: 'count', path: '/a', delta: 0.5 })).toContain('a whole number');
-  expect(await of({ operation: 'get', path: '/a', guard: 1 })).toContain('"guard" has no meaning');
+  expect(await of({ operation: 'set', path: '/a' })).toContain('"body" must be a string');
+  expect(await of({ operation: 'set', path: 7, body: '' })).toContain('"path" must be a string');
+  expect(await of({ operation: 'set', path: '/a', bodyBase64: '?' })).toContain(
+    'must be valid base64',
+  );
+  expect(await of({ operation: 'count', path: '/a', delta: 0.5 })).toContain('must be an integer');
+  expect(await of({ operation: 'get', path: '/a', guard: 1 })).toContain('unknown field "guard"');
   expect(await of({ operation: 'set', path: 'a b', body: '' })).toContain('In operation 1');
   expect(await of({ operation: 'set', path: '/a', body: '', lease: -1 })).toContain(
-    'id of a lease',
+    'must be a lease id',
   );
   const body = '{"ifTrue": [';
-  expect((await ask(served, 'POST /v1/transaction', { body })).json.detail).toContain('no JSON');
+  expect((await ask(served, 'POST /v1/transaction', { body })).json.detail).toContain(
+    'not valid JSON',
+  );
   const latin1 = Buffer.from(
     '{"ifTrue":[{"operation":"set","path":"/a","body":"\xe9"}]}',
     'latin1',
   );
   expect((await ask(served, 'POST /v1/transaction', { body: latin1 })).json.detail).toBe(
-    'The transaction is no JSON: it is not in UTF-8',
+    'The transaction is not valid JSON: it is not valid UTF-8',
   );
-  expect(await of({ operation: 'set', path: '/a', body: 'a\ud83d' })).toContain('half a character');
+  expect(await of({ operation: 'set', path: '/a', body: 'a\ud83d' })).toContain('lone surrogate');
   expect(served.node.proposed).toEqual([]);
   // Errors that depend on the state come from the tree.
   served.node.set('/a', 'x');

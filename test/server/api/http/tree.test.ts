@@ -35,7 +35,7 @@ test('writes, reads and deletes a file, with its revision as the ETag', async ()
     status: 404,
     title: 'Not Found',
     code: 'ERR_NO_ENTRY',
-    detail: 'Nothing is at "/a/b"',
+    detail: '"/a/b" does not exist',
     effect: 'none',
   });
 });
@@ -177,7 +177,7 @@ test('?revision handles past, compacted, future and invalid revisions', async ()
   expect((await get('revision=2&local')).status).toBe(400);
   expect((await get('revision=2&revision=3')).status).toBe(400);
   expect((await get('rev=2')).json.detail).toBe(
-    'Unknown parameter "rev": there are revision, local, recursive',
+    'Unknown parameter "rev": expected one of revision, local, recursive',
   );
   served.node.age = 12.3;
   expect((await get('local')).headers['doozer-age-ms']).toBe('13');
@@ -303,8 +303,8 @@ test('responds with 504 only if the write may have been applied', async () => {
 });
 
 test.each([
-  ['is no request', 'no request\r\n\r\n'],
-  ['asks for a WebSocket that is not there', offerOf('websocket')],
+  ['is malformed', 'no request\r\n\r\n'],
+  ['requests an unknown WebSocket path', offerOf('websocket')],
   ['offers another protocol', offerOf('h2c')],
 ])(
   'sends no error that could be mistaken for the response to a pending write if the next request %s',

@@ -1,5 +1,5 @@
 # Input for `promtool test rules`. Each case lists exactly the alerts that must fire.
-rule_files: [../../docs/grafana/alerts.yml]
+rule_files: [../../../../docs/operations/grafana/alerts.yml]
 evaluation_interval: 15s
 tests:
   - name: a healthy cluster, scraped every minute
@@ -16,7 +16,7 @@ tests:
     promql_expr_test:
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 20m, exp_samples: [] }
 
-  - name: one that has every trouble but the loss of its leader
+  - name: a cluster with every problem except a missing leader
     interval: 1m
     input_series:
       - { series: 'up{job="doozer",instance="a"}', values: 1x20 }
@@ -44,7 +44,7 @@ tests:
           - { labels: '{alertname="DoozerLeaderChangesOften"}', value: 1 }
           - { labels: '{alertname="DoozerEventLoopStands"}', value: 1 }
 
-  - name: two clusters in one job, of which one loses its leader, and then all its nodes
+  - name: one of two clusters in a job loses its leader and then all its nodes
     interval: 15s
     input_series:
       - { series: 'up{job="doozer",instance="a"}', values: 1x40 0x40 }
@@ -62,7 +62,7 @@ tests:
         eval_time: 20m
         exp_samples: [{ labels: '{cluster="one"}', value: 1 }]
 
-  - name: all nodes are down, and were so before anybody looked
+  - name: all nodes have been down since before the first scrape
     interval: 15s
     input_series:
       - { series: 'up{job="doozer",instance="a",cluster="prod"}', values: 0x20 }

@@ -24,7 +24,7 @@ test('parses requests that are split at any byte', async () => {
     other.write(frame('SELF', {}));
     await other.got(1);
     client.write(bytes.subarray(cut));
-    expect(await client.got(3), `cut at ${cut}`).toHaveLength(3);
+    expect(await client.got(3), `split at ${cut}`).toHaveLength(3);
     expect(client.answers[1]).toBe('tag=2 rev=1 value="x"');
     client.socket.destroy();
     other.socket.destroy();

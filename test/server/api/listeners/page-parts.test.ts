@@ -157,18 +157,20 @@ test('the banner shows the most important warning', async () => {
   expect(ofNow({ life: 'removed', leader: null })).toBe('This node is removed.');
   expect(ofNow({ leader: null, ageMs: null })).toBe('No leader.');
   expect(ofNow({ leader: null, ageMs: null, heard: 1 })).toBe(
-    'No leader: this node is cut off, or a majority is down.',
+    'No leader: this node is partitioned, or a majority is down.',
   );
-  expect(ofNow({ ageMs: 1600 })).toMatch(/^This node does not hear its leader/);
-  expect(ofNow({ ageMs: 1600, role: 'leader' })).toMatch(/^This node leads, but hears no majority/);
+  expect(ofNow({ ageMs: 1600 })).toMatch(/^This node cannot reach the leader/);
+  expect(ofNow({ ageMs: 1600, role: 'leader' })).toMatch(
+    /^This node is the leader but cannot reach a majority/,
+  );
   expect(ofNow({ ageMs: null })).toBe('This node is catching up with its leader.');
-  expect(title({ wanted: 20 })).toBe('This node is behind what was shown here.');
+  expect(title({ wanted: 20 })).toBe('This node is behind the data on this page.');
   expect(title({ refused: 'Too many' })).toBe('Too many');
-  expect(title({ replaced: true })).toBe('Another cluster answers at this address now.');
+  expect(title({ replaced: true })).toBe('A different cluster is now at this address.');
   const resumed = bannerOf({ ...well, resumed: { from: 5, to: 9, atMs: 59_000 } });
   expect(resumed).toMatchObject({
     tone: 'good',
-    detail: 'Went on from revision 5; 4 changes since.',
+    detail: 'Resumed from revision 5; 4 changes since then.',
   });
 });
 

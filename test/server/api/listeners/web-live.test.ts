@@ -66,7 +66,7 @@ test('the whole page is under 60 KB compressed, and its assets are cacheable', a
   let bytes = (await (await fetch(`${at}/`)).text()).length;
   for (const name of assets.names) {
     const asset = assets.get(name);
-    if (asset === null) throw new Error(`no ${name}`);
+    if (asset === null) throw new Error(`missing asset ${name}`);
     expect(gunzipSync(asset.gzip)).toEqual(asset.text);
     bytes += asset.gzip.length + 400;
     const again = await fetch(`${at}/$web/${name}`, { headers: { 'if-none-match': asset.etag } });

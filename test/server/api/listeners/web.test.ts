@@ -12,7 +12,7 @@ test('the plain page shows the title, names, cluster, node, members and revision
   expect(html).toContain('<title>test / doozer viewer</title>');
   expect(html).toContain('<a href="./svc/?plain">svc/</a>');
   expect(html).toContain('<td>top</td>');
-  for (const fact of ['AAAABBBBCCCCDDDD', '127.0.0.1:8047', 'votes, leads', 'revision 2']) {
+  for (const fact of ['AAAABBBBCCCCDDDD', '127.0.0.1:8047', 'voter, leader', 'revision 2']) {
     expect(html).toContain(fact);
   }
   const below = await (await fetch(`${at}/svc/web/?plain`)).text();
@@ -21,7 +21,7 @@ test('the plain page shows the title, names, cluster, node, members and revision
   const file = await (await fetch(`${at}/svc/web/1/?plain`)).text();
   expect(file).toContain('<td>1</td><td class="n">2 bytes</td>');
   // As in doozerd, a missing directory also has a page.
-  expect(await (await fetch(`${at}/none/?plain`)).text()).toContain('Nothing here.');
+  expect(await (await fetch(`${at}/none/?plain`)).text()).toContain('No entries.');
 });
 
 test('the plain page has no external resources or scripts', async () => {
@@ -79,11 +79,11 @@ test('requires authentication if a secret is set, and accepts either secret', as
     const response = await fetch(`${at}/`);
     expect(response.status).toBe(401);
     expect(response.headers.get('www-authenticate')).toBe('Basic realm="doozer", charset="UTF-8"');
-    expect(await response.text()).toMatch(/^This cluster has a secret/);
+    expect(await response.text()).toMatch(/^Authentication required/);
     const wrong = await get('guess');
     expect([wrong.status, await wrong.text()]).toEqual([
       401,
-      expect.stringMatching(/^This cluster has/),
+      expect.stringMatching(/^Authentication required/),
     ]);
     expect(await (await get('w:1')).text()).toContain('<td>hidden</td>');
     if (secrets.ro !== '') expect(await (await get('r')).text()).toContain('<td>hidden</td>');

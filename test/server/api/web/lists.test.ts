@@ -180,7 +180,7 @@ test('sends nothing to a stalled page, and a full listing when it reads again', 
   await served.pass(limits.webUnreadMs);
   expect(page.closedFor).toBeNull();
   await served.pass(1000);
-  expect(page.closedFor).toBe('it does not read');
+  expect(page.closedFor).toBe('the client is not reading');
 });
 
 test('keeps a slow page connected as long as it reads', async () => {

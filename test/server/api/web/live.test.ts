@@ -85,7 +85,7 @@ test('sends a file with its body, revisions and lease, and again when it changes
     author,
   );
   const lease = granted.kind === 'granted' ? granted.lease : null;
-  if (lease === null) throw new Error('no lease');
+  if (lease === null) throw new Error('the lease was not granted');
   const body = new Uint8Array([0, 65, 200, 255]);
   served.node.set('/f', 'old');
   const at = path('/f');
@@ -140,11 +140,15 @@ test('sends the cluster view its members, timeline and two minutes of samples', 
   const samples = page.last('samples');
   expect(samples.all).toBe(true);
   expect(samples.samples.map(({ writes }) => writes)).toContain(10);
-  expect(page.last('timeline').entries.at(-1)?.text).toBe('127.0.0.1:8046 (AAAA) leads, term 1');
+  expect(page.last('timeline').entries.at(-1)?.text).toBe(
+    '127.0.0.1:8046 (AAAA) is the leader in term 1',
+  );
   page.forget();
   served.node.leader = null;
   await served.pass(100);
-  expect(page.last('timeline').entries.at(-1)?.text).toBe('127.0.0.1:8046 (AAAA) leads no more');
+  expect(page.last('timeline').entries.at(-1)?.text).toBe(
+    '127.0.0.1:8046 (AAAA) is no longer the leader',
+  );
   page.forget();
   page.ask({ kind: 'cluster', on: false });
   await served.pass(3000);
@@ -180,7 +184,7 @@ test('rejects invalid and excessive requests with a reason', async () => {
   ]) {
     page.forget();
     page.stream.receive(wrong);
-    expect(page.last('refused').why).toMatch(/^No request/);
+    expect(page.last('refused').why).toMatch(/^Unknown request/);
   }
   for (let i = 0; i <= limits.webListsMax; i++) {
     page.ask({ kind: 'open', list: `d/${i}`, pages: 1 });

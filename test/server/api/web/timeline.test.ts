@@ -27,7 +27,7 @@ test('records the replacement of a voter and a leader change', () => {
       .slice(before)
       .map(({ text }) => text);
   };
-  expect(told(quiet, 0)).toEqual(['a:1 (AAAA) leads, term 3']);
+  expect(told(quiet, 0)).toEqual(['a:1 (AAAA) is the leader in term 3']);
   expect(told(quiet, 1000)).toEqual([]);
   const alone: Scene = {
     ...quiet,
@@ -38,13 +38,13 @@ test('records the replacement of a voter and a leader change', () => {
   expect(told(alone, 2000)).toEqual([
     'b:1 (BBBB) was removed',
     'slot 1 was emptied',
-    'alarm slot-empty',
+    'alarm slot-empty raised',
   ]);
   const came: Scene = {
     ...alone,
     members: new Map([...alone.members, ['CCCC3333', { part: 'spare', address: 'c:1' }]]),
   };
-  expect(told(came, 3000)).toEqual(['c:1 (CCCC) came, a spare']);
+  expect(told(came, 3000)).toEqual(['c:1 (CCCC) joined as a spare']);
   const filled: Scene = {
     ...came,
     members: new Map([...alone.members, ['CCCC3333', { part: 'voter', address: 'c:1' }]]),
@@ -52,13 +52,15 @@ test('records the replacement of a voter and a leader change', () => {
     alarms: [],
   };
   expect(told(filled, 4000)).toEqual([
-    'c:1 (CCCC) was promoted: it votes',
+    'c:1 (CCCC) was promoted to voter',
     'slot 1 was taken by c:1 (CCCC)',
-    'alarm slot-empty is over',
+    'alarm slot-empty cleared',
   ]);
-  expect(told({ ...filled, leader: null, term: 4 }, 5000)).toEqual(['a:1 (AAAA) leads no more']);
+  expect(told({ ...filled, leader: null, term: 4 }, 5000)).toEqual([
+    'a:1 (AAAA) is no longer the leader',
+  ]);
   expect(told({ ...filled, leader: 'CCCC3333', term: 4 }, 6000)).toEqual([
-    'c:1 (CCCC) leads, term 4',
+    'c:1 (CCCC) is the leader in term 4',
   ]);
   expect(
     timeline

@@ -7,7 +7,7 @@ export function BannerLine({ banner, tryNow }) {
     <div class=${`banner ${banner?.tone ?? 'none'}`}>
       <strong role="alert">${banner?.title ?? ''}</strong>
       <span class="detail">${banner?.detail ?? ''}</span>
-      ${banner?.canTry === true && html`<button type="button" onClick=${tryNow}>Try now</button>`}
+      ${banner?.canTry === true && html`<button type="button" onClick=${tryNow}>Retry now</button>`}
     </div>
   `;
 }

@@ -6,9 +6,7 @@ const seconds = 120;
 
 /**
  * Plots a value over the last two minutes, with an optional second series in a lighter colour.
- * @param
- * {{ title: string, unit: string, values: (number | null)[], upper?: (number | null)[], show: (value: number | null) => string, upperName?: string }}
- * props
+ * @param {{ title: string, unit: string, values: (number | null)[], upper?: (number | null)[], show: (value: number | null) => string, upperName?: string }} props
  */
 export function Chart({ title, unit, values, upper = [], show, upperName = '' }) {
   const most = niceAbove(
@@ -16,7 +14,7 @@ export function Chart({ title, unit, values, upper = [], show, upperName = '' })
   );
   const last = values.at(-1) ?? null;
   const upperLast = upper.at(-1) ?? null;
-  const words = `${title}: now ${show(last)}, at most ${show(Math.max(0, ...values.filter((v) => v !== null)))} in two minutes`;
+  const words = `${title}: now ${show(last)}, peak ${show(Math.max(0, ...values.filter((v) => v !== null)))} in the last two minutes`;
   return html`
     <figure class="chart">
       <figcaption><span>${title}</span> <b>${show(last)}</b>${upperName !== '' && html` <span class="dim">${upperName} ${show(upperLast)}</span>`}</figcaption>
@@ -27,7 +25,7 @@ export function Chart({ title, unit, values, upper = [], show, upperName = '' })
         <path class="area" d=${areaOf(values, most)} />
         <path class="main" d=${pathOf(values, most)} />
       </svg>
-      <div class="scale dim" aria-hidden="true"><span>2 min ago</span><span>top: ${most} ${unit}</span><span>now</span></div>
+      <div class="scale dim" aria-hidden="true"><span>2 min ago</span><span>max: ${most} ${unit}</span><span>now</span></div>
     </figure>
   `;
 }

@@ -23,7 +23,7 @@ const beganMs = 3000;
 export function ClusterView({ model, nowMs }) {
   const { cluster, now, samples } = model;
   if (cluster === null || now === null)
-    return html`<main class="cluster"><p class="dim">reading</p></main>`;
+    return html`<main class="cluster"><p class="dim">loading</p></main>`;
   const column = (/** @type {'commitMs' | 'commitP99Ms' | 'saveMs' | 'saveP99Ms'} */ name) =>
     samples.map((each) => each[name]);
   return html`
@@ -31,17 +31,17 @@ export function ClusterView({ model, nowMs }) {
       <${Alarms} model=${model} />
       <section class="members" aria-label="Members">
         <h2>Members</h2>
-        <p>${leaderLine(model, nowMs)}${judgementText(cluster.judgement)}${cluster.changePending ? ' A change of members is under way.' : ''}${cluster.alarms.length === 0 ? ' No alarms on this node.' : ''}</p>
+        <p>${leaderLine(model, nowMs)}${judgementText(cluster.judgement)}${cluster.changePending ? ' A membership change is in progress.' : ''}${cluster.alarms.length === 0 ? ' No alarms on this node.' : ''}</p>
         <${Members} model=${model} nowMs=${nowMs} />
       </section>
       <section class="charts" aria-label="Charts">
         <h2>The last two minutes</h2>
         <div class="row">
-          <${Chart} title="Changes a second" unit="" values=${samples.map(({ writes }) => writes)} show=${(/** @type {number | null} */ value) => grouped(value ?? 0)} />
-          <${Chart} title="Time to commit" unit="ms" values=${column('commitMs')} upper=${column('commitP99Ms')} upperName="99 % under" show=${millis} />
-          <${Chart} title="Time to sync" unit="ms" values=${column('saveMs')} upper=${column('saveP99Ms')} upperName="99 % under" show=${millis} />
+          <${Chart} title="Changes per second" unit="" values=${samples.map(({ writes }) => writes)} show=${(/** @type {number | null} */ value) => grouped(value ?? 0)} />
+          <${Chart} title="Commit latency" unit="ms" values=${column('commitMs')} upper=${column('commitP99Ms')} upperName="p99 under" show=${millis} />
+          <${Chart} title="Log sync latency" unit="ms" values=${column('saveMs')} upper=${column('saveP99Ms')} upperName="p99 under" show=${millis} />
         </div>
-        <p class="dim">Changes of the whole cluster. Commit: commands of this node's own clients. Sync: batches of this node's log made durable.</p>
+        <p class="dim">Changes are counted for the whole cluster. Commit latency covers this node's clients, and sync latency this node's log.</p>
       </section>
       <${Events} model=${model} nowMs=${nowMs} />
       <p class="dim foot">${footOf(model)}</p>
@@ -60,14 +60,14 @@ function footOf({ cluster, welcome, now }) {
     const { usedBytes, quotaBytes } = cluster.memory;
     words.push(`The data uses ${size(usedBytes)} of the memory quota of ${size(quotaBytes)}.`);
   }
-  if (cluster.dataBytes !== null) words.push(`Its folder takes ${size(cluster.dataBytes)}.`);
+  if (cluster.dataBytes !== null) words.push(`The data directory uses ${size(cluster.dataBytes)}.`);
   if (cluster.diskFreeBytes !== null)
-    words.push(`${size(cluster.diskFreeBytes)} of its disk are free.`);
+    words.push(`${size(cluster.diskFreeBytes)} of disk space is free.`);
   if (cluster.backup !== null) {
     const { ageMs, behindMs } = cluster.backup;
     const isWhole = behindMs < backupLateMs;
     words.push(
-      `The newest copy in the backup is ${span(ageMs)} old; ${isWhole ? 'nothing is missing' : `what was written in the last ${span(behindMs)} is missing`}.`,
+      `The latest change in the backup is ${span(ageMs)} old; ${isWhole ? 'the backup is up to date' : `writes from the last ${span(behindMs)} are not backed up`}.`,
     );
   }
   return words.join(' ');
@@ -75,24 +75,24 @@ function footOf({ cluster, welcome, now }) {
 
 /** @param {Model} model @param {number} nowMs */
 function leaderLine({ now, cluster, timeline, timelineAtMs, sinceMs }, nowMs) {
-  if (now === null || now.leader === null) return 'Nobody leads.';
+  if (now === null || now.leader === null) return 'There is no leader.';
   const who = cluster?.members.find(({ id }) => id === now.leader)?.address ?? now.leader;
   const event = timeline.findLast(({ what }) => what === 'leader');
-  if (event === undefined) return `${who} leads in term ${now.term}.`;
+  if (event === undefined) return `${who} is the leader in term ${now.term}.`;
   const agoMs = event.agoMs + nowMs - timelineAtMs;
   // Another node may have been the leader since before the timeline started. This node cannot have
   // been.
   const isOlder = now.role !== 'leader' && event.agoMs > sinceMs - beganMs;
-  const since = `since ${clockTime(agoMs)}${isOlder ? ' or longer' : ''}, ${span(agoMs)}`;
-  return `${who} leads in term ${now.term} ${since}.`;
+  const since = `since ${clockTime(agoMs)}${isOlder ? ' or earlier' : ''} (${span(agoMs)})`;
+  return `${who} is the leader in term ${now.term} ${since}.`;
 }
 
 /** @param {ClusterFacts['judgement']} judgement */
 function judgementText(judgement) {
   if (judgement === null) return '';
-  if (!judgement.writes) return ' New data is not accepted.';
+  if (!judgement.writes) return ' The cluster is not accepting writes.';
   const { failureTolerance: count } = judgement;
-  return ` Writes are committed; ${count === 0 ? 'no voter' : counted(count, 'more voter')} may be lost now.`;
+  return ` The cluster accepts writes and tolerates ${count === 0 ? 'no voter failure' : counted(count, 'voter failure')}.`;
 }
 
 /**
@@ -129,7 +129,7 @@ function Members({ model, nowMs }) {
 
 /** @param {string} slot */
 const emptyRow = (slot) => html`
-  <tr key=${`slot ${slot}`} class="empty" data-slot=${slot}><td><b>${slot}</b></td><td colspan="6">empty: the next spare takes it by itself</td></tr>`;
+  <tr key=${`slot ${slot}`} class="empty" data-slot=${slot}><td><b>${slot}</b></td><td colspan="6">empty: the next spare fills it automatically</td></tr>`;
 
 /**
  * Sorts by slot, with members that have no slot last.
@@ -179,8 +179,8 @@ function contactOf({ part, silentMs: silent, lagEntries, pulseMs, pulseLateMs },
     const text = silent === null ? 'never' : silent < 1000 ? 'now' : `${span(silent)} ago`;
     return { quiet: silent ?? 0, text };
   }
-  if (pulseMs === null) return { quiet: 0, text: 'ask the leader' };
-  return { quiet: pulseLateMs ?? 0, text: `pulse ${span(pulseMs)} ago` };
+  if (pulseMs === null) return { quiet: 0, text: 'see the leader' };
+  return { quiet: pulseLateMs ?? 0, text: `heartbeat ${span(pulseMs)} ago` };
 }
 
 /** @param {{ model: Model }} props */
@@ -206,8 +206,8 @@ function Events({ model, nowMs }) {
   const sinceThen = nowMs - timelineAtMs;
   return html`
     <section class="timeline" aria-label="Timeline">
-      <h2>What happened</h2>
-      ${timeline.length === 0 && html`<p class="dim">Nothing yet.</p>`}
+      <h2>Events</h2>
+      ${timeline.length === 0 && html`<p class="dim">No events yet.</p>`}
       <ol>
         ${[...timeline].reverse().map(
           (entry) => html`
@@ -216,7 +216,7 @@ function Events({ model, nowMs }) {
           </li>`,
         )}
       </ol>
-      <p class="dim">As this node saw it, since ${clockTime(sinceMs + sinceThen)}.</p>
+      <p class="dim">Observed by this node since ${clockTime(sinceMs + sinceThen)}.</p>
     </section>
   `;
 }

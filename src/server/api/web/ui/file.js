@@ -10,9 +10,7 @@ import { explained } from './words.js';
 
 /**
  * The details pane: the body and metadata of the selected file, or the purpose of a directory.
- * @param
- * {{ model: Model, nowMs: number, kind: ListKind, form: Form | null, setForm: (form: Form) => void, go: (path: string) => void }}
- * props
+ * @param {{ model: Model, nowMs: number, kind: ListKind, form: Form | null, setForm: (form: Form) => void, go: (path: string) => void }} props
  */
 export function Selected({ model, nowMs, kind, form, setForm, go }) {
   const { selected: path, card } = model;
@@ -23,7 +21,7 @@ export function Selected({ model, nowMs, kind, form, setForm, go }) {
       <h2><${Trail} path=${path} go=${go} /></h2>
       ${words !== null && html`<p class="words">${words.sentence}</p>`}
       ${kind === 's' && aboutHealth(model, path)}
-      ${card === null || card.path !== path ? html`<p class="dim">reading</p>` : kind === 's' && card.file === null ? '' : bodyOrNot(model, card, form, setForm)}
+      ${card === null || card.path !== path ? html`<p class="dim">loading</p>` : kind === 's' && card.file === null ? '' : bodyOrNot(model, card, form, setForm)}
     </section>
   `;
 }
@@ -42,10 +40,10 @@ function bodyOrNot(model, { path, file }, form, setForm) {
     path === '/' || (line !== undefined && isDirectory(line.row) && line.goneAtMs === null);
   if (isThere) {
     const shown = path === '/' ? (model.open.get('d/')?.lines.size ?? 0) : (entries ?? 0);
-    return html`<p class="dim">A directory of ${counted(shown, 'name')}.</p>`;
+    return html`<p class="dim">A directory with ${counted(shown, 'name')}.</p>`;
   }
   return [
-    html`<p class="dim">No file is here${model.open.get(`d${path}`)?.lines.size ? ': it is a directory' : ''}.</p>`,
+    html`<p class="dim">No file at this path${model.open.get(`d${path}`)?.lines.size ? ': it is a directory' : ''}.</p>`,
     past(model),
   ];
 }
@@ -56,9 +54,9 @@ function facts({ by, bytes, created, changed, lease }) {
     <dl class="facts">
       <div><dt>revision</dt><dd>${grouped(changed)}</dd></div>
       ${by && html`<div><dt>written by</dt><dd>${by}</dd></div>`}
-      <div><dt>created at</dt><dd>${grouped(created)}</dd></div>
+      <div><dt>created at revision</dt><dd>${grouped(created)}</dd></div>
       <div><dt>size</dt><dd>${size(bytes)}</dd></div>
-      <div><dt>lease</dt><dd>${lease === null ? 'none' : `${grouped(lease.id)}, ${span(lease.lengthMs)} beyond each sign of life, ${counted(lease.files, 'file')}${lease.isSession ? ', a session' : ''}`}</dd></div>
+      <div><dt>lease</dt><dd>${lease === null ? 'none' : `${grouped(lease.id)}, ${span(lease.lengthMs)} after each renewal, ${counted(lease.files, 'file')}${lease.isSession ? ', a session' : ''}`}</dd></div>
     </dl>
   `;
 }
@@ -91,7 +89,7 @@ function past({ past: known, selected }) {
   if (known === null || known.path !== selected || known.events.length === 0) return null;
   return html`
     <table class="past">
-      <caption>Its last changes that this node remembers, since revision ${grouped(known.since)}</caption>
+      <caption>Recent changes since revision ${grouped(known.since)}</caption>
       <thead><tr><th scope="col" class="n">revision</th><th scope="col">change</th><th scope="col" class="n">size</th></tr></thead>
       <tbody>
         ${known.events.map(

@@ -372,10 +372,11 @@ function TreeView(props) {
 
 /** @param {boolean} isBad @param {string | null} glob @param {number} count */
 function noteOf(isBad, glob, count) {
-  if (isBad) return 'no glob: names hold letters, digits and . - _ : @ + = ~ , and * or ? for any';
+  if (isBad)
+    return 'invalid glob: use letters, digits, . - _ : @ + = ~ , and the wildcards * and ?';
   if (glob === null) return '';
   const list = model.open.get(`g${glob}`);
-  if (list?.loaded !== true) return 'looking';
+  if (list?.loaded !== true) return 'searching';
   return list.more === 0 ? `${grouped(count)} found` : '';
 }
 

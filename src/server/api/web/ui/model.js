@@ -2,12 +2,12 @@
 import { below, nameOf, parentOf, servicesFolder } from './paths.js';
 
 /**
- * One line of a list as it is shown.
+ * A row with its display state.
  * @typedef {{ row: Row, litUntilMs: number, goneAtMs: number | null }} Line
  */
 
 /**
- * A directory or filter that is open.
+ * An open directory or filter.
  * @typedef {{ id: string, pages: number, lines: Map<string, Line>, names: string[] | null, more: More, revision: number, loaded: boolean }} Open
  */
 
@@ -17,7 +17,7 @@ import { below, nameOf, parentOf, servicesFolder } from './paths.js';
  */
 
 /**
- * A line of the tree, of whatever depth.
+ * A visible line of the flattened tree.
  * @typedef {{ kind: 'line', path: string, name: string, level: number, line: Line, place: number, of: number }
  *   | { kind: 'more', path: string, level: number, more: More, list: string }
  *   | { kind: 'waiting', path: string, level: number }} Shown

@@ -15,7 +15,7 @@ export function Services(props) {
   return html`
     <section class="left" aria-label="Services">
       <p class="filter dim" role="status">${noteOf(model)}</p>
-      <div class="head dim" aria-hidden="true"><span>name</span><span class="size">health</span><span class="rev">for</span></div>
+      <div class="head dim" aria-hidden="true"><span>name</span><span class="size">health</span><span class="rev">duration</span></div>
       <${Tree} ...${props} shown=${shown} kind="s" label="Services" cells=${cells} />
     </section>
   `;
@@ -24,7 +24,7 @@ export function Services(props) {
 /** @param {Model} model */
 function noteOf({ open }) {
   const list = open.get(`s${servicesFolder}`);
-  if (list?.loaded !== true || typeof list.more !== 'number') return 'reading';
+  if (list?.loaded !== true || typeof list.more !== 'number') return 'loading';
   const count = list.lines.size + list.more;
   if (count === 0)
     return html`No service is registered. Try <code>doozer register web 127.0.0.1:8080</code>.`;
@@ -41,10 +41,10 @@ export function aboutHealth(model, path) {
   const list = model.open.get(`s${path}`);
   if (line === undefined) {
     const isNobody = path !== servicesFolder && list?.loaded === true && list.lines.size === 0;
-    return isNobody ? html`<p>Nobody is registered under this name.</p>` : null;
+    return isNobody ? html`<p>This service has no registered instances.</p>` : null;
   }
   const { hint, state } = healthOf(line.row);
-  return html`<p><span class=${`state ${state}`}>${state}</span> ${hint}</p>`;
+  return html`<p><span class=${`state ${state}`}>${stateLabel(state)}</span> ${hint}</p>`;
 }
 
 /**
@@ -58,10 +58,13 @@ function healthCells({ clockAheadMs }, { line: { row, goneAtMs } }, nowMs) {
   const isKnown = sinceMs !== null && clockAheadMs !== null && goneAtMs === null;
   return html`
     <span class="hint">${hint}</span>
-    <span class="size"><span class=${`state ${state}`}>${goneAtMs === null ? state : 'gone'}</span></span>
+    <span class="size"><span class=${`state ${state}`}>${goneAtMs === null ? stateLabel(state) : 'gone'}</span></span>
     <span class="rev"><span>${isKnown ? span(nowMs + clockAheadMs - sinceMs) : ''}</span></span>
   `;
 }
+
+/** @param {string} state */
+const stateLabel = (state) => (state === 'nobody' ? 'unavailable' : state);
 
 /** @param {Row} row */
 const healthOf = (row) => ('entries' in row ? ofService(row.service) : ofInstance(row.instance));

@@ -1,7 +1,7 @@
 /** @import { WebMessage } from '../messages.ts' */
 
 /**
- * How it is between this page and its node.
+ * The state of the connection to the node.
  * @typedef {{ state: 'connecting' | 'open' } | { state: 'lost', sinceMs: number, tries: number, nextTryMs: number | null }} Link
  */
 

@@ -175,7 +175,7 @@ export class Tree extends Component {
     if (each === undefined) return null;
     const style = { top: `${index * lineHeight}px`, paddingLeft: `${(each.level - 1) * 16 + 8}px` };
     if (each.kind === 'waiting') {
-      return html`<div key=${`?${each.path}`} class="line dim" role="presentation" style=${style}>reading</div>`;
+      return html`<div key=${`?${each.path}`} class="line dim" role="presentation" style=${style}>loading</div>`;
     }
     if (each.kind === 'more') return this.more(each, style);
     return this.item(each, style, isTabStop);
@@ -185,18 +185,14 @@ export class Tree extends Component {
   more({ path, more, list }, style) {
     const open = this.props.model.open.get(list);
     const text =
-      more === 'looking'
-        ? 'looking through the files'
-        : more === 'many'
-          ? 'more'
-          : `${grouped(more)} more`;
+      more === 'looking' ? 'searching' : more === 'many' ? 'more' : `${grouped(more)} more`;
     const canAsk = more !== 'looking' && (open?.pages ?? 1) < 10;
     return html`
       <div key=${`+${path}`} class="line dim" role="presentation" style=${style}>
         ${
           canAsk
             ? html`<button type="button" class="plain" tabindex="-1" onClick=${() => this.props.more(list)}>${text}</button>`
-            : html`<span>${text}${more === 'looking' ? '' : ': narrow it down with a filter'}</span>`
+            : html`<span>${text}${more === 'looking' ? '' : ': use a filter to narrow the list'}</span>`
         }
       </div>
     `;

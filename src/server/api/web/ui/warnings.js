@@ -8,12 +8,12 @@ import { clockTime, counted, grouped, span } from './format.js';
 const quietMs = 1500;
 
 /**
- * What is wrong with what is shown. `title` changes only when it is something else: it is read aloud.
+ * A status banner. Screen readers announce `title`, so it changes only when the condition does.
  * @typedef {{ tone: 'bad' | 'warn' | 'good', title: string, detail: string, canTry?: boolean }} Banner
  */
 
 /**
- * From which revision the page went on, and where the node was then.
+ * The revision from which the page resumed, and the node's revision at that time.
  * @typedef {{ from: number, to: number, atMs: number }} Resumed
  */
 
@@ -34,11 +34,13 @@ export function bannerOf({
 }) {
   if (link.state === 'lost') {
     const next =
-      link.nextTryMs === null ? 'Trying now.' : `Trying again in ${span(link.nextTryMs - nowMs)}.`;
+      link.nextTryMs === null
+        ? 'Reconnecting.'
+        : `Reconnecting in ${span(link.nextTryMs - nowMs)}.`;
     const shown =
       seen === 0
-        ? 'Nothing is shown yet.'
-        : `Shown is revision ${grouped(seen)}, as of ${clockTime(nowMs - heardAtMs)}, ${span(nowMs - heardAtMs)} ago.`;
+        ? 'No data has been loaded yet.'
+        : `Showing revision ${grouped(seen)}, as of ${clockTime(nowMs - heardAtMs)}, ${span(nowMs - heardAtMs)} ago.`;
     return {
       tone: 'bad',
       title: 'No connection to this node.',
@@ -53,8 +55,8 @@ export function bannerOf({
     (wanted > 0
       ? {
           tone: 'warn',
-          title: 'This node is behind what was shown here.',
-          detail: `It is at revision ${grouped(now.revision)}; shown is ${grouped(wanted)}. The view goes on when it has caught up.`,
+          title: 'This node is behind the data on this page.',
+          detail: `The node is at revision ${grouped(now.revision)}, and the page at ${grouped(wanted)}. Updates resume when the node catches up.`,
         }
       : null) ??
     (refused === null ? null : { tone: 'warn', title: refused, detail: '' }) ??
@@ -68,51 +70,52 @@ function ofLife({ serves, life }) {
     return {
       tone: 'bad',
       title: 'The state of this node is condemned.',
-      detail: 'A majority holds another one. Nothing here is live; look at another node.',
+      detail:
+        'It differs from the state of the majority. This page is no longer updated; use another node.',
     };
   }
   if (life === 'ready') return null;
   const detail =
     {
-      joining: 'It is joining the cluster; what it shows may be old.',
-      draining: 'It was told to stop.',
-      removed: 'It was removed from the cluster: nothing here is live.',
+      joining: 'Its data may be stale until it has joined the cluster.',
+      draining: 'It is shutting down.',
+      removed: 'It is no longer a member of the cluster, so this page is not updated.',
     }[life] ?? 'It has stopped.';
   return { tone: 'warn', title: `This node is ${life}.`, detail };
 }
 
 /** @param {Now} now @returns {Banner | null} */
 function ofLeader({ leader, role, ageMs, heard, voters }) {
-  const hears = `It hears ${heard} of ${counted(voters, 'voter')}, itself counted.`;
+  const hears = `This node can reach ${heard} of ${counted(voters, 'voter')}, including itself.`;
   if (leader === null) {
     return heard * 2 > voters
       ? {
           tone: 'bad',
           title: 'No leader.',
-          detail: `${hears} An election is due; until then nothing is written.`,
+          detail: `${hears} Writes resume after the next election.`,
         }
       : {
           tone: 'bad',
-          title: 'No leader: this node is cut off, or a majority is down.',
-          detail: `${hears} What is shown may be old; nothing can be written here.`,
+          title: 'No leader: this node is partitioned, or a majority is down.',
+          detail: `${hears} Its data may be stale, and it cannot accept writes.`,
         };
   }
   if (ageMs === null) {
     return {
       tone: 'warn',
       title: 'This node is catching up with its leader.',
-      detail: 'How old its state is cannot be said.',
+      detail: 'The age of its data is unknown.',
     };
   }
   if (ageMs < quietMs) return null;
   const who =
     role === 'leader'
-      ? 'This node leads, but hears no majority'
-      : 'This node does not hear its leader';
+      ? 'This node is the leader but cannot reach a majority'
+      : 'This node cannot reach the leader';
   return {
     tone: 'bad',
-    title: `${who}: it is cut off, or they are down.`,
-    detail: `For ${span(ageMs)}. ${hears}`,
+    title: `${who}: it is partitioned, or other nodes are down.`,
+    detail: `No contact for ${span(ageMs)}. ${hears}`,
   };
 }
 
@@ -121,15 +124,15 @@ function ofResuming(resumed, replaced) {
   if (replaced) {
     return {
       tone: 'warn',
-      title: 'Another cluster answers at this address now.',
-      detail: 'Everything is shown anew.',
+      title: 'A different cluster is now at this address.',
+      detail: 'All data has been reloaded.',
     };
   }
   if (resumed === null) return null;
   const count = Math.max(0, resumed.to - resumed.from);
   return {
     tone: 'good',
-    title: 'Connected again.',
-    detail: `Went on from revision ${grouped(resumed.from)}; ${counted(count, 'change')} since.`,
+    title: 'Reconnected.',
+    detail: `Resumed from revision ${grouped(resumed.from)}; ${counted(count, 'change')} since then.`,
   };
 }

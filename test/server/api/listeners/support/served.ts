@@ -128,7 +128,7 @@ export class Client {
       this.chunks.push(chunk);
       for (const frame of this.#framer.push(chunk)) {
         const response = decodeDoozerResponse(frame);
-        if (response === null) throw new Error('a response does not decode');
+        if (response === null) throw new Error('cannot decode a response');
         this.responses.push(response);
       }
       this.#changed();

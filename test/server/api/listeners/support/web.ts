@@ -41,7 +41,7 @@ export class StreamClient {
     this.socket = new WebSocket(url.replace('http', 'ws'), { headers });
     onTestFinished(() => this.socket.terminate());
     this.socket.on('message', (data: Buffer, isBinary) => {
-      if (isBinary) throw new Error('a frame is binary');
+      if (isBinary) throw new Error('unexpected binary frame');
       // Pages receive arrays of messages, and legacy dashboards one event per frame.
       const said = JSON.parse(data.toString('utf8')) as Frame | Frame[];
       this.frames.push(...(Array.isArray(said) ? said : [said]));

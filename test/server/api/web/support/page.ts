@@ -49,7 +49,7 @@ export class Page {
 
   last<K extends Kind>(kind: K): Of<K> {
     const found = this.all(kind).at(-1);
-    if (found === undefined) throw new Error(`the page was told no "${kind}"`);
+    if (found === undefined) throw new Error(`the page received no "${kind}" message`);
     return found;
   }
 
