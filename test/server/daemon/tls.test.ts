@@ -157,7 +157,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   it('a client without TLS at a node that has it', async () => {
     const [node] = nodes as [Daemon];
     expect(await failure({ uri: `doozer:?ca=${node.address}` })).toContain(
-      'This node speaks TLS only, use https: or doozers:, or for a node -tlscert',
+      'This node accepts only TLS: use https: or doozers:, or start the connecting node with -tlscert',
     );
     const socket = dialTcp(Number(node.address.split(':')[1]), '127.0.0.1');
     socket.write(encodeDoozerRequest({ ...emptyDoozerRequest, verb: doozerVerbs.REV }));
@@ -193,7 +193,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     const [node] = nodes as [Daemon];
     const strangers = [
       ['another CA', { tls: nodeTls('node2', 'ca2') }, 'not signed by a trusted CA'],
-      ['no TLS', {}, 'This node speaks TLS only'],
+      ['no TLS', {}, 'This node accepts only TLS'],
     ] as const;
     // Each attempt takes ten seconds, so run both at once.
     const attempts = strangers.map(async ([name, options, why]) => {
