@@ -54,7 +54,7 @@ describe('credentials', () => {
       sessionToken: undefined,
       endsMs: null,
     });
-    await expect(find({ AWS_ACCESS_KEY_ID: 'AK' })).rejects.toThrow('one half is missing');
+    await expect(find({ AWS_ACCESS_KEY_ID: 'AK' })).rejects.toThrow('incomplete S3 credentials');
   });
 
   test('come from the shared AWS files, in the formats that editors save', async () => {
@@ -67,7 +67,9 @@ describe('credentials', () => {
     expect(await find({ AWS_PROFILE: 'backup' })).toMatchObject({ accessKeyId: 'AK2' });
     const bucket = await findBucket('s3://b', env({ AWS_PROFILE: 'backup' }));
     expect(bucket.region).toBe('eu-north-1');
-    await expect(find({ AWS_PROFILE: 'none' })).rejects.toThrow('there is no profile "none"');
+    await expect(find({ AWS_PROFILE: 'none' })).rejects.toThrow(
+      'the profile "none" in AWS_PROFILE does not exist',
+    );
     write('elsewhere', '[default]\naws_access_key_id=AK3\naws_secret_access_key=SK3');
     const elsewhere = { AWS_SHARED_CREDENTIALS_FILE: '~/elsewhere' };
     expect(await find(elsewhere)).toMatchObject({ accessKeyId: 'AK3' });
@@ -82,7 +84,7 @@ describe('credentials', () => {
       '.aws/config',
       '[default]\ncredential_process = echo SECRET; echo log in first >&2; exit 1',
     );
-    await expect(find()).rejects.toThrow(/^(?!.*SECRET).*gave no credentials: log in first$/);
+    await expect(find()).rejects.toThrow(/^(?!.*SECRET).*returned no credentials: log in first$/);
   });
 
   test('of an SSO profile are rejected with advice to use credential_process', async () => {
@@ -138,7 +140,7 @@ describe('credentials', () => {
       ['a token', 'a token'],
     );
     server.asked.length = 0;
-    await expect(find()).rejects.toThrow('there are no credentials for S3');
+    await expect(find()).rejects.toThrow('no S3 credentials found');
     expect(server.asked).toEqual([]);
   });
 

@@ -106,7 +106,7 @@ describe('the directory store', () => {
     const store = new FolderStore(folder, () => 100);
     const late = {
       code: 'ERR_STORE_UNREACHABLE',
-      message: expect.stringContaining('does not answer'),
+      message: expect.stringContaining('does not respond'),
     };
     await Promise.all(
       ['a', 'b'].map((name) => expect(store.read(name)).rejects.toMatchObject(late)),
@@ -141,11 +141,11 @@ describe('the directory store', () => {
   });
 
   test.each([
-    ['ENOSPC', 'ERR_STORE_REFUSED', 'make room'],
+    ['ENOSPC', 'ERR_STORE_REFUSED', 'free some space'],
     ['EDQUOT', 'ERR_STORE_REFUSED', 'raise the quota'],
     ['EROFS', 'ERR_STORE_REFUSED', 'ReadWritePaths='],
     ['EACCES', 'ERR_STORE_REFUSED', 'change its owner'],
-    ['ESTALE', 'ERR_STORE_UNREACHABLE', 'mount it anew'],
+    ['ESTALE', 'ERR_STORE_UNREACHABLE', 'remount it'],
     ['EIO', 'ERR_STORE_UNREACHABLE', 'EIO'],
   ])('says what to do about %s', (code, name, words) => {
     const error = folderFailure('/mnt/nas', Object.assign(new Error(code), { code }));

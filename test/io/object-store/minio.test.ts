@@ -53,12 +53,12 @@ describe.skipIf(!hasMinio)('a real S3 server (skipped without MinIO)', () => {
     const stranger = await open('wrong');
     await expect(stranger.create('a', utf8('x'))).rejects.toMatchObject({
       code: 'ERR_STORE_REFUSED',
-      message: expect.stringContaining('the secret key does not fit'),
+      message: expect.stringContaining('the secret key does not match'),
     });
     const astray = await open(undefined, 's3://backup');
     await expect(namesOf(astray)).rejects.toMatchObject({
       code: 'ERR_STORE_REFUSED',
-      message: expect.stringContaining('there is no such bucket'),
+      message: expect.stringContaining('the bucket does not exist'),
     });
   });
 });

@@ -152,7 +152,7 @@ describe('S3', () => {
     [{ status: 403, code: 'AccessDenied' }, /s3:PutObject/],
     [{ status: 404, code: 'NoSuchBucket' }, /create it/],
     [{ status: 403, code: 'InvalidObjectState' }, /"some\/where\/a" in .* cold storage/],
-    [{ status: 403, code: 'QuotaExceeded' }, /no room/],
+    [{ status: 403, code: 'QuotaExceeded' }, /store is full/],
     [{ status: 400, code: 'ExpiredToken' }, /expired: .* \(from AWS_ACCESS_KEY_ID/],
     [{ status: 403, code: 'SignatureDoesNotMatch' }, /secret key/],
     [{ status: 400, code: 'SomeRegion', more: '<Region>example.com/</Region>' }, /SomeRegion/],
@@ -168,8 +168,8 @@ describe('S3', () => {
   });
 
   test.each([
-    ['', /page by page/],
-    ['<NextContinuationToken>again</NextContinuationToken>', /page by page/],
+    ['', /paginated listings/],
+    ['<NextContinuationToken>again</NextContinuationToken>', /paginated listings/],
   ])('stops listing when a truncated page ends with %j', async (next, words) => {
     server.page = `<ListBucketResult><IsTruncated>true</IsTruncated>${next}</ListBucketResult>`;
     expect((await failureOf(namesOf(await open()))).message).toMatch(words);
