@@ -10,7 +10,7 @@ export function folderFailure(root: string, cause: unknown): unknown {
   switch (code) {
     case 'ENOENT':
     case 'ENOTDIR':
-      return refused(`${folder} does not exist: mount or create it first`, cause);
+      return refused(`${folder} does not exist: mount it, or create it first`, cause);
     case 'EACCES':
     case 'EPERM':
       return refused(`${folder} is not accessible to this user: change its owner or mode`, cause);
