@@ -58,7 +58,7 @@ describe('doozer run', () => {
     [['-one', 'web'], 127, 'for example: doozer run -one web -- PROGRAM'],
     [['-one', '-length', '5ms', 'web', '--', 'node'], 2, 'from 1 s'],
     [['-local', '-keep', 'data', 'web', '--', 'node'], 127, '-keep /srv/shop=s3://bucket/shop'],
-    [['-local', '-keep', 'data=ftp://x', 'web', '--', 'node'], 127, 'names no store of backups'],
+    [['-local', '-keep', 'data=ftp://x', 'web', '--', 'node'], 127, 'unsupported backup store'],
     [['-local', '-keep', 'a=s', '-keep', 'a/b=t', 'web', '--', 'node'], 127, 'are nested'],
     [['-local', '-keep', 'a=s', '-keep', 'b=s', 'web', '--', 'node'], 127, 'need separate stores'],
     [['-local', '-exclude', 'live', 'web', '--', 'node'], 127, '-exclude needs -keep'],
