@@ -36,7 +36,7 @@ export class Admin {
 
   /** Returns the status of the connected node. */
   async status(options: CallOptions = {}): Promise<NodeReport> {
-    return (await this.#ask('Cannot ask for the status', { kind: 'status' }, options)).report;
+    return (await this.#ask('Cannot get the node status', { kind: 'status' }, options)).report;
   }
 
   /**
@@ -45,7 +45,7 @@ export class Admin {
    * @throws ERR_ACCESS_DENIED without read permission.
    */
   async health(options: CallOptions = {}): Promise<Health> {
-    const reply = await this.#ask('Cannot ask for the health', { kind: 'health' }, options);
+    const reply = await this.#ask('Cannot get the node health', { kind: 'health' }, options);
     return { ...reply.report, ...reply.health };
   }
 
@@ -62,7 +62,7 @@ export class Admin {
    * old.
    */
   async connections(options: CallOptions = {}): Promise<readonly ConnectionReport[]> {
-    const action = 'Cannot ask who is connected';
+    const action = 'Cannot list connections';
     return (await this.#ask(action, { kind: 'connections' }, options)).connections;
   }
 
@@ -90,7 +90,7 @@ export class Admin {
    * ERR_OUTCOME_UNKNOWN.
    */
   async transferLeadership(to: NodeId | null, options: CallOptions = {}): Promise<Members> {
-    return this.#members('Cannot hand leadership over', { kind: 'transfer', to }, options);
+    return this.#members('Cannot transfer leadership', { kind: 'transfer', to }, options);
   }
 
   /**
@@ -112,14 +112,14 @@ export class Admin {
    * old.
    */
   async home(options: CallOptions = {}): Promise<NodeHome> {
-    const action = 'Cannot ask which cluster the node belongs to';
+    const action = 'Cannot determine which cluster the node belongs to';
     const { belongs, nodeId, seeds } = await this.#ask(action, { kind: 'home' }, options);
     return { nodeId, belongs, seeds };
   }
 
   /** Returns the cluster's members, as known to the connected node. */
   async members(options: CallOptions = {}): Promise<Members> {
-    return this.#members('Cannot ask for the members', { kind: 'members' }, options);
+    return this.#members('Cannot list the members', { kind: 'members' }, options);
   }
 
   /**

@@ -21,14 +21,14 @@ const textMax = 5000;
  */
 export function aText(text: string, name: string, max = textMax): string {
   if (typeof text !== 'string')
-    throw new TypeError(`The ${name} must be a text, not ${typeof text}`);
+    throw new TypeError(`The ${name} must be a string, not ${typeof text}`);
   if (text.length <= max) return JSON.stringify(text);
-  throw tooLarge(`Cannot take this ${name}`, `it has ${text.length} characters`);
+  throw tooLarge(`The ${name} is too long`, `it has ${text.length} characters`);
 }
 
 export function aWhole(n: unknown, name: string): number {
   if (Number.isSafeInteger(n)) return n as number;
-  throw new RangeError(`The ${name} must be a whole number within 2^53, not ${String(n)}`);
+  throw new RangeError(`The ${name} must be a safe integer, not ${String(n)}`);
 }
 
 /** The longest delay that a timer supports, about 24 days. */
@@ -55,7 +55,8 @@ export function checkReadable(action: string, request: object): void {
 /** Returns a copy of `body` as bytes. A request is encoded later, and again for each retry. */
 export function aBody(body: Uint8Array | string): Uint8Array {
   if (typeof body === 'string') return utf8(body);
-  if (!(body instanceof Uint8Array)) throw new TypeError('A body is bytes or text');
+  if (!(body instanceof Uint8Array))
+    throw new TypeError('The body must be a Uint8Array or a string');
   return new Uint8Array(body);
 }
 
@@ -76,5 +77,5 @@ export function aLeaseLength(lengthMs: number, name: string): number {
 export function sizeOf(action: string, path: string, body: Uint8Array): number {
   const size = body.length + path.length * 3 + frameOverheadBytes;
   if (size <= limits.frameBytesMax / 2) return size;
-  throw tooLarge(action, `${body.length} bytes fit no message`);
+  throw tooLarge(action, `a body of ${body.length} bytes does not fit in a message`);
 }

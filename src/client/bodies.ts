@@ -24,7 +24,7 @@ export abstract class BodyReader {
     try {
       return JSON.parse(this.text()) as Value;
     } catch (cause) {
-      throw new SyntaxError(`The body is no JSON: ${errorMessage(cause)}`, { cause });
+      throw new SyntaxError(`The body is not valid JSON: ${errorMessage(cause)}`, { cause });
     }
   }
 

@@ -148,7 +148,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
 
   /** Valid only after the request has been sent. */
   get sentAt(): SentAt {
-    assert(this.#sentAt !== null, 'what is answered was sent');
+    assert(this.#sentAt !== null, 'sentAt is read only after the request was sent');
     return this.#sentAt;
   }
 
@@ -198,7 +198,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
       this.#resolve(reply as ReplyTo<Kind>);
     } else {
       if (this.#isWrite) this.#mayHaveRun = true;
-      this.#fail(this.#error('ERR_BAD_FRAME', `the node answered with "${reply.kind}"`));
+      this.#fail(this.#error('ERR_BAD_FRAME', `unexpected response "${reply.kind}" from the node`));
     }
     return 'done';
   }
@@ -329,11 +329,11 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
     const waitedMs = nowMs - (this.#sentAt?.firstMs ?? nowMs);
     if (!this.#plan.isPatient) this.#sentAs?.connection.late(waitedMs >= slowMs);
     if (this.#mayHaveRun) {
-      const reason = `no answer within ${ms} ms; it may have taken effect`;
+      const reason = `no response within ${ms} ms; it may have taken effect`;
       this.#fail(this.#unknown(reason, this.#lastRefusal));
     } else if (isSent) {
       const effect = this.#retry === 'repeat' ? 'unknown' : 'none';
-      this.#fail(this.#error('ERR_TIMEOUT', `no answer within ${ms} ms`, { effect }));
+      this.#fail(this.#error('ERR_TIMEOUT', `no response within ${ms} ms`, { effect }));
     } else if (this.#lastRefusal !== null) this.#fail(this.#lastRefusal);
     else {
       const noSession = this.#stage === 'numbering' ? (numbers?.lastRefusal ?? null) : null;
@@ -345,7 +345,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, Waiter {
       const why = first ?? second;
       if (why !== null) return this.#fail(this.#error(why.code, why.message, { cause: why }));
       const [code, reason] = connections.isConnected
-        ? (['ERR_TIMEOUT', 'too many requests are open before it: no turn'] as const)
+        ? (['ERR_TIMEOUT', 'too many earlier requests are in flight, so it was not sent'] as const)
         : (['ERR_UNREACHABLE', 'no connection'] as const);
       this.#fail(this.#error(code, `${reason} within ${ms} ms`));
     }

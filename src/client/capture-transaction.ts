@@ -102,13 +102,13 @@ function checkNothingIsIgnored(
 function sizeOf(action: string, parts: readonly Part[]): number {
   const { transactionBytesMax, transactionOperationsMax } = limits;
   if (parts.length > transactionOperationsMax) {
-    const most = `a transaction has at most ${transactionOperationsMax} compares and operations`;
-    throw tooLarge(action, `${most}, this one ${parts.length}`);
+    const most = `a transaction may have at most ${transactionOperationsMax} compares and operations`;
+    throw tooLarge(action, `${most}, but this one has ${parts.length}`);
   }
   const bytes = transactionBytes(parts);
   if (bytes > transactionBytesMax) {
-    const most = `paths and bodies of a transaction have at most ${transactionBytesMax} bytes`;
-    throw tooLarge(action, `${most}, these ${bytes}`);
+    const most = `the paths and bodies of a transaction may total at most ${transactionBytesMax} bytes`;
+    throw tooLarge(action, `${most}, but these total ${bytes}`);
   }
   return bytes + frameOverheadBytes;
 }

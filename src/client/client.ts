@@ -171,7 +171,7 @@ export class Client {
    */
   on<Name extends keyof ClientEvents>(event: Name, listener: ClientListener<Name>): this {
     if (typeof listener !== 'function') {
-      throw new TypeError(`A listener is a function, not ${typeof listener}`);
+      throw new TypeError(`The listener must be a function, not ${typeof listener}`);
     }
     this.#listeners.of(event).add(listener);
     return this;
@@ -353,7 +353,7 @@ export class Client {
     const T extends readonly Operation[] = readonly [],
     const F extends readonly Operation[] = readonly [],
   >(transaction: Transaction<T, F>, options: CallOptions = {}): Promise<Decision<T, F>> {
-    const action = 'Cannot transact';
+    const action = 'Cannot run the transaction';
     const { bounds, branches, size } = captureTransaction(action, transaction, options);
     const request = { kind: 'transact', ...branches } as const;
     const reply = await this.#requests.ask(action, request, bounds, { size });
@@ -363,7 +363,7 @@ export class Client {
   /** Commits a write that changes no file, and returns its revision. */
   async nop(options: CallOptions = {}): Promise<number> {
     const captured = captureOptions(options, callRules);
-    return (await this.#requests.ask('Cannot take a revision', { kind: 'nop' }, captured)).revision;
+    return (await this.#requests.ask('Cannot commit a nop', { kind: 'nop' }, captured)).revision;
   }
 
   /**
@@ -489,7 +489,7 @@ export class Client {
     options: CampaignOptions = {},
   ): Promise<Leadership> {
     const captured = captureOptions(options, campaignRules);
-    const action = `Cannot lead at ${aText(path, 'path')}`;
+    const action = `Cannot campaign at ${aText(path, 'path')}`;
     const bytes = aBody(value);
     return this.#within(action, captured, (bounds) =>
       campaign(this.#queues, path, bytes, { ...captured, ...bounds }),
@@ -534,7 +534,7 @@ export class Client {
   /** Returns the id of the connected node. */
   async self(options: CallOptions = {}): Promise<NodeId> {
     const captured = captureOptions(options, callRules);
-    return (await this.#requests.ask('Cannot ask for the id', { kind: 'self' }, captured)).nodeId;
+    return (await this.#requests.ask('Cannot get the node id', { kind: 'self' }, captured)).nodeId;
   }
 
   /**
@@ -543,7 +543,7 @@ export class Client {
    */
   #noteSlash(path: string): void {
     if (path.startsWith('/') || this.#warn === undefined) return;
-    this.#warn(`Nothing is ever found at "${shown(path)}": a path begins with a slash`);
+    this.#warn(`No file can exist at "${shown(path)}": a path must start with a slash`);
     this.#warn = undefined;
   }
 
@@ -627,7 +627,7 @@ export class Client {
    * the state again and watch from there (see `oldestRevision`).
    */
   watch(glob: string, options: WatchOptions = {}): AsyncIterableIterator<Event, undefined> {
-    const action = `Cannot go on watching ${aText(glob, 'glob')}`;
+    const action = `Cannot watch ${aText(glob, 'glob')}`;
     return this.#watches.start(action, glob, captureOptions(options, watchRules));
   }
 
@@ -663,7 +663,7 @@ export class Client {
     const captured = captureOptions(options, serviceRules);
     const why = whyNoName(aText(name, 'name') && name);
     if (why !== null)
-      throw new TypeError(`${JSON.stringify(name)} is no name of a service: ${why}`);
+      throw new TypeError(`${JSON.stringify(name)} is not a valid service name: ${why}`);
     const { signal, tag = null } = captured;
     if (tag !== null) aText(tag, 'tag');
     return this.#within(`Cannot follow service ${name}`, captured, (bounds) =>

@@ -232,7 +232,9 @@ export class ConnectionManager {
     if (this.#connection !== far || this.#closed) return outcome.value.end(closed());
     this.#retired.add(far);
     this.#up(outcome.value);
-    far.retire(new ClusterError('ERR_UNREACHABLE', `${outcome.address} is nearer`));
+    far.retire(
+      new ClusterError('ERR_UNREACHABLE', `Switching to the preferred node ${outcome.address}`),
+    );
   }
 
   /** Returns the connection if it leads to the expected cluster. Otherwise closes it and throws. */
@@ -242,7 +244,7 @@ export class ConnectionManager {
     const { clusterId, epoch, epochId } = welcome;
     if (known === null) return connection;
     if (clusterId === null) {
-      const why = new ClusterError('ERR_UNREACHABLE', `${address} is in no cluster yet`);
+      const why = new ClusterError('ERR_UNREACHABLE', `${address} has not joined a cluster yet`);
       connection.end(why);
       throw why;
     }
@@ -312,7 +314,7 @@ export class ConnectionManager {
     this.#connection = null;
     this.#retired.add(connection);
     this.#book.failed(address);
-    const why = new ClusterError('ERR_UNREACHABLE', `${address} does not serve`);
+    const why = new ClusterError('ERR_UNREACHABLE', `${address} is not serving requests`);
     connection.retire(why);
     this.#parts.events.tell('disconnected', why);
     this.#seek();
@@ -394,7 +396,7 @@ const pendingOnce = (
 const overloaded = (): ClusterError =>
   new ClusterError(
     'ERR_OVERLOADED',
-    `Cannot send: ${limits.proposalsMax} requests wait for a connection already`,
+    `Cannot send: ${limits.proposalsMax} requests are already waiting for a connection`,
   );
 
 const closed = (): ClusterError => new ClusterError('ERR_STOPPED', 'This client is closed');

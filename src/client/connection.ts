@@ -114,8 +114,8 @@ export class Connection {
 
   /** Sends the request in a batch with the others of this event loop iteration. */
   send(pending: PendingRequest): void {
-    assert(this.#over === null, 'requests are sent over a connection that is up');
-    assert(this.#retired === null, 'requests are sent over a connection that takes them');
+    assert(this.#over === null, 'requests are sent only over an open connection');
+    assert(this.#retired === null, 'requests are not sent over a retired connection');
     const tag = this.#freeTag();
     const request = pending.request(tag, this);
     this.#open.set(tag, pending);
@@ -279,7 +279,7 @@ export class Connection {
     this.#beat = this.#clock.after(beatMs, () => {
       const state = this.#liveness.beat(this.#promptOpen > 0);
       if (state === 'dead') {
-        return this.end(connectionLost(this.address, 'it answers no more'));
+        return this.end(connectionLost(this.address, 'the node stopped responding'));
       }
       if (state === 'ping') this.#post({ kind: 'ping', tag: pingTag }, 0);
       this.#nextBeat();
@@ -316,7 +316,7 @@ export async function openConnection(
       failed(why);
     };
     const timer = deadline(clock, leftMs, () => {
-      if (connection === null) fail(unreachable(address, 'no answer'));
+      if (connection === null) fail(unreachable(address, 'no response'));
     });
     socket.onClose((reason) => {
       if (connection === null) fail(unreachable(address, reason));
@@ -336,16 +336,16 @@ export async function openConnection(
 }
 
 const connectionLost = (address: string, reason: string): ClusterError =>
-  new ClusterError('ERR_UNREACHABLE', `Lost ${address}: ${reason}`);
+  new ClusterError('ERR_UNREACHABLE', `Lost the connection to ${address}: ${reason}`);
 
 const unreachable = (address: string, reason: string): ClusterError =>
   new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason}`);
 
 /** Returns a hint at a likely mistake in a rejected secret, or an empty string. */
 function hintAt(secret: string): string {
-  const blank = 'it holds a blank: in a URI "+" is one, and "%2B" a plus';
+  const blank = 'it contains a space (in a URI, "+" means a space; write "%2B" for a plus)';
   const oddity = oddityOf(secret) ?? (secret.includes(' ') ? blank : null);
-  return oddity === null ? '' : `; as for the secret given, ${oddity}`;
+  return oddity === null ? '' : `; check the secret: ${oddity}`;
 }
 
 function readHello(address: string, bytes: Uint8Array, secret: string): Welcome | ClusterError {

@@ -77,7 +77,7 @@ export async function campaign(
     }
     throw new ClusterError(
       'ERR_LOCK_LOST',
-      `Cannot proclaim at "${path}": it is not led from there`,
+      `Cannot proclaim at "${path}": this candidate is no longer the leader`,
     );
   };
   return Object.assign(entry, { proclaim, resign: () => entry.release() });

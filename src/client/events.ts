@@ -33,7 +33,9 @@ export class Listeners {
   /** @throws TypeError for an unknown event. */
   of<Name extends keyof ClientEvents>(name: Name): Set<ClientListener<Name>> {
     if (Object.hasOwn(this.#all, name)) return this.#all[name];
-    throw new TypeError(`A client tells "connected" and "disconnected", not "${String(name)}"`);
+    throw new TypeError(
+      `Unknown event "${String(name)}": a client emits "connected" and "disconnected"`,
+    );
   }
 
   /**

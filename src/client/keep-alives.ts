@@ -190,6 +190,6 @@ export class KeepAlives {
   #drop(kept: Kept): void {
     if (this.#kept.get(kept.lease.id) !== kept) return;
     this.forget(kept.lease.id);
-    kept.lease.end('the cluster has ended it');
+    kept.lease.end('it has expired or was revoked');
   }
 }

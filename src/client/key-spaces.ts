@@ -21,7 +21,7 @@ export class KeySpaces {
   /** Implements `Client.keys`. */
   of<Form extends KeyForm>(space: string, options: KeysOptions<Form>): Keys<KeyOf<Form>> {
     const { form = null, skip = null, start = null } = captureOptions(options, keysRules);
-    const action = `Cannot take keys of ${aText(space, 'space')}`;
+    const action = `Cannot get keys from ${aText(space, 'space')}`;
     if (form !== null && !keyForms.includes(form)) {
       throw new TypeError(`The form must be one of ${keyForms.join(', ')}, not ${String(form)}`);
     }

@@ -88,7 +88,7 @@ export class Keys<Key extends string | number = string | number> {
   async take(count: number, options: WaitOptions = {}): Promise<Key[]> {
     return within(
       this.#clock,
-      'Cannot take keys',
+      'Cannot get keys',
       captureOptions(options, callRules),
       ({ signal }) => this.#take(count, signal),
     );
@@ -107,7 +107,7 @@ export class Keys<Key extends string | number = string | number> {
           const at = this.#waiting.indexOf(waiter);
           if (at !== -1) this.#waiting.splice(at, 1);
           const told = { cause: signal?.reason, effect: 'none' } as const;
-          reject(new ClusterError('ERR_CANCELLED', 'Cannot take keys: cancelled', told));
+          reject(new ClusterError('ERR_CANCELLED', 'Cannot get keys: cancelled', told));
         };
         if (signal?.aborted === true) return abort();
         onAbort(signal, abort);

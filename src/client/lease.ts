@@ -120,7 +120,7 @@ export class HeldLease implements Lease, KeptLease {
   #check(): void {
     if (this.#abort.signal.aborted) return;
     if (this.#parts.clock.now() < this.#goodUntilMs) return;
-    this.end(`no sign of life was answered for ${this.lengthMs} ms`);
+    this.end(`no keep-alive was acknowledged for ${this.lengthMs} ms`);
   }
 
   end(reason: string): void {
@@ -147,6 +147,6 @@ export function idOf(lease: Lease | number): LeaseId {
   const id: unknown = typeof lease === 'number' ? lease : lease?.id;
   if (Number.isSafeInteger(id) && Number(id) > 0) return leaseId(Number(id));
   throw new RangeError(
-    `The lease must be one that was granted, or its id above 0, not ${JSON.stringify(lease)}`,
+    `The lease must be a granted lease or a positive lease id, not ${JSON.stringify(lease)}`,
   );
 }

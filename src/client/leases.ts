@@ -76,7 +76,7 @@ export class Leases {
     const [leftMs = 0] = (await call.start()).leftMs;
     const held = lease instanceof HeldLease ? lease : null;
     if (leftMs === 0) {
-      held?.end('the cluster has ended it');
+      held?.end('it has expired or was revoked');
       return null;
     }
     const goodUntilMs = call.sentAt.lastMs + leftMs;
@@ -86,7 +86,7 @@ export class Leases {
 
   async report(lease: Lease | number, options: CallOptions): Promise<LeaseReport | null> {
     const id = idOf(lease);
-    const action = `Cannot ask for lease ${id}`;
+    const action = `Cannot get lease ${id}`;
     const leftMs = await this.leftMs(action, id, false, options);
     const paths: string[] = [];
     while (leftMs !== null) {

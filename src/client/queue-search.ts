@@ -54,7 +54,10 @@ export async function firstPage(
 export function childOf(folder: string, name: string): string {
   if (folder === '/' || folder === '') return `/${name}`;
   if (compileGlob(folder) !== null) return `${folder}/${name}`;
-  throw new ClusterError('ERR_BAD_PATH', `Nothing can be in "${shown(folder)}": ${pathForm}`);
+  throw new ClusterError(
+    'ERR_BAD_PATH',
+    `"${shown(folder)}" is not a valid directory path: ${pathForm}`,
+  );
 }
 
 /**

@@ -266,14 +266,14 @@ export class QueueEntry implements Lock {
     if (next === undefined && more && before !== null) {
       return (await entryBefore(this.#client, this.path, options)) ?? before;
     }
-    this.#lose('its file is not there');
+    this.#lose('its file no longer exists');
     throw this.#lossError();
   }
 
   #check(signal: AbortSignal | undefined): void {
     if (this.isLost) throw this.#lossError();
     if (signal?.aborted !== true) return;
-    const message = `Cannot go on waiting for "${this.#folder}": cancelled`;
+    const message = `Cannot wait for "${this.#folder}": cancelled`;
     throw new ClusterError('ERR_CANCELLED', message, { cause: signal.reason });
   }
 
@@ -291,7 +291,7 @@ export class QueueEntry implements Lock {
         if (file?.created !== this.token) return this.#lose('its file was deleted');
         from = at + 1;
       } catch (error) {
-        if (!mayPass(error)) return this.#lose('its file cannot be watched any more', error);
+        if (!mayPass(error)) return this.#lose('its file can no longer be watched', error);
       }
     }
   }
@@ -300,7 +300,7 @@ export class QueueEntry implements Lock {
 
   #lose(why: string, cause?: unknown): void {
     if (this.#isReleased || this.#lost.signal.aborted) return;
-    const text = `The place "${this.path}" is lost: ${why}`;
+    const text = `The lock or leadership "${this.path}" is lost: ${why}`;
     this.#lost.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
     this.#over.abort();
     // Release the lease, or it would keep the files attached to it alive. If that fails, it
@@ -315,7 +315,7 @@ export class QueueEntry implements Lock {
   #lossError(): ClusterError {
     const { reason } = this.lost;
     if (reason instanceof ClusterError) return reason;
-    return new ClusterError('ERR_LOCK_LOST', `The place "${this.path}" was given up`);
+    return new ClusterError('ERR_LOCK_LOST', `The lock or leadership "${this.path}" was released`);
   }
 }
 

@@ -95,7 +95,8 @@ export function checkedInstance(
     ['an instance', id],
   ] as const) {
     const why = whyNoName(name);
-    if (why !== null) throw new TypeError(`${JSON.stringify(name)} is no name of ${what}: ${why}`);
+    if (why !== null)
+      throw new TypeError(`${JSON.stringify(name)} is not a valid name for ${what}: ${why}`);
   }
   const address = checkedAddress(given);
   const lengthMs = aLeaseLength(options.lengthMs ?? limits.serviceLengthMs, 'lengthMs');
@@ -107,7 +108,7 @@ export function checkedInstance(
 function checkedAddress(given: string): string {
   const address = instanceAddress(given);
   if (address !== null) return address;
-  throw new TypeError(`${JSON.stringify(given)} is no address of an instance: use IP:PORT`);
+  throw new TypeError(`${JSON.stringify(given)} is not a valid instance address: use IP:PORT`);
 }
 
 /**

@@ -87,7 +87,7 @@ export class Requests {
   /** Implements `Client.revision`. */
   async revision(options: CallOptions): Promise<number> {
     const request = { kind: 'rev' } as const;
-    return this.see((await this.ask('Cannot ask for the revision', request, options)).revision);
+    return this.see((await this.ask('Cannot get the revision', request, options)).revision);
   }
 
   /** The first page fixes the revision of all later pages, whichever node serves them. */
@@ -110,7 +110,7 @@ export class Requests {
   /** Converts the read options to the request fields that select a state. */
   #freshness({ atLeast, local = false, revision }: ReadOptions): () => Freshness {
     const given = [atLeast !== undefined, local, revision !== undefined].filter(Boolean).length;
-    if (given > 1) throw new TypeError('Give at most one of "revision", "local" and "atLeast"');
+    if (given > 1) throw new TypeError('Pass at most one of "revision", "local" and "atLeast"');
     if (revision !== undefined) {
       const rev = aWhole(revision, 'revision');
       return () => ({ rev, least: null });

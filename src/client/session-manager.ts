@@ -174,7 +174,7 @@ export class SessionManager implements Numbers {
 const overloaded = (): ClusterError =>
   new ClusterError(
     'ERR_OVERLOADED',
-    `Cannot send: ${limits.proposalsMax} writes wait for their turn already`,
+    `Cannot send: ${limits.proposalsMax} writes are already queued`,
   );
 
 const closed = (): ClusterError => new ClusterError('ERR_STOPPED', 'This client is closed');

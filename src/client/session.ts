@@ -39,7 +39,7 @@ export class Session {
 
   /** Issues the next number. */
   take(): number {
-    assert(this.hasRoom, 'a session has no more requests open than its window');
+    assert(this.hasRoom, 'the open requests of a session fit in its window');
     const seq = this.#next++;
     this.#open.add(seq);
     return seq;

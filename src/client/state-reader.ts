@@ -62,7 +62,7 @@ export class StateReader implements PendingRequest {
         this.#sentAs?.connection.notify({ kind: 'credit', tag: this.#sentAs.tag, more: 1 });
       }
     } finally {
-      this.#end(new ClusterError('ERR_CANCELLED', `${action}: it is not wanted any more`));
+      this.#end(new ClusterError('ERR_CANCELLED', `${action}: the caller stopped reading`));
     }
   }
 
@@ -81,7 +81,8 @@ export class StateReader implements PendingRequest {
       return isLast ? 'done' : 'more';
     }
     this.#sentAs = null;
-    const what = reply.kind === 'piece' ? 'a piece is missing' : `answered with "${reply.kind}"`;
+    const what =
+      reply.kind === 'piece' ? 'a chunk is missing' : `unexpected response "${reply.kind}"`;
     this.#end(
       reply.kind === 'error'
         ? errorOf(reply, action)
@@ -103,7 +104,7 @@ export class StateReader implements PendingRequest {
     const { clock, connections, timeoutMs } = this.#parts;
     const ms = withinMs + timeoutMs;
     const timer: Timer = deadline(clock, ms, () => {
-      const words = `${action}: no answer within ${ms} ms`;
+      const words = `${action}: no response within ${ms} ms`;
       this.#end(new ClusterError('ERR_TIMEOUT', words, { cause: connections.lastFailure }));
     });
     try {

@@ -148,7 +148,7 @@ const leaseOf = (path: string, lease: Lease | number | undefined): LeaseId =>
 function refuseRevision(path: string, terms: object): void {
   if (!('ifRevision' in Object(terms))) return;
   const instead = `when.changed(${aText(path, 'path')}, '=', revision)`;
-  throw new TypeError(`In a transaction a compare stands for "ifRevision": ${instead}`);
+  throw new TypeError(`A transaction uses a compare instead of "ifRevision": ${instead}`);
 }
 
 /** Returns a transaction operation that writes a file. */
@@ -159,7 +159,7 @@ export const put = (
 ): OperationOf<'set'> => {
   refuseRevision(path, terms);
   const { ifAbsent = false, guard = ifAbsent ? 0 : -1, lease } = captureOptions(terms, putRules);
-  if (ifAbsent && guard !== 0) throw new TypeError('Give only one of "ifAbsent", "guard"');
+  if (ifAbsent && guard !== 0) throw new TypeError('Pass only one of "ifAbsent", "guard"');
   return {
     kind: 'set',
     path: aPath(path),
@@ -235,9 +235,13 @@ export function decisionOf(
   if (operations.length === results.length && !read.includes(undefined)) {
     return { succeeded, revision, results: read as ResultOf<Operation>[] };
   }
-  throw new ClusterError('ERR_BAD_FRAME', `${action}: the node answered something else`, {
-    effect: 'unknown',
-  });
+  throw new ClusterError(
+    'ERR_BAD_FRAME',
+    `${action}: the node's results do not match the operations`,
+    {
+      effect: 'unknown',
+    },
+  );
 }
 
 /** Returns `undefined` if the result does not match the kind of operation. */

@@ -149,7 +149,10 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
       // the connection, which calls `lost`.
       const isElsewhere = reply.code === 'ERR_CONDEMNED' || reply.code === 'ERR_NO_LEADER';
       if (isElsewhere) connection?.avoid();
-    } else this.#end(new ClusterError('ERR_BAD_FRAME', `${action}: answered with "${reply.kind}"`));
+    } else
+      this.#end(
+        new ClusterError('ERR_BAD_FRAME', `${action}: unexpected response "${reply.kind}"`),
+      );
     return 'done';
   }
 

@@ -21,7 +21,7 @@ export async function within<T>(
   if (timeoutMs === undefined) return wait(signal ? { signal } : {});
   aTime(timeoutMs, 'timeoutMs');
   const ended = new AbortController();
-  const isLate = new ClusterError('ERR_TIMEOUT', `${action}: not within ${timeoutMs} ms`);
+  const isLate = new ClusterError('ERR_TIMEOUT', `${action}: timed out after ${timeoutMs} ms`);
   let giveUp = (): void => undefined;
   const givenUp = new Promise<never>((_, reject) => {
     giveUp = () => reject(isLate);

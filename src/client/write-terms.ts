@@ -49,12 +49,12 @@ export function writeTerms(given: readonly [(SetOptions | number)?, LeaseOptions
   if (given[1] !== undefined) return writeTerms([{ ...options, ...first }]);
   const { ifAbsent, ifRevision, guard, ...rest } = captureOptions(first, writeRules);
   const named = (['ifAbsent', 'ifRevision', 'guard'] as const).filter((name) => name in first);
-  if (named.length > 1) throw new TypeError(`Give only one of "${named.join('", "')}"`);
+  if (named.length > 1) throw new TypeError(`Pass only one of "${named.join('", "')}"`);
   const guarded = (rev: number): Terms => ({ guard: rev, ifRevision: null, options: rest });
   if ('guard' in first) return guarded(aWhole(guard, 'guard'));
   if (!('ifRevision' in first)) return guarded(ifAbsent === true ? 0 : -1);
   const revision = aWhole(ifRevision, 'ifRevision');
-  if (revision < 0) throw new RangeError(`The ifRevision must not be below 0, not ${revision}`);
+  if (revision < 0) throw new RangeError(`The ifRevision must be at least 0, not ${revision}`);
   // A guard of 0 is equivalent, and needs no transaction.
   return revision === 0 ? guarded(0) : { guard: -1, ifRevision: revision, options: rest };
 }

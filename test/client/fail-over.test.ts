@@ -51,7 +51,7 @@ describe('a client whose node is lost', () => {
     const handshakeMs = 2000;
     const slowly = (address, timeoutMs) =>
       new Promise((done, failed) => {
-        const late = new ClusterError('ERR_UNREACHABLE', 'no answer');
+        const late = new ClusterError('ERR_UNREACHABLE', 'no response');
         if (timeoutMs < handshakeMs) world.clock.after(timeoutMs, () => failed(late));
         else world.clock.after(handshakeMs, () => done(connect(address, timeoutMs)));
       });
@@ -66,7 +66,7 @@ describe('a client whose node is lost', () => {
       address === 'n2:1'
         ? connect(address, timeoutMs)
         : new Promise((_, failed) => {
-            const late = new ClusterError('ERR_UNREACHABLE', 'no answer');
+            const late = new ClusterError('ERR_UNREACHABLE', 'no response');
             world.clock.after(timeoutMs, () => failed(late));
           });
     Object.assign(world.dial, { connect: silentlyAtFirst });
@@ -220,7 +220,7 @@ describe('a client whose node is lost', () => {
   });
 
   it.each([
-    [200, 'stays at', 1],
+    [200, 'stays with', 1],
     [300, 'leaves', 0],
   ])('after a timeout of %s ms, %s the node', async (timeoutMs, _, sessions) => {
     const { client, here, world } = await opened(2);

@@ -16,7 +16,7 @@ describe('a lease', () => {
   it('must be a granted lease or a positive id', async () => {
     const { client, world } = begin(1);
     for (const lease of ['52', null, 0, -1, 1.5, {}] as unknown as number[]) {
-      const why = `granted, or its id above 0, not ${JSON.stringify(lease)}`;
+      const why = `granted lease or a positive lease id, not ${JSON.stringify(lease)}`;
       await expect(client.set('/a', 'x', -1, { lease })).rejects.toThrow(why);
       await expect(client.revoke(lease)).rejects.toThrow(why);
     }
@@ -98,7 +98,8 @@ describe('a lease', () => {
     const granted = outcomeOf(client.grant(5000, { timeoutMs: 20_000 }));
     await world.clock.advance(3000);
     const lease = granted.of();
-    if (lease === 'pending' || lease instanceof Error) expect.fail('it was granted');
+    if (lease === 'pending' || lease instanceof Error)
+      expect.fail('the lease should have been granted');
     // Only the third attempt got a response, which was the cached result of the first.
     expect(world.of('grant').length).toBe(4);
     expect(lease.leftMs()).toBe(2000);

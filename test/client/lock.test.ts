@@ -59,7 +59,7 @@ describe('a lock', () => {
   it('can be resumed by another process from its path, token and lease', async () => {
     const first = await world.client().lock('/l');
     const noted = { path: first.path, token: first.token, lease: first.lease.id };
-    const second = must(await world.client().resumeLock(noted), 'it is there');
+    const second = must(await world.client().resumeLock(noted), 'the lock can be resumed');
     expect([second.token, second.isLost]).toEqual([first.token, false]);
     await second.release();
     expect(cluster.paths('/l')).toEqual([]);
@@ -69,7 +69,10 @@ describe('a lock', () => {
   it('rejects an invalid path before granting a lease', async () => {
     const client = world.client();
     for (const folder of ['l', '/l/', '/a b', '/a//b']) {
-      const why = { code: 'ERR_BAD_PATH', message: expect.stringContaining(`"${folder}": a path`) };
+      const why = {
+        code: 'ERR_BAD_PATH',
+        message: expect.stringContaining(`"${folder}" is not a valid directory path: a path`),
+      };
       await expect(client.lock(folder)).rejects.toMatchObject(why);
       await expect(client.leader(folder)).rejects.toMatchObject(why);
     }
@@ -230,7 +233,7 @@ describe('a lock holder', () => {
     await settle();
     expect(held().lost.reason).toMatchObject({
       code: 'ERR_LOCK_LOST',
-      message: `The place "${held().path}" is lost: its file was deleted`,
+      message: `The lock or leadership "${held().path}" is lost: its file was deleted`,
     });
   });
 

@@ -290,7 +290,7 @@ describe('an invalid or cancelled registration', () => {
   it.each<[string, Partial<InstanceOptions>, string]>([
     ['Web', {}, 'as in "web"'],
     ['a_b', {}, 'as in "a-b"'],
-    ['web', { id: '-' }, '"-" is no name of an instance'],
+    ['web', { id: '-' }, '"-" is not a valid name for an instance'],
     ['web', { address: 'db:80' }, 'use IP:PORT'],
     ['web', { address: 'http://10.0.0.5:80' }, 'use IP:PORT'],
     ['web', { ports: { metrics: 0 } }, '"ports" must be'],

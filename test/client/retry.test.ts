@@ -77,7 +77,7 @@ describe('S3: the numbers of a session', () => {
   it('are not issued beyond the window, or sent once closed', () => {
     const session = new Session(leaseId(7), 1);
     session.take();
-    expect(() => session.take()).toThrow('a session has no more requests open than its window');
+    expect(() => session.take()).toThrow('the open requests of a session fit in its window');
     session.close(1);
     expect(() => session.inSession(1)).toThrow('only an open number is sent');
   });

@@ -125,7 +125,7 @@ describe('a service', () => {
 
   it('picks an instance other than the excluded one if possible', async () => {
     const { cluster, web, world } = await followed();
-    const first = must(web.pick(), 'there is one');
+    const first = must(web.pick(), 'the service has an endpoint');
     expect(web.pick(first)).toEqual(first);
     cluster.set('/service/web/b', body('10.0.0.2:80'));
     await world.settle();
@@ -146,7 +146,7 @@ it('picks by weight', () => {
   const all = [{ weight: 100 }, { weight: 10 }, { weight: 300 }];
   const counts = all.map(() => 0);
   for (let i = 0; i < 4100; i++) {
-    const at = all.indexOf(must(pickByWeight(all, random), 'there is one'));
+    const at = all.indexOf(must(pickByWeight(all, random), 'an item is picked'));
     counts[at] = (counts[at] ?? 0) + 1;
   }
   expect(counts.map((count) => Math.round(count / 100))).toEqual([10, 1, 30]);

@@ -207,7 +207,9 @@ describe('a loop that is left while it waits', () => {
     const next = outcomeOf(items.next());
     await settle();
     expect(next.of()).toBe('pending');
-    const left = outcomeOf(items.return?.() ?? Promise.reject(new Error('it cannot be left')));
+    const left = outcomeOf(
+      items.return?.() ?? Promise.reject(new Error('the iterator has no return()')),
+    );
     await settle();
     expect([next.of(), left.of()]).toEqual(Array(2).fill({ value: undefined, done: true }));
   });

@@ -56,7 +56,7 @@ describe('a transaction', () => {
     const { client, world } = begin(2);
     const many = Array.from({ length: 129 }, (_, i) => get(`/${i}`));
     await expect(client.transact({ ifTrue: many })).rejects.toThrow(
-      'Cannot transact: a transaction has at most 128 compares and operations, this one 129',
+      'Cannot run the transaction: a transaction may have at most 128 compares and operations, but this one has 129',
     );
     const big = put('/a', new Uint8Array(2 ** 19));
     const sum = client.transact({ compares: [when.value('/a', '=', big.body)], ifFalse: [big] });

@@ -36,7 +36,7 @@ describe('a write', () => {
     const world = new World();
     const client = world.client();
     const none = undefined as unknown as number;
-    await expect(client.set('/a', 'x', none)).rejects.toThrow(/guard must be a whole number/);
+    await expect(client.set('/a', 'x', none)).rejects.toThrow(/guard must be a safe integer/);
     await expect(client.set('/a', 'x', { ifRevision: none })).rejects.toThrow(/ifRevision must be/);
     await expect(client.delete('/a', none)).rejects.toThrow(RangeError);
     const both = { ifAbsent: true, ifRevision: 7 };
@@ -69,7 +69,7 @@ describe('a read result', () => {
     await client.set('/a', 'blue');
     expect(() => file?.json()).not.toThrow();
     const text = await client.get('/a');
-    expect(() => text?.json()).toThrow(/^The body is no JSON: /);
+    expect(() => text?.json()).toThrow(/^The body is not valid JSON: /);
   });
 
   it('of a listing can be collected into an array', async () => {
@@ -126,7 +126,7 @@ describe('a client', () => {
     expect(await client.get('config')).toBeNull();
     expect(await client.stat('config')).toBeNull();
     expect(warn.mock.calls).toEqual([
-      ['Nothing is ever found at "config": a path begins with a slash'],
+      ['No file can exist at "config": a path must start with a slash'],
     ]);
   });
 

@@ -40,7 +40,7 @@ test('configuration follows changes, and survives a typing error', async () => {
   const config = run('config');
   await config.prints('{"currency":"EUR","discount":0}');
   await client.set('/config/shop/discount', '0,1');
-  await config.prints('discount stays 0: The body is no JSON');
+  await config.prints('discount stays 0: The body is not valid JSON');
   await client.set('/config/shop/discount', '0.1');
   await config.prints('{"currency":"EUR","discount":0.1}');
   await withBacklog(config, '/config/shop/discount', '0.2');
@@ -64,7 +64,7 @@ test('the second candidate takes over when the leader dies', async () => {
   await until(async () => {
     const places = await client.list('/leader/report').toArray();
     return places.length === 2;
-  }, 'two stands');
+  }, 'the second candidate has joined');
   // A backlog of candidates behind it does not delay the takeover.
   const lease = await client.grant(60_000);
   await Promise.all(
@@ -84,7 +84,7 @@ test('a cron job that starts on several machines runs once', async () => {
   const machines = Array.from({ length: 4 }, () => run('cron').ended);
   await until(
     async () => (await client.list('/locks/clean-up').toArray()).length === 5,
-    'all wait',
+    'all machines are waiting',
   );
   await lock.release();
   const results = (await Promise.all(machines)).sort();
@@ -97,7 +97,7 @@ test('a worker runs each queued job', async () => {
   await worker.prints('does first');
   expect(await run('queue', 'add', 'second').ended).toMatch(/\n0$/);
   await worker.prints('does second');
-  await until(async () => (await client.stat('/jobs/todo')) === null, 'none is left');
+  await until(async () => (await client.stat('/jobs/todo')) === null, 'no job is left');
 });
 
 test.each([

@@ -73,7 +73,8 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
   const addresses = addressesOf(given);
   const prefer = addressesOf(near);
   if (text === undefined) {
-    if (addresses.length === 0) throw new TypeError('A client needs an address: "addresses" is []');
+    if (addresses.length === 0)
+      throw new TypeError('A client needs an address, but "addresses" is empty');
     return { client: { ...rest, addresses, prefer }, tls: tlsOf(tlsOption ?? false, {}) };
   }
   const uri = uriOf(text);
@@ -90,7 +91,9 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
   const withSecret = uri.secret === null ? told : { secret: uri.secret, ...told };
   if (uri.clusterName === null || bootUri === undefined) {
     if (uri.addresses.length + addresses.length === 0) {
-      throw new TypeError('Invalid uri: "cn" without "ca" needs a boot cluster to be looked up in');
+      throw new TypeError(
+        'Invalid uri: "cn" without "ca" needs a boot cluster to look the name up in',
+      );
     }
     return { client: { ...withSecret, addresses: [...addresses, ...uri.addresses] }, tls };
   }
@@ -98,7 +101,7 @@ async function resolved(options: ConnectOptions, leftMs: () => number): Promise<
   const bounds = signal && { signal };
   const ofBootCluster = (error: unknown): never => {
     if (error instanceof ClusterError && !(error instanceof NotAnnouncedError)) {
-      error.message += `; that is the boot cluster, in which "${clusterName}" is looked up`;
+      error.message += `; this error is from the boot cluster, while looking up "${clusterName}"`;
     }
     throw error;
   };
@@ -131,7 +134,9 @@ function tlsOf(
 ): (() => TlsTexts) | null {
   if (option === false) return null;
   if (!['boolean', 'object', 'function'].includes(typeof option)) {
-    throw new TypeError(`"tls" is true, false, files or a function, not ${String(option)}`);
+    throw new TypeError(
+      `"tls" must be a boolean, an object with file names or a function, not ${String(option)}`,
+    );
   }
   if (typeof option === 'function') return checkedTlsTexts(option);
   return clientTls(option === true ? ofUri : captureTlsFiles(option, ofUri));
@@ -139,17 +144,17 @@ function tlsOf(
 
 function addressesOf(given: readonly string[]): string[] {
   if (!Array.isArray(given)) {
-    throw new TypeError(`The addresses must be a list, not ${JSON.stringify(given)}`);
+    throw new TypeError(`The addresses must be an array, not ${JSON.stringify(given)}`);
   }
   return given.map((text: unknown) => {
     const address = typeof text === 'string' ? parseAddress(text) : null;
     if (address !== null) return address;
-    throw new TypeError(`${JSON.stringify(text)} is no address: use HOST or HOST:PORT`);
+    throw new TypeError(`${JSON.stringify(text)} is not a valid address: use HOST or HOST:PORT`);
   });
 }
 
 function uriOf(text: string) {
-  if (typeof text !== 'string') throw new TypeError(`A URI must be a text, not ${typeof text}`);
+  if (typeof text !== 'string') throw new TypeError(`The URI must be a string, not ${typeof text}`);
   const uri = parseUri(text);
   if (uri.kind === 'invalid') throw new TypeError(`Invalid uri: ${uri.reason}`);
   return uri;

@@ -30,7 +30,7 @@ export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
       socket.on('error', failed);
       // The status message gives the reason, such as that TLS or a client certificate is required.
       socket.once('unexpected-response', (_request, { statusCode, statusMessage }) => {
-        failed(new Error(statusMessage || `it answers with HTTP status ${statusCode}`));
+        failed(new Error(statusMessage || `unexpected HTTP status ${statusCode}`));
         socket.terminate();
       });
       socket.once('upgrade', (response) => {
@@ -47,7 +47,7 @@ export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
 });
 
 function unreachable(address: string, error: NodeJS.ErrnoException): ClusterError {
-  const noAnswer = error.message.includes('timed out') ? 'no answer' : null;
+  const noAnswer = error.message.includes('timed out') ? 'no response' : null;
   const reason =
     handshakeReason(error) ?? noAnswer ?? networkReasons[error.code ?? ''] ?? systemReason(error);
   return new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason || 'failed'}`, {

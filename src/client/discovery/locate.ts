@@ -18,7 +18,10 @@ export async function locate(
   const addresses = new Set<string>();
   const folder = name.includes('/') ? null : parsePath(`${nameServiceFolder}/${name}`);
   if (folder === null) {
-    throw new ClusterError('ERR_UNREACHABLE', `No cluster can be called ${JSON.stringify(name)}`);
+    throw new ClusterError(
+      'ERR_UNREACHABLE',
+      `${JSON.stringify(name)} is not a valid cluster name`,
+    );
   }
   for await (const { body } of boot.walk(`${folder}/*`, options)) {
     const address = parseAddress(textOf(body));

@@ -47,7 +47,7 @@ const isTlsKey = (key: string): key is keyof typeof tlsKeys => Object.hasOwn(tls
 export function parseUri(given: string): ClusterUri | InvalidUri {
   const text = cleanUri(given);
   const isTls = text.startsWith(tlsPrefix);
-  if (/^["']/.test(text)) return invalid('it stands in quotes, and they belong to it');
+  if (/^["']/.test(text)) return invalid('it includes quotation marks; remove them');
   if (!isTls && !text.startsWith(prefix)) {
     return invalid(
       `it must begin with "${prefix}" or "${tlsPrefix}", as in "${prefix}ca=HOST:PORT"`,
@@ -67,13 +67,14 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
       if (address === null) {
         // After a mistyped separator before "sk=", the value contains the secret.
         const shown = value.replace(/[?/]?sk=.*$/s, '...');
-        return invalid(`"${shown}" is no address: use HOST or HOST:PORT`);
+        return invalid(`"${shown}" is not a valid address: use HOST or HOST:PORT`);
       }
       found[key].add(address);
     } else if (key === 'cn') clusterName ??= value;
     else if (key === 'sk') secret ??= value;
     else if (isTlsKey(key)) {
-      if (!isTls) return invalid(`"${key}" is for TLS: begin with "${tlsPrefix}"`);
+      if (!isTls)
+        return invalid(`"${key}" requires TLS, so the URI must begin with "${tlsPrefix}"`);
       if (value === '') return invalid(`the file name after "${key}=" is empty`);
       files[tlsKeys[key]] ??= value;
     }
@@ -84,7 +85,7 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
     return invalid('it needs an address, as in "doozer:?ca=127.0.0.1:8046"');
   }
   if ((files.certFile === undefined) !== (files.keyFile === undefined)) {
-    return invalid('"tlscert" and "tlskey" need each other');
+    return invalid('"tlscert" and "tlskey" must be given together');
   }
   return { kind: 'uri', clusterName, addresses, prefer, secret, tls: isTls ? files : null };
 }

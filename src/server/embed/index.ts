@@ -6,6 +6,7 @@ export { startCluster } from './start-cluster.ts';
 export { startNode } from './start-node.ts';
 export type {
   ClientOfNode,
+  ClientOfNode as NodeClientOptions,
   LogLine,
   NodeBackup,
   NodeTls,

@@ -89,7 +89,8 @@ class NodeLog {
     if (typeof why === 'string') this.#tell({ kind: 'waits', why: `it was waiting ${why}` });
     else if (typeof error === 'string') this.#tell({ kind: 'waits', why: error });
     if (this.#to === 'program') {
-      if (this.#waiting >= limits.logLinesWaitingMax) throw new Error('the program takes no lines');
+      if (this.#waiting >= limits.logLinesWaitingMax)
+        throw new Error('the program is not consuming log lines');
       this.#waiting++;
       this.#tell({ kind: 'log', line });
     }

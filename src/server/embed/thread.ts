@@ -15,7 +15,7 @@ export class NodeThread {
     this.#worker = new Worker(program, { name: 'doozer', execArgv: [] });
     this.ended = new Promise((resolve) => {
       this.#worker.once('error', resolve);
-      this.#worker.once('exit', () => resolve(new Error('The thread of the node was ended')));
+      this.#worker.once('exit', () => resolve(new Error("The node's worker thread exited")));
     });
   }
 

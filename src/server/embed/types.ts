@@ -115,6 +115,7 @@ export type NodeTls = {
   readonly clientsCertified?: boolean;
 };
 
+/** The backup settings of a node. */
 export type NodeBackup = {
   /**
    * A directory, or `s3://BUCKET/PREFIX`. Credentials are read from the environment, as in

@@ -37,7 +37,7 @@ describe('a client of real nodes', () => {
       ifTrue: [put('/t/a', 'one'), create('/t/seq-', 'x'), count('/t/n', 3), get('/t/a')],
       ifFalse: [get('/t/a')],
     });
-    if (!first.succeeded) expect.fail('the file was not there');
+    if (!first.succeeded) expect.fail('the file did not exist, so the compare should hold');
     const [wrote, made, counted, read] = first.results;
     expect(made.path).toBe(`/t/seq-${String(made.revision).padStart(16, '0')}`);
     expect(counted).toEqual({ value: 3, revision: wrote.revision + 2 });
@@ -48,7 +48,7 @@ describe('a client of real nodes', () => {
       ifTrue: [del('/t/a')],
       ifFalse: [get('/t/a'), get('/t/none')],
     });
-    if (second.succeeded) expect.fail('the value is another one');
+    if (second.succeeded) expect.fail('the value differs, so the compare should fail');
     expect(second.results[0]?.created).toBe(wrote.revision);
     expect(second.results[1]).toBe(null);
     const refused = client.transact({ ifTrue: [put('/t/b', ''), put('/t/a', '', { guard: 0 })] });
@@ -103,7 +103,7 @@ describe('a client of real nodes', () => {
     const lease = await client.grant(1000, { keep: false });
     await client.set('/let-go', 'x', 0, { lease });
     expect(await client.renew(lease)).toBeGreaterThan(0);
-    await until(async () => (await client.get('/let-go')) === null, 'the file has gone');
+    await until(async () => (await client.get('/let-go')) === null, 'the file is deleted');
     expect(lease.isLost).toBe(true);
     expect(await client.renew(lease.id)).toBe(null);
   });
@@ -203,7 +203,7 @@ describe('a client of real nodes', () => {
         done += 1;
       }
     });
-    await until(async () => done > 100, 'a hundred are done');
+    await until(async () => done > 100, '100 counts have completed');
     await victim?.stop();
     await Promise.all(counting);
     expect(await bodyOf('/counter')).toBe('400');

@@ -31,7 +31,7 @@ describe('connect()', () => {
     await connected(`doozer:?ca=${address}&sk=open+sesame`);
     expect(await codeOf(connect(`doozer:?ca=${address}&sk=x`))).toBe('ERR_ACCESS_DENIED');
     cluster.secret = 'a+b';
-    await expect(connect(`doozer:?ca=${address}&sk=a+b`)).rejects.toThrow('"%2B" a plus');
+    await expect(connect(`doozer:?ca=${address}&sk=a+b`)).rejects.toThrow('write "%2B" for a plus');
     await expect(connect({ addresses: [address], secret: 'a+b\n' })).rejects.toThrow(
       'a line break',
     );
@@ -76,7 +76,7 @@ describe('connect()', () => {
     const bootUri = `doozer:?ca=${boot.address}`;
     const opening = connect({ uri: 'doozer:?cn=prod', bootUri, openTimeoutMs: 300 });
     await expect(opening).rejects.toThrow(
-      /no answer within [0-9]{1,3} ms; that is the boot cluster, in which "prod" is looked up$/,
+      /no response within [0-9]{1,3} ms; this error is from the boot cluster, while looking up "prod"$/,
     );
   });
 
@@ -104,16 +104,16 @@ describe('connect()', () => {
   });
 
   it.each([
-    [{ addresses: [] }, '"addresses" is []'],
+    [{ addresses: [] }, '"addresses" is empty'],
     [{ addresses: '127.0.0.1:8046' }, 'not "127.0.0.1:8046"'],
-    [{ addresses: ['db^1'] }, '"db^1" is no address'],
-    [{ addresses: ['h:99999'] }, '"h:99999" is no address'],
-    [{ addresses: ['[fe80::1%eth0]:8046'] }, '"[fe80::1%eth0]:8046" is no address'],
-    [{ addresses: ['h'], secret: 5 }, 'The secret must be a text'],
-    [{ addresses: ['h'], clusterName: Symbol('x') }, 'The clusterName must be a text'],
-    [{ addresses: ['h'], tls: 'yes' }, '"tls" is true, false, files'],
+    [{ addresses: ['db^1'] }, '"db^1" is not a valid address'],
+    [{ addresses: ['h:99999'] }, '"h:99999" is not a valid address'],
+    [{ addresses: ['[fe80::1%eth0]:8046'] }, '"[fe80::1%eth0]:8046" is not a valid address'],
+    [{ addresses: ['h'], secret: 5 }, 'The secret must be a string'],
+    [{ addresses: ['h'], clusterName: Symbol('x') }, 'The clusterName must be a string'],
+    [{ addresses: ['h'], tls: 'yes' }, '"tls" must be a boolean, an object with file names'],
     [{ addresses: ['h'], signal: {} }, 'The signal must be an AbortSignal'],
-    [{ uri: 5 }, 'A URI must be a text'],
+    [{ uri: 5 }, 'The URI must be a string'],
   ])('rejects %j immediately and leaves no timer running', async (options, reason) => {
     const timers = () => process.getActiveResourcesInfo().filter((each) => each === 'Timeout');
     const before = timers().length;
@@ -146,7 +146,7 @@ describe('connect()', () => {
     const options = { addresses: [address], openTimeoutMs: 500, connectTimeoutMs: 200 };
     await expect(connect(options)).rejects.toMatchObject({
       code: 'ERR_UNREACHABLE',
-      message: `Cannot reach ${address}: no answer`,
+      message: `Cannot reach ${address}: no response`,
     });
   });
 
