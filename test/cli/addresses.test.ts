@@ -20,5 +20,5 @@ test('accepts a bare address list with optional ports and whitespace', async () 
 test('reports quotes around a URI as the cause of the error', async () => {
   const { status, errors } = await run(['-a', '"doozer:?ca=h"', 'rev']);
   expect(status).toBe(2);
-  expect(errors).toBe('Error: invalid uri: it stands in quotes, and they belong to it\n');
+  expect(errors).toBe('Error: invalid uri: it includes quotation marks; remove them\n');
 });

@@ -325,7 +325,9 @@ describe('connecting to a cluster', () => {
       run(['-json', 'get', '/a'], '', env),
     ];
     const [silent, refused, json] = await Promise.all(runs);
-    expect(silent).toMatchObject(said(2, '', `Error: Cannot reach ${address}: no answer${advice}`));
+    expect(silent).toMatchObject(
+      said(2, '', `Error: Cannot reach ${address}: no response${advice}`),
+    );
     const line = `Error: Cannot reach ${refusing}: connection refused${advice}`;
     expect(refused).toMatchObject(said(2, '', line));
     expect(JSON.parse(json?.errors ?? '')).toMatchObject({

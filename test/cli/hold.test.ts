@@ -147,7 +147,7 @@ describe('doozer lock', () => {
     await client.delete(path, -1);
     expect(await ended).toBe(123);
     expect(program.signals[0]).toBe('SIGTERM');
-    const why = `The place "${path}" is lost: its file was deleted`;
+    const why = `The lock or leadership "${path}" is lost: its file was deleted`;
     expect(terminal.errors).toBe(`doozer: lock "/lock/a" was lost: ${why}; terminating "work"\n`);
   });
 

@@ -60,9 +60,12 @@ describe('doozer register', () => {
   });
 
   it.each([
-    [['Web', '80'], 'no name of a service: it may contain only a-z, 0-9 and "-", as in "web"'],
+    [
+      ['Web', '80'],
+      'not a valid name for a service: it may contain only a-z, 0-9 and "-", as in "web"',
+    ],
     [['"web"', '80'], 'as in "web"'],
-    [['-id', 'i_7', 'web', '80'], 'no name of an instance'],
+    [['-id', 'i_7', 'web', '80'], 'not a valid name for an instance'],
     [['web', 'http://10.0.0.5'], 'it is a URL; use 10.0.0.5:80'],
     [['-check', 'ping', 'web', '80'], 'expected tcp, http:/path, https:/path or none'],
     [['-port', '9090', 'web', '80'], '-port expects NAME=VALUE, not "9090"'],

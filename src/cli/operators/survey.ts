@@ -102,7 +102,7 @@ const shortReason = ({ message }: ClusterError, address: string): string =>
   message
     .replace(`Cannot reach ${address}: `, '')
     .replace(`${address} refused this client: `, '')
-    .replace('Cannot ask for the health: ', '');
+    .replace('Cannot get the node health: ', '');
 
 function bestOf(healths: readonly Health[], first: Health): Health {
   const better = (a: Health, b: Health): Health => {
