@@ -6,7 +6,7 @@ type ErrorTraits = {
    */
   readonly effect: 'none' | 'unknown';
   /**
-   * How to retry the request:
+   * Whether and how the request may be retried.
    *
    * - `same`: resend it unchanged.
    * - `leader`: send it to the leader named in the error.
