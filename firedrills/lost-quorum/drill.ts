@@ -31,10 +31,7 @@ async function ofTwo(scratch: Scratch, story: Story): Promise<void> {
   story.tell("killed both nodes under load and deleted the first node's data directory");
   const startMs = nowMs();
   const { output } = await newEpoch(scratch, cluster, 1, 0, '--yes');
-  expect(
-    output.includes('all that was ever acknowledged'),
-    'new-epoch reports that nothing is lost',
-  );
+  expect(output.includes('all acknowledged writes'), 'new-epoch reports that nothing is lost');
   cluster.start(1);
   await cluster.ready(1);
   story.figure(
