@@ -1,9 +1,9 @@
-// The public surface of the package, written out: docs/reference/client-api.md shows every name that
-// `import ... from 'doozer'` offers, with its declaration as it was built, and every type of ours that
-// those name without offering it; docs/reference/node-api.md the same of 'doozer/node', but for what stands on the
-// first page. A change of either is a change of that page, and so part of its review.
+// Generates the API reference from the built declarations. docs/reference/client-api.md lists every
+// export of 'doozer' and every project type that those exports refer to. docs/reference/node-api.md
+// does the same for 'doozer/node', omitting what the first page covers. Any API change therefore
+// shows up in review.
 //
-// `npm run api` writes the pages; `npm run check:package` fails when they are not what was built.
+// `npm run api` writes the pages. `npm run check:package` fails if they are out of date.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { top } from './files.mjs';
 
 const columns = 100;
 
-/** The pages as they should be, by their names. Reads what was built. */
+/** Returns the expected content of each page, keyed by file name. Reads `dist/`. */
 function reports() {
   const fileOf = ({ entry }) => join(top, entry);
   const program = ts.createProgram({
@@ -23,7 +23,7 @@ function reports() {
   const checker = program.getTypeChecker();
   const unalias = (symbol) =>
     symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
-  /** On this page, or on one before. */
+  /** Symbols listed on this page or an earlier one. */
   const seen = new Set();
   return new Map(pages.map((page) => [page.name, report(page)]));
 
@@ -49,7 +49,7 @@ function reports() {
     return [page.head, ...sections(offered), ...rest].join('\n');
   }
 
-  /** The symbols of ours that a declaration names, as far as an importer sees it. */
+  /** Returns the project symbols that the public part of a declaration refers to. */
   function namedBy({ symbol, typeOnly }) {
     const found = [];
     const visit = (node) => {
@@ -66,14 +66,14 @@ function reports() {
   }
 }
 
-/** A declaration at the top of one of our files: not a member, not a parameter. */
+/** Returns true for a top-level declaration in a project file. */
 function isOurs(declaration) {
   const source = declaration.getSourceFile();
   const statement = ts.isVariableDeclaration(declaration) ? declaration.parent.parent : declaration;
   return statement.parent === source && !source.fileName.includes('/node_modules/');
 }
 
-/** What an importer cannot use: private members; of a class whose type alone is offered, how it is made. */
+/** Returns true for private members, and for the constructor of a class exported only as a type. */
 function isHidden(node, typeOnly) {
   if (ts.isPropertyDeclaration(node) && ts.isPrivateIdentifier(node.name)) return true;
   if (typeOnly && ts.isConstructorDeclaration(node)) return true;
@@ -92,7 +92,7 @@ function sections(entries) {
     });
 }
 
-/** A declaration as it was built, without what is hidden, and of each comment what it begins with. */
+/** Formats a declaration, omitting hidden members and shortening each comment to its summary. */
 function declared(declaration, typeOnly) {
   const statement = ts.isVariableDeclaration(declaration) ? declaration.parent.parent : declaration;
   const source = statement.getSourceFile();
@@ -102,7 +102,7 @@ function declared(declaration, typeOnly) {
       cuts.push({ from: node.getFullStart(), to: node.end, text: '' });
       return;
     }
-    // The compiler's quotes are other ones when it builds all anew than when it builds what changed.
+    // Normalise quotes, which differ between full and incremental builds.
     if (ts.isStringLiteral(node)) {
       cuts.push({ from: node.getStart(), to: node.end, text: `'${node.text}'` });
     }
@@ -129,7 +129,7 @@ function declared(declaration, typeOnly) {
     .trim();
 }
 
-/** A member that is a small record of its own, on one line if it fits there. */
+/** Collapses a member's inline object type to one line if it fits. */
 function onOneLine(whole, open, fields, close) {
   const line = `${open} ${fields
     .trim()
@@ -138,7 +138,7 @@ function onOneLine(whole, open, fields, close) {
   return line.length <= columns ? line : whole;
 }
 
-/** The first paragraph of a docstring, and what may be thrown. */
+/** Returns the first paragraph of a doc comment and its `@throws` tags. */
 function summary(comment, indent) {
   const lines = comment
     .slice(3, -2)
@@ -195,7 +195,7 @@ const between = `## What those name
 These cannot be imported by name; their shapes are promised all the same.
 `;
 
-/** Where the pages differ from what was built: lines that are to go and lines that are to come. */
+/** Returns a line diff between the committed pages and the build. */
 export function differences() {
   return [...reports()].flatMap(([name, text]) => {
     const file = join(top, name);

@@ -1,5 +1,5 @@
-// `npm run bench`: what this system does in a second and how long it takes, beside its peers or another build.
-// docs/operations/performance.md says what each case is.
+// `npm run bench`: measures throughput and latency, optionally against etcd and ZooKeeper or
+// another build. docs/operations/performance.md describes each case.
 import { writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
@@ -34,7 +34,7 @@ async function main() {
   if (options.builds.some(({ folder }) => folder === null)) await ensureBuilt();
   const scratch = scratchFolder();
   const contenders = contendersOf(options, scratch);
-  // What this process itself needs of us is the first build's, too.
+  // This process also loads its client library from the first build.
   process.env.BENCH_DIST = contenders[0].stand.dist;
   if (options.peers) await installPeers();
   const tools = await makeTools({ scratch, peers: options.peers, load: options.load });

@@ -1,8 +1,8 @@
-// The folders of the build that is measured: BENCH_DIST names its folder; without it, that of this checkout.
+// Loads modules from the build under test: the directory in BENCH_DIST, or this checkout's `dist/`.
 import { existsSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 
-/** Where 0.1.0 and 0.2.0 have these modules. */
+/** The locations of these modules in 0.1.0 and 0.2.0. */
 const releasedDirectories = {
   'agent/gateway': 'gateway',
   'client/connect': 'connect',
@@ -15,7 +15,7 @@ const releasedDirectories = {
   'server/wal': 'wal',
 };
 
-/** Resolves with what a file in a folder of src exports. */
+/** Imports a file from a module under `src`. */
 export function room(name, file = 'index.js') {
   const named = process.env.BENCH_DIST;
   const own = new URL('../../dist/', import.meta.url);

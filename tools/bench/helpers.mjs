@@ -1,13 +1,13 @@
-// Programs beside the nodes that do something until they are ended.
+// Starts helper programs that run alongside the nodes until they are stopped.
 import { fileURLToPath } from 'node:url';
 import { start } from './processes.mjs';
 
 const readyMs = 120_000;
 
 /**
- * Starts programs/NAME.mjs, and resolves once it says `ready` on a line of its own.
+ * Starts programs/NAME.mjs and resolves when it prints the line `ready`.
  *
- * @param env  BENCH_DIST, when it is to use another build than this checkout's.
+ * @param env Set BENCH_DIST here to use a build other than this checkout's.
  */
 export async function startHelper(name, words, env = {}) {
   const file = fileURLToPath(new URL(`./programs/${name}.mjs`, import.meta.url));
@@ -31,7 +31,7 @@ export async function startHelper(name, words, env = {}) {
   return helper;
 }
 
-/** Ends the input of a program, and resolves with what it says from then on. */
+/** Closes a helper's stdin and resolves with everything it prints until it exits. */
 export async function lastWordsOf(helper) {
   let said = '';
   helper.child.stdout.on('data', (chunk) => {

@@ -1,13 +1,13 @@
-// What the kernel says of processes: the time they computed, the memory they hold.
+// Reads the CPU time and memory of processes from /proc.
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { familyOf } from './processes.mjs';
 
-/** The kernel's unit for processor time. */
+/** The unit of CPU time in /proc/PID/stat. */
 const jiffiesPerSecond = 100;
 
-/** Processor time that a process and its children have used so far, in seconds. */
+/** Returns the CPU seconds used so far by a process and its descendants. */
 export function cpuSecondsOf(pid) {
   return sum(familyOf(pid).map(ownCpuSeconds));
 }
@@ -17,7 +17,7 @@ function ownCpuSeconds(pid) {
   return (Number(fields[11]) + Number(fields[12])) / jiffiesPerSecond;
 }
 
-/** The same of its main thread, and of all its other threads together. */
+/** Returns the CPU seconds of a process's main thread and of all its other threads combined. */
 export function threadSecondsOf(pid) {
   const secondsOf = (thread) =>
     Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ')[0]) / 1e9;
@@ -25,7 +25,10 @@ export function threadSecondsOf(pid) {
   return { main: secondsOf(pid), others: sum(others.map(secondsOf)) };
 }
 
-/** From now on: call it for how many cores each process kept busy since, with what it started or, `isAlone`, without. */
+/**
+ * Returns a function that reports the average number of cores each process has used since this
+ * call. Descendants count unless `isAlone` is set.
+ */
 export function coresSince(pids, isAlone = false) {
   const secondsOf = isAlone ? ownCpuSeconds : cpuSecondsOf;
   const before = pids.map(secondsOf);
@@ -37,8 +40,8 @@ export function coresSince(pids, isAlone = false) {
 }
 
 /**
- * Gives a process the first core, and all others of this benchmark the rest: they cannot delay it then. Call what it returns
- * to take that back.
+ * Pins a process to the first core and the rest of the benchmark to the others, so that they cannot
+ * delay it. Returns a function that undoes this.
  */
 export function giveCore(pid) {
   const cores = availableParallelism();
@@ -52,7 +55,7 @@ export function giveCore(pid) {
   return () => pinAll(`0-${cores - 1}`);
 }
 
-/** What the kernel says a process holds, and the most it ever held, in MB (of 10^6 bytes). */
+/** Returns the current and peak resident memory of a process in MB (10^6 bytes). */
 export function memoryOf(pid, isAlone = false) {
   const texts = (isAlone ? [pid] : familyOf(pid)).map((one) =>
     readFileSync(`/proc/${one}/status`, 'utf8'),

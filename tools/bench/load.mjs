@@ -1,19 +1,20 @@
-// A load program beside the nodes: started, waited for, read.
+// Runs a load generator and parses its output.
 import { createInterface } from 'node:readline';
 import { coresSince, sum } from './kernel.mjs';
 import { start } from './processes.mjs';
 import { quantile } from './statistics.mjs';
 
-/** Beyond what its words say a load may take so long: to connect, and to wait for its last answers. */
+/** Extra time that a load generator gets to connect and to wait for its last responses. */
 const slackMs = 60_000;
 
 /**
- * Starts a load.
+ * Starts a load generator.
  *
- * @param tool  { command, words, env } of toolchain.mjs.
- * @param spec  Its words: { addrs: string[], op, clients, depth, secs, warm, size, keys, patienceMs, bins }.
- * @returns `measuring` and `measured` resolve when the measured time begins and ends, `result` with { opsPerS, p50Ms, p99Ms, ..., bins },
- *   `stop` ends it early.
+ * @param tool { command, words, env } from toolchain.mjs.
+ * @param spec Its arguments:
+ * { addrs: string[], op, clients, depth, secs, warm, size, keys, patienceMs, bins }.
+ * @returns `measuring` and `measured` resolve at the start and end of the measurement, and `result`
+ * with { opsPerS, p50Ms, p99Ms, ..., bins }. `stop` ends the run early.
  */
 export function startLoad(tool, spec) {
   const words = Object.entries(spec).map(([name, value]) => `${name}=${value}`);
@@ -45,7 +46,7 @@ export function startLoad(tool, spec) {
   return { measuring: begun.promise, measured: over.promise, result, stop };
 }
 
-/** `null` for what is no line of a load: a library that talks. */
+/** Returns `null` for a line that is not JSON, such as a library's log output. */
 function parsed(line) {
   try {
     return JSON.parse(line);
@@ -54,7 +55,7 @@ function parsed(line) {
   }
 }
 
-/** One that is settled by others, and that nobody has to wait for. */
+/** Creates a deferred promise whose rejection may go unhandled. */
 function promise() {
   const one = {};
   one.promise = new Promise((resolve, reject) => {
@@ -66,7 +67,7 @@ function promise() {
 }
 
 async function limited(load, { secs = 0, warm = 0, op }) {
-  // One that runs until it is stopped is in the hands of whoever started it.
+  // An open-ended run has no timeout, because the caller stops it.
   const endless = secs === 0 && op !== 'fill';
   const timer = endless ? null : setTimeout(load.kill, (secs + warm) * 1000 + slackMs);
   const status = await load.ended;
@@ -75,9 +76,10 @@ async function limited(load, { secs = 0, warm = 0, op }) {
 }
 
 /**
- * Runs a load to its end, with how many cores the load and each of the processes `pids` kept busy in the measured time.
+ * Runs a load to completion, and adds the cores that the processes `pids` used during the
+ * measurement.
  *
- * @throws Error when nothing succeeded: there is no figure.
+ * @throws Error if no request succeeded.
  */
 export async function runLoad(tool, spec, pids) {
   const load = startLoad(tool, spec);
@@ -96,7 +98,7 @@ export async function fill(tool, spec) {
   if (errors > 0) throw new Error(`${errors} of ${spec.keys} keys could not be written`);
 }
 
-/** What answers took that came in the tenths of a second that `isWanted` takes by their end in ms. */
+/** Summarises the latencies of the 100 ms bins whose end time in ms satisfies `isWanted`. */
 export function summaryOf(bins, isWanted) {
   const wanted = bins.filter(([endMs]) => isWanted(endMs));
   const times = wanted.flatMap(([, of]) => of).sort((a, b) => a - b);

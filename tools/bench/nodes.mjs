@@ -1,4 +1,4 @@
-// Real doozer nodes for measurements, each a process on loopback.
+// Starts doozer nodes for benchmarks, as separate processes on loopback.
 import { createConnection, createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -10,7 +10,7 @@ const startMs = 120_000;
 
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** A port that was free a moment ago. */
+/** Returns a port that was free when checked. */
 export function freePort() {
   return new Promise((resolve, reject) => {
     const server = createServer();
@@ -24,7 +24,7 @@ export function freePort() {
 
 export const freeAddress = async () => `127.0.0.1:${await freePort()}`;
 
-/** Whether something takes TCP connections there. */
+/** Returns true if the address accepts TCP connections. */
 export function isListening(address) {
   const [host, port] = address.split(':');
   return new Promise((resolve) => {
@@ -49,7 +49,7 @@ export function startNode(plan) {
   return {
     ...node,
     address,
-    /** What was noted by a program that is loaded into the node: inside.mjs, collections.mjs. */
+    /** Fetches the samples of the probe loaded into the node (inside.mjs or collections.mjs). */
     ask: () =>
       new Promise((resolve) => {
         node.child.once('message', resolve);
@@ -62,7 +62,7 @@ const connect = async (options) => (await room('client/connect')).connect(option
 
 export const connectTo = (...addresses) => connect({ addresses, openTimeoutMs: startMs });
 
-/** Resolves once the node answers a get. */
+/** Resolves once the node serves a get. */
 export async function answers(node, address) {
   const endMs = performance.now() + startMs;
   for (;;) {
@@ -82,7 +82,10 @@ export async function answers(node, address) {
   }
 }
 
-/** Asks every `everyMs` until it is so. @throws Error that says `what` did not come about, after `limitMs`. */
+/**
+ * Polls every `everyMs` until the condition holds. @throws Error with the message `what` after
+ * `limitMs`.
+ */
 export async function until(what, isSo, { limitMs = 60_000, everyMs = 50 } = {}) {
   const endMs = performance.now() + limitMs;
   for (;;) {

@@ -1,4 +1,4 @@
-// The words of `npm run bench`.
+// Parses the arguments of `npm run bench`.
 import { parseArgs } from 'node:util';
 
 export const usage = `npm run bench -- [options]
@@ -53,8 +53,8 @@ const bounds = {
 };
 
 /**
- * @param names  of all cases.
- * @throws Error with a sentence for people, which names the word and what it may be.
+ * @param names The names of all cases.
+ * @throws Error with a message that names the invalid argument and its allowed values.
  */
 export function parseOptions(words, names) {
   const { values, positionals } = parse(words);
@@ -104,8 +104,8 @@ function casesOf(text, names) {
 }
 
 /**
- * What is compared: one build, or two by the names A and B. `folder` null: this checkout. `nodeArgs` are words for node
- * before doozerd, `env` what its nodes find in their environment.
+ * Returns one build, or two named A and B. A null `folder` means this checkout. `nodeArgs` are
+ * Node.js options for doozerd, and `env` is added to its environment.
  */
 function buildsOf(values, positionals) {
   const { paired, dist } = values;

@@ -1,5 +1,5 @@
-// Every process and folder of a measurement, so that nothing of it stays: each is ended by its id, at the end, on
-// failure and on a signal. Signals go to processes started here and to no other.
+// Tracks every process and temporary directory of a benchmark, and cleans them up on completion,
+// failure or a signal. Only processes started here are signalled, by pid.
 import { spawn, spawnSync } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,10 +8,13 @@ import { join } from 'node:path';
 const running = new Set();
 let isEnding = false;
 const folders = new Set();
-/** Where there is util-linux, the kernel itself ends what we started once we are gone, however that went. */
+/**
+ * With `setpriv` from util-linux, the kernel kills the children when this process dies for any
+ * reason.
+ */
 const tether = spawnSync('setpriv', ['--pdeathsig', 'KILL', 'true']).status === 0;
 
-/** A folder that is removed at the end, by `remove` or `endAll`. */
+/** Creates a temporary directory, which `remove` or `endAll` deletes. */
 export function scratchFolder() {
   const folder = mkdtempSync(join(tmpdir(), 'doozer-bench-'));
   folders.add(folder);
@@ -26,9 +29,10 @@ export function remove(folder) {
 /**
  * Starts a program.
  *
- * @param {{ log?: string | undefined, cwd?: string, env?: Record<string, string>, ipc?: boolean }} options
- *   `log`: the file that takes what it says. Without one its output is a pipe, `child.stdout`, and its input one that
- *   ends with us.
+ * @param {{ log?: string | undefined, cwd?: string, env?: Record<string, string>, ipc?: boolean }}
+ * options
+ * `log` is the file that receives its output. Without it, stdout is a pipe (`child.stdout`), and
+ * stdin is a pipe that closes when this process exits.
  */
 export function start(command, words, { log, cwd, env = {}, ipc = false } = {}) {
   if (isEnding) throw new Error('everything is being ended');
@@ -61,10 +65,10 @@ export function start(command, words, { log, cwd, env = {}, ipc = false } = {}) 
     log: () => (log === undefined ? '' : readFileSync(log, 'utf8')),
     signal: (name) => {
       if (!isRunning()) return;
-      // What a launcher started goes with it.
+      // Signal descendants too, in case the child is a launcher.
       for (const pid of familyOf(child.pid).reverse()) sendTo(pid, name);
     },
-    /** Ends it in order, and after `patienceMs` at once. */
+    /** Sends SIGTERM, then SIGKILL after `patienceMs`. */
     end: async (patienceMs = 10_000) => {
       one.signal('SIGTERM');
       one.signal('SIGCONT');
@@ -89,7 +93,7 @@ function sendTo(pid, name) {
   }
 }
 
-/** A process and all that descend from it, itself first. */
+/** Returns `pid` followed by the pids of all its descendants. */
 export function familyOf(pid) {
   const family = [pid];
   for (const member of family) {
@@ -97,20 +101,20 @@ export function familyOf(pid) {
       const children = readFileSync(`/proc/${member}/task/${member}/children`, 'utf8').trim();
       if (children !== '') family.push(...children.split(' ').map(Number));
     } catch {
-      // Gone, or a kernel that does not tell.
+      // The process has exited, or the kernel does not list children.
     }
   }
   return family;
 }
 
-/** Ends all that still runs and removes every folder. */
+/** Kills all remaining processes and removes all temporary directories. */
 export async function endAll() {
   isEnding = true;
   await Promise.all([...running].map((one) => one.kill()));
   for (const folder of folders) remove(folder);
 }
 
-/** From now on a signal to stop, or an error that nobody caught, ends everything first. */
+/** Installs handlers that clean up before exiting on a signal or an uncaught exception. */
 export function endOnSignals() {
   for (const [name, number] of [
     ['SIGINT', 2],
@@ -129,7 +133,7 @@ export function endOnSignals() {
   });
 }
 
-/** Runs a program to its end and returns what it said. */
+/** Runs a program to completion and returns its stdout. */
 export async function output(command, words, options = {}) {
   const one = start(command, words, options);
   const chunks = [];

@@ -1,5 +1,6 @@
-// What a backup costs the leader of a cluster that takes puts at an even pace: its processor time while the copiers run, to that
-// while they stand still; with a store that works, and with one that went bad while it was used.
+// Measures the cost of backup to the leader at a steady put rate: its CPU time with the backup
+// processes running, relative to with them suspended. Covers a healthy store and stores that fail
+// while in use.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { startHelper } from '../helpers.mjs';
@@ -45,7 +46,7 @@ function backup(name, about, mode) {
     });
     if (marked.status !== 0) throw new Error(`the store was not marked: ${marked.stderr}`);
     const cluster = await startCluster(stage, { args: ['-backup', url], env });
-    // What is copied by now was copied by a store that works.
+    // Let the first copy complete while the store is still healthy.
     await pause(settleMs);
     if (mode !== null) store.signal('SIGUSR2');
     const place = await cluster.leader();
@@ -75,7 +76,7 @@ async function compare({ options }, cluster, leader) {
     const { rssMb } = memoryOf(leader, true);
     return { cores: sum(cores()), rssMb };
   };
-  // What drifts meanwhile counts for both alike.
+  // The symmetric order cancels out drift.
   const all = [];
   for (const signal of ['SIGCONT', 'SIGSTOP', 'SIGSTOP', 'SIGCONT']) all.push(await taken(signal));
   const [first, still, stillToo, last] = all;
@@ -83,7 +84,7 @@ async function compare({ options }, cluster, leader) {
   return { leaderCostRatio: ratio('cores'), leaderRssRatio: ratio('rssMb'), all };
 }
 
-/** They are what the nodes have started. */
+/** Signals the backup processes, which are the nodes' only children. */
 function signalCopiers(cluster, name) {
   for (const node of cluster.pids()) {
     for (const pid of familyOf(node)) if (pid !== node) process.kill(pid, name);

@@ -1,4 +1,4 @@
-// All cases, in the order of the table.
+// All benchmark cases, in table order.
 import { backupCases } from './backup.mjs';
 import { failoverCases } from './failover.mjs';
 import { gatewayCases } from './gateway.mjs';
@@ -20,10 +20,10 @@ import { watchCases } from './watching.mjs';
 import { webViewCases } from './web-view.mjs';
 
 /**
- * A case: { name, about, systems, metrics, open, rounds? }. `open(stage)` makes things ready for one contender and
- * resolves with { round, close }; `round(n)` resolves with the figures of one, by the keys of `metrics` and more.
- * `rounds(options, contender)` where it is not --rounds. A metric: { key, unit, target? }; of what has the unit `/s`
- * more is better, of all else less.
+ * A case is { name, about, systems, metrics, open, rounds? }. `open(stage)` sets up one contender
+ * and resolves with { round, close }. `round(n)` resolves with that round's measurements, which
+ * include the keys of `metrics`. `rounds(options, contender)` overrides --rounds. A metric is
+ * { key, unit, target? }. Higher is better for the unit `/s`, and lower for all others.
  */
 export const cases = [
   ...trafficCases,

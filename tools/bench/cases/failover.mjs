@@ -1,12 +1,16 @@
-// How long nobody can write after the leader is gone (kill -9) or stands still (SIGSTOP): the longest time in which no put
-// of twelve clients succeeded, a few at each node, while they ask on and give each answer 150 ms.
+// Measures the write outage after the leader is killed (kill -9) or suspended (SIGSTOP): the
+// longest gap between successful puts. Twelve clients, spread over the nodes, retry continuously
+// with a 150 ms timeout.
 import { startLoad } from '../load.mjs';
 import { pause } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 const load = { op: 'put', clients: 12, patienceMs: 150, size: 256, keys: 1000 };
 const before = { warm: 1, measuredMs: 500 };
-/** Measured in all. Peers need longer to notice: ZooKeeper some 5 s that its leader stands still. */
+/**
+ * Total measurement time. The other systems detect failure more slowly: ZooKeeper takes about 5 s
+ * to notice a suspended leader.
+ */
 const measuredSeconds = { doozer: 4, etcd: 6, zookeeper: 10 };
 const metrics = (mostMs) => [{ key: 'noWritesMs', unit: 'ms', target: { most: mostMs } }];
 

@@ -1,5 +1,5 @@
-// The gateway's HTTP proxy and its DNS, each as one process, in turns with what people use instead, where that is
-// installed: nginx and dnsmasq on the PATH, http-proxy-3 on the NODE_PATH.
+// Measures the gateway's HTTP proxy and DNS server, one process each, alternating with the
+// alternatives that are installed: nginx and dnsmasq on PATH, http-proxy-3 on NODE_PATH.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -20,7 +20,10 @@ export const gatewayCases = [
   inTurns('dns', 'questions about 500 services of 20 instances', startNameServers, nameServers),
 ];
 
-/** `startAll(stage, servers)` adds { name, process, tool, words } to `servers`, for some of `names`. */
+/**
+ * `startAll(stage, servers)` appends { name, process, tool, words } to `servers` for each of
+ * `names` that is available.
+ */
 function inTurns(name, about, startAll, names) {
   const metrics = names.flatMap((one) => [
     { key: `${one}PerS`, unit: '/s' },
@@ -77,7 +80,7 @@ async function startNameServers({ contender, scratch, tools }, servers) {
   add('dnsmasq', await startDnsmasq(scratch, theirs), theirs, 'get');
 }
 
-/** Without workers, and with connections to the instance that stay open, as ours do. */
+/** Starts nginx as a single process with keep-alive upstream connections, to match the gateway. */
 function startNginx(scratch, address, instance) {
   const folder = mkdtempSync(join(scratch, 'nginx-'));
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
@@ -95,7 +98,7 @@ function startNginx(scratch, address, instance) {
   return startPeer('nginx', ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr'], folder, address);
 }
 
-/** The same names as in dns-part.mjs, from a hosts file. It asks no other server. */
+/** Serves the same names as dns-part.mjs from a hosts file, with no upstream server. */
 function startDnsmasq(scratch, address) {
   const folder = mkdtempSync(join(scratch, 'dnsmasq-'));
   const hosts = Array.from(

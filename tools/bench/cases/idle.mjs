@@ -1,4 +1,4 @@
-// What a node takes that has nothing to do.
+// Measures the resource usage of an idle node.
 import { coresSince, sum } from '../kernel.mjs';
 import { pause } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';

@@ -1,5 +1,6 @@
-// Keys that nobody else gets: how many one process gives from the sets that it takes ahead, and how fast 1,000 clients get one
-// each; beside etcd, if it is on the PATH, where they compare and swap a counter.
+// Measures unique keys: how fast one process issues keys from prefetched sets, and how fast 1,000
+// clients get one key each. If etcd is on PATH, the latter is compared with compare-and-swap on an
+// etcd counter.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +12,7 @@ import { startCluster } from '../systems/start.mjs';
 
 const program = fileURLToPath(new URL('../programs/key-takers.mjs', import.meta.url));
 const clients = 1000;
-/** Sets are as large as they will be after this. */
+/** Long enough for the key sets to reach their final size. */
 const warmMs = 2000;
 let etcds = 0;
 
@@ -64,7 +65,7 @@ async function keysOfOne({ addresses }, ms) {
   return { keysPerS, keyNs: ((user + system) / taken) * 1000 };
 }
 
-/** `us`: processor time of the nodes for a client, with its connection. */
+/** In the result, `us` is the nodes' CPU time per client, including its connection. */
 async function takeAll(system, { addresses, pids }) {
   const seconds = () => sum(pids().map(cpuSecondsOf));
   const before = seconds();
@@ -74,7 +75,10 @@ async function takeAll(system, { addresses, pids }) {
   return { ...taken, us: ((seconds() - before) / taken.takers) * 1e6 };
 }
 
-/** A new one each time: its counter begins anew, and nothing of it takes time from us. */
+/**
+ * Starts a new etcd each round, so that the counter is reset and etcd uses no CPU while doozer is
+ * measured.
+ */
 async function takeFromEtcd({ scratch }) {
   const etcd = await startEtcd({ folder: join(scratch, `keys-etcd-${++etcds}`) });
   try {

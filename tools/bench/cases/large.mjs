@@ -1,4 +1,4 @@
-// Nodes that hold many files: opening a folder, attaching to one that holds them, and what a put costs on top of them.
+// Measures nodes with many files: startup, attaching a new node, and the cost of a put.
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { bodyOf, makeFolder, pathOf } from '../folder.mjs';
@@ -51,7 +51,7 @@ export const largeCases = [
 
 const scaled = (files, { filesPart }) => Math.max(1, Math.round(files * filesPart));
 
-/** A folder of its own, with a snapshot of so many files; copied for each use. */
+/** Builds a template data directory from `plan`. Each use works on a copy. */
 export async function madeFolder({ contender, options }, plan) {
   const scratch = scratchFolder();
   const address = await freeAddress();
@@ -86,7 +86,7 @@ function opening(name, about, { metrics, ...plan }) {
   return { name, about, systems, metrics, open };
 }
 
-/** From the start of the process until it answers a get. */
+/** Measures from process start to the first successful get. */
 async function openOnce({ contender }, { address, copy, files, scratch }) {
   const data = copy('open');
   const beganMs = performance.now();
@@ -142,7 +142,7 @@ async function openAttach(stage) {
   };
 }
 
-/** Three voters that hold so many files, and how to end them. */
+/** Starts three voters preloaded with the files of `plan`. */
 export async function startLarge(stage, plan, more = {}) {
   const made = await madeFolder(stage, plan);
   try {
@@ -159,7 +159,9 @@ export async function startLarge(stage, plan, more = {}) {
   }
 }
 
-/** Two clusters of one build; the loads write all over the tree, turn by turn. */
+/**
+ * Starts a small and a large cluster of the same build, and alternates random writes between them.
+ */
 async function openGrowth(stage) {
   const small = await startLarge(stage, { files: 10_000, tail: 0 });
   const large = await startLarge(stage, { files: 1_000_000, tail: 0 }).catch(async (error) => {
@@ -178,7 +180,7 @@ async function openGrowth(stage) {
       const order = n % 2 === 0 ? [small, large] : [large, small];
       const taken = new Map();
       for (const cluster of order) {
-        // The first meets cold processes.
+        // The first round needs a longer warm-up.
         taken.set(cluster, await costOn(cluster, n === 0 ? 8 : 2));
       }
       const [few, many] = [taken.get(small), taken.get(large)];

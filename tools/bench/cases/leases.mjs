@@ -1,5 +1,5 @@
-// Ephemeral files: what keeping their leases alive costs the nodes, and what happens when all who hold them are killed at
-// once: how long until the last file is gone, and what others' puts take meanwhile.
+// Measures ephemeral files: the CPU cost of lease keep-alives and, after all holders are killed at
+// once, the time until the last file is deleted and the put latency of other clients meanwhile.
 import { startHelper } from '../helpers.mjs';
 import { coresSince, sum } from '../kernel.mjs';
 import { startLoad, summaryOf } from '../load.mjs';
@@ -22,7 +22,7 @@ export const leasesCase = {
     { key: 'lastGoneMs', unit: 'ms', target: { most: leaseMs + 1000 } },
     { key: 'p99Ratio', unit: '' },
   ],
-  // A cluster for each: the files of one round are gone only when it is over.
+  // Each round starts a new cluster, so that rounds do not affect each other.
   open: async (stage) => ({ round: () => grantAndKill(stage), close: async () => {} }),
 };
 

@@ -1,10 +1,13 @@
-// The parts of a put by themselves, each in a fresh process of the build that is measured.
+// Microbenchmarks for the stages of a put, run in a fresh process with the build under test.
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { output, remove, scratchFolder } from '../processes.mjs';
 
 const program = fileURLToPath(new URL('../programs/micro.mjs', import.meta.url));
-/** Each runs for so much of --secs, and never so short that it is not compiled yet. */
+/**
+ * Each benchmark runs for this fraction of --secs, but at least `msMin` so that the JIT has
+ * compiled it.
+ */
 const part = 0.1;
 const msMin = 300;
 

@@ -1,5 +1,5 @@
-// What a put costs the leader and a follower: bytes of heap, pauses of the garbage collector, memory, and processor
-// time of the main thread and of all others.
+// Measures the cost of a put on the leader and on a follower: heap allocation, GC pauses, memory,
+// and CPU time of the main thread and of the other threads.
 import { fileURLToPath } from 'node:url';
 import { memoryOf, sum, threadSecondsOf } from '../kernel.mjs';
 import { fill, startLoad } from '../load.mjs';

@@ -1,4 +1,4 @@
-// What replicas cost the leader of a cluster that takes puts at an even pace, and what they give.
+// Measures what replicas cost the leader at a steady put rate, and the throughput that they add.
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { startHelper } from '../helpers.mjs';
@@ -68,12 +68,12 @@ export const replicaCases = [
 
 async function openWith(stage, once) {
   const cluster = await startCluster(stage);
-  // What is measured first would meet cold processes.
+  // Warm up the processes before the first measurement.
   for (let i = 0; i < 3; i++) await leaderCost(stage, cluster);
   return { round: (n) => once(stage, cluster, n), close: cluster.end };
 }
 
-/** Replicas that read from the followers by turns, as they do by themselves. */
+/** Starts replicas spread over the followers, as they would spread on their own. */
 async function startReplicas({ contender, scratch }, cluster, count) {
   const leader = await cluster.leader();
   const sources = cluster.addresses.filter((_, place) => place !== leader);
@@ -107,7 +107,7 @@ async function startReplicas({ contender, scratch }, cluster, count) {
   };
 }
 
-/** Processor time of the leader, which has a core for itself, for each put that was done, in µs, and what it holds. */
+/** Pins the leader to a dedicated core and returns its CPU time per put in µs and its memory. */
 async function leaderCost({ options }, cluster) {
   const place = await cluster.leader();
   const pid = cluster.pids()[place];
@@ -134,7 +134,7 @@ async function leaderCost({ options }, cluster) {
 
 async function countsOnce(stage, cluster, n) {
   const figures = {};
-  // What drifts meanwhile hits the first and the last by turns.
+  // Alternate the order between rounds to cancel out drift.
   for (const count of n % 2 === 0 ? counts : counts.toReversed()) {
     const replicas = await startReplicas(stage, cluster, count);
     try {
@@ -147,7 +147,7 @@ async function countsOnce(stage, cluster, n) {
   return figures;
 }
 
-/** Beside each rate the processor time of members and replicas together for one. */
+/** Returns each rate with the combined CPU time of members and replicas per operation. */
 async function figuresWith(stage, cluster, { addresses, pids }) {
   const { secs } = stage.options;
   const figures = {
@@ -169,7 +169,9 @@ async function figuresWith(stage, cluster, { addresses, pids }) {
   return figures;
 }
 
-/** From the answer to a put, given by a member, until a watch at a replica tells of it. */
+/**
+ * Returns the p99 delay from a member's response to a put until a watch on a replica reports it.
+ */
 async function visibleMs(cluster, replica) {
   const [writer, reader] = await Promise.all([connectTo(cluster.addresses[0]), connectTo(replica)]);
   const seenAtMs = new Map();
@@ -196,7 +198,7 @@ async function visibleMs(cluster, replica) {
   );
 }
 
-/** Costs with and without, in an order that changes from round to round. */
+/** Measures the cost with and without, alternating the order between rounds. */
 async function compared(n, without, withThem) {
   if (n % 2 === 0) return { without: await without(), withThem: await withThem() };
   const first = await withThem();
@@ -255,7 +257,7 @@ async function watchedOnce(stage, cluster, n) {
   }
 }
 
-/** One that was away while a node took so many writes, and has its folder of before. */
+/** Prepares a replica data directory that is `behind` writes out of date. */
 async function openBehind(stage) {
   const { contender, options } = stage;
   const scratch = scratchFolder();

@@ -1,5 +1,5 @@
-// What it costs the leader that services are alive: 10,000 instances of 500 services on leases of 10 s, which are renewed three times
-// in that time; by our library, and by requests over HTTP.
+// Measures what service heartbeats cost the leader, through the client library and over HTTP.
+// 10,000 instances of 500 services hold 10 s leases and renew them three times per lease.
 import { startHelper } from '../helpers.mjs';
 import { coresSince, sum } from '../kernel.mjs';
 import { connectTo, pause } from '../nodes.mjs';
@@ -8,7 +8,10 @@ import { startCluster } from '../systems/start.mjs';
 const instances = 10_000;
 const services = 500;
 const processes = 2;
-/** Clients of each way, with ten instances each: our library renews those of one client together. */
+/**
+ * Client count per helper program. Each client has ten instances, which the library renews
+ * together.
+ */
 const ways = { registrants: 1000, 'http-beats': 1000 };
 
 export const servicesCase = {
@@ -24,7 +27,7 @@ export const servicesCase = {
     round: async () => {
       const library = await beatsOf(stage, 'registrants');
       const http = await beatsOf(stage, 'http-beats');
-      // On a busy machine fewer are sent than wanted.
+      // A busy machine sends fewer heartbeats than planned, so scale the result.
       const part = http.beats / ((stage.options.secs * instances * 3) / 10);
       const leaderCores = library.leaderCores / stage.options.filesPart;
       return { ...library, leaderCores, httpLeaderCores: http.leaderCores / part, part, http };
@@ -53,7 +56,7 @@ async function beatsOf(stage, way) {
     const at = async () => (await client.status()).commitIndex;
     const before = await at();
     const beats = countsOf(helpers);
-    // Each says it every second.
+    // Each helper prints its count once a second.
     await pause(1500);
     const beatsBefore = beats();
     const busy = await coresFor(cluster, secs);
@@ -76,7 +79,7 @@ async function coresFor(cluster, seconds) {
   return cores();
 }
 
-/** How many heartbeats the helpers have said that they sent. */
+/** Returns a function that sums the heartbeat counts last printed by the helpers. */
 function countsOf(helpers) {
   const counts = helpers.map(() => 0);
   for (const [i, { child }] of helpers.entries()) {

@@ -1,6 +1,7 @@
-// Puts while nodes write snapshots of many files, and while none does: both in one run, told apart by what the nodes' logs
-// say of each snapshot. `longestComputedMs` is how long a node's main thread computed between two looks at a timer, of
-// whatever cause, the garbage collector included; `longestBetweenMs` is the same while no snapshot was written.
+// Compares puts during and between snapshots of many files in a single run, using the nodes' logs
+// to find the snapshot intervals. `longestComputedMs` is the longest CPU time of a node's main
+// thread between two timer ticks during a snapshot, including GC. `longestBetweenMs` is the same
+// between snapshots.
 import { fileURLToPath } from 'node:url';
 import { memoryOf } from '../kernel.mjs';
 import { startLoad, summaryOf } from '../load.mjs';
@@ -11,7 +12,7 @@ const inside = fileURLToPath(new URL('../programs/inside.mjs', import.meta.url))
 const warmSeconds = 5;
 const lookMs = 500;
 const binMs = 100;
-/** A round lasts until there were so many seconds with a snapshot and as many without one, or --secs if that is more. */
+/** A round needs this many seconds (or --secs, if larger) both with and without a snapshot. */
 const secondsMin = 3;
 const roundSecondsMax = 180;
 
@@ -74,8 +75,9 @@ async function putsAndSnapshots({ options, tools }, cluster) {
 }
 
 /**
- * The snapshots since `beganMs`. A node tells of one when it is written: what it does is known until the end of its last
- * one only, of all nodes until `untilMs`.
+ * Returns the snapshot intervals since `beganMs`. A node logs a snapshot only on completion, so its
+ * activity is known only up to its last one. `untilMs` is the time up to which it is known for all
+ * nodes.
  */
 function lookedAt(cluster, beganMs) {
   const each = cluster.members.map((node) => snapshotsIn(node.log(), beganMs));
@@ -93,7 +95,7 @@ function lookedAt(cluster, beganMs) {
   return { windows, untilMs, isDuring, withSeconds, withoutSeconds: (tenths - within) / 10 };
 }
 
-/** What a node's log says of snapshots that it wrote. */
+/** Parses the completed snapshots from a node's log. */
 function snapshotsIn(log, sinceMs) {
   return log
     .split('\n')

@@ -1,5 +1,5 @@
-// Watchers that stall for good, and watchers of what never changes: what they cost others, against none. A round takes both,
-// one after the other.
+// Measures how stalled watchers, and watchers of files that never change, affect other clients.
+// Each round measures with and without them.
 import { startHelper } from '../helpers.mjs';
 import { memoryOf } from '../kernel.mjs';
 import { runLoad } from '../load.mjs';
@@ -16,11 +16,11 @@ const metrics = (target) => [
 ];
 
 export const stalledCases = [
-  // The program never asks for the next event: the node runs out of credits.
+  // The client never reads the next event, so the node runs out of credits.
   stalled('put-stalled', 'puts beside 1,000 watchers that never go on, to none', {
     ...{ watches: 1000, mode: 'all', keys: 1000, target: { least: 0.95 } },
   }),
-  // The process stands still: nothing is read off its connections any more.
+  // The process is suspended, so nothing reads from its connections.
   stalled('put-stopped', 'the same with the watchers in a process that stands still', {
     ...{ watches: 1000, mode: 'all', keys: 1000, isStopped: true, target: { least: 0.95 } },
   }),
@@ -32,7 +32,7 @@ export const stalledCases = [
 function stalled(name, about, plan) {
   const open = async (stage) => {
     const cluster = await startCluster(stage, { args: ['-hist', '10000'] });
-    // Watchers stand at the leader, where they cost most.
+    // Watchers connect to the leader, where they cost most.
     const place = await cluster.leader();
     return { round: (n) => compare(stage, cluster, place, { ...plan, n }), close: cluster.end };
   };
@@ -43,7 +43,7 @@ async function compare(stage, cluster, place, { watches, mode, keys, isStopped =
   const { contender, options, tools } = stage;
   const pids = cluster.pids();
   const words = { op: 'put', clients: 64, size: 256, keys, addrs: cluster.addresses };
-  // The very first meets cold processes, and would be compared with one that does not.
+  // Warm up longer before the first measurement, or it would compare cold processes with warm ones.
   let warm = n === 0 ? 8 : 2;
   const puts = async () => {
     const { bins, ...taken } = await runLoad(
@@ -66,13 +66,13 @@ async function compare(stage, cluster, place, { watches, mode, keys, isStopped =
       await pause(settleMs);
     }
   };
-  // Which comes first changes: a process grows by itself in its first minute.
+  // Alternate the order, because a process's memory grows during its first minute anyway.
   const first = n % 2 === 1 ? await beside() : null;
   const without = await puts();
   const withThem = first ?? (await beside());
   return {
     putsRatio: withThem.opsPerS / without.opsPerS,
-    // Processor time of the nodes for a put: steadier than the rate while others use the machine.
+    // The nodes' CPU time per put is more stable than the rate on a shared machine.
     costRatio: costOf(withThem) / costOf(without),
     p99Ratio: withThem.p99Ms / without.p99Ms,
     leaderRssRatio: withThem.rssMb / without.rssMb,

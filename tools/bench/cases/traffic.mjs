@@ -1,12 +1,12 @@
-// A closed loop of requests on three nodes: how many in a second, and how long each takes.
+// Measures throughput and latency of a closed loop of requests against three nodes.
 import { fill, runLoad } from '../load.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 export const keys = 10_000;
 export const valueBytes = 256;
 /**
- * Before the first round, which meets cold processes, and before the others. Two of the three compile what is used
- * often while they run, and are done with it after some ten seconds of load.
+ * Warm-up before the first round and before later rounds. doozer and ZooKeeper are JIT-compiled and
+ * need about ten seconds of load.
  */
 export const warmSeconds = { first: 15, later: 2 };
 
@@ -14,7 +14,9 @@ const everyone = ['doozer', 'etcd', 'zookeeper'];
 const rate = (target) => ({ key: 'opsPerS', unit: '/s', target });
 const p50 = (target) => ({ key: 'p50Ms', unit: 'ms', target });
 const p99 = (target) => ({ key: 'p99Ms', unit: 'ms', target });
-/** Processor time of the three nodes for each request: steadier than the rate while others use the machine. */
+/**
+ * CPU time of the three nodes per request, which is more stable than the rate on a shared machine.
+ */
 const cost = { key: 'nodeUs', unit: 'us' };
 const toPeer = (least, than = 'peer') => ({ than, least });
 
@@ -77,7 +79,7 @@ function native(name, about, spec) {
   return own(name, about, spec, 'native');
 }
 
-/** Peers have nothing like it. */
+/** Creates a case that has no equivalent in etcd or ZooKeeper. */
 function own(name, about, spec, program) {
   return { ...traffic(name, about, spec, undefined, program), systems: ['doozer'] };
 }
@@ -110,7 +112,9 @@ function traffic(name, about, spec, metrics = [rate(), p50(), p99(), cost], prog
   };
 }
 
-/** What speaks the native protocol speaks that of the build which is measured. */
+/**
+ * Returns the load generator. Those that use the native protocol load it from the build under test.
+ */
 export function toolOf({ tools, contender }, program) {
   const tool = tools[program];
   return program === 'native' || program === 'watch'

@@ -1,4 +1,5 @@
-// One writer, 1,000 watches of what it writes: events delivered in a second, and the time until all have one.
+// One writer and 1,000 watches: measures events delivered per second, and the time until every
+// watch has received an event.
 import { runLoad } from '../load.mjs';
 import { startCluster } from '../systems/start.mjs';
 import { toolOf } from './traffic.mjs';
@@ -12,7 +13,7 @@ function watching(clients, least) {
   return {
     name: `watch-${clients}`,
     about: `one writer, 1,000 watches on ${clients.toLocaleString('en')} connections`,
-    // A watch of ZooKeeper ends with its first event, and misses what happens until it is set again.
+    // ZooKeeper is omitted because its watches fire once and miss changes until they are set again.
     systems: ['doozer', 'etcd'],
     metrics: [
       { key: 'opsPerS', unit: '/s', target: { least } },
@@ -30,7 +31,7 @@ function watching(clients, least) {
         round: async () => {
           const spec = { ...words, secs: stage.options.secs, warm: 2 };
           const { bins, ...taken } = await runLoad(tool, spec, cluster.pids());
-          // The load for etcd counts puts that all have seen.
+          // The etcd load generator counts puts that every watch has received, not events.
           const opsPerS = taken.opsPerS * (isEtcd ? watches : 1);
           return { ...taken, opsPerS, nodeUs: (taken.nodesCores / opsPerS) * 1e6, load: tool.name };
         },

@@ -1,10 +1,11 @@
-// What the load programs of this folder share: the words, the keys and the lines of peerload (peers/peerload/load.go).
+// Shared code of the Node.js load generators. Arguments, keys and output match peerload
+// (peers/peerload/load.go).
 import { performance } from 'node:perf_hooks';
 import { pathOf } from '../folder.mjs';
 
 const errorPauseMs = 1;
 const binMs = 100;
-/** 16 bytes each. */
+/** Each sample takes 16 bytes. */
 const notedMax = 20_000_000;
 const usual = {
   op: 'put',
@@ -38,11 +39,11 @@ export function parseWords(words) {
 export const keyOf = (n) => `/bench/k${String(n).padStart(7, '0')}`;
 
 /**
- * Runs `clients` connections for as long as the words say, and prints what they saw.
+ * Runs `clients` connections for the duration in `spec` and prints the results.
  *
- * @param dial  Resolves with a connection to an address: `{ run(loop), close() }`. `run` keeps `depth` requests
- *   outstanding: it asks `loop.next()` for each, `{ put, key }` or `null` when there are no more, and tells
- *   `loop.ok(sentMs)` or `await loop.failed(error)` of each.
+ * @param dial Connects to an address and resolves with `{ run(loop), close() }`. `run` keeps
+ * `depth` requests outstanding. It gets each from `loop.next()`, which returns `{ put, key }` or
+ * `null` when done, and reports the outcome with `loop.ok(sentMs)` or `await loop.failed(error)`.
  */
 export async function closedLoop(spec, dial) {
   const state = new State(spec);
@@ -68,13 +69,13 @@ export async function closedLoop(spec, dial) {
   const seconds = (now() - beganMs) / 1000;
   const { user, system } = process.cpuUsage(cpu);
   print({ measured: true });
-  // Whoever waits for an answer that does not come is left behind.
+  // Abandon connections that are still waiting for a response.
   await Promise.race([running, after(spec.patienceMs / 1000 + 1, inputEnded)]);
   state.report(seconds, (user + system) / 1e6);
   process.exit();
 }
 
-/** With 0: when standard input ends. */
+/** Resolves after `seconds` or when stdin closes. With 0, waits only for stdin. */
 function after(seconds, inputEnded) {
   if (seconds === 0) return inputEnded;
   return Promise.race([inputEnded, new Promise((resolve) => setTimeout(resolve, seconds * 1000))]);
@@ -91,7 +92,7 @@ class State {
   #beganMs = 0;
   #lastOkMs = 0;
   #longestMs = 0;
-  /** When each answer came, and after how many ms. */
+  /** The arrival time and latency of each response, in ms. */
   #at = new Float64Array(1 << 16);
   #took = new Float64Array(1 << 16);
   #count = 0;
@@ -134,7 +135,7 @@ class State {
     this.#took[this.#count++] = atMs - sentMs;
   }
 
-  /** An error is no reason to ask faster. */
+  /** Records an error and pauses, so that failures do not raise the request rate. */
   async #failed(error) {
     if (this.errors++ === 0) this.#firstError = String(error?.message ?? error);
     await new Promise((resolve) => setTimeout(resolve, errorPauseMs));
@@ -146,7 +147,7 @@ class State {
     this.#isMeasuring = true;
   }
 
-  /** A silence that lasts until now counts too. */
+  /** Stops measuring. The time since the last success also counts as a gap. */
   end() {
     this.#isMeasuring = false;
     this.#isStopped = true;
@@ -191,7 +192,10 @@ function grown(array) {
   return twice;
 }
 
-/** Numbers from 0 to 1, from a seed (mulberry32): cheaper than Math.random(), and the same in each run. */
+/**
+ * Returns a seeded PRNG (mulberry32) in [0, 1), which is reproducible and cheaper than
+ * Math.random().
+ */
 function generator(seed) {
   let state = seed;
   return () => {

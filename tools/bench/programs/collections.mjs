@@ -1,5 +1,5 @@
-// Loaded into a node that is measured (node --import): answers each message with what its heap took and its garbage
-// collector did since the message before.
+// A probe loaded into the measured node (node --import). Replies to each IPC message with the heap
+// allocation and GC pauses since the previous message.
 import { GCProfiler, getHeapStatistics } from 'node:v8';
 
 let profiler = null;

@@ -1,5 +1,6 @@
-// The closed loop over DNS from one Node process, with the words and the lines of peerload: each client has a socket of its own, and
-// asks for the addresses of one of `keys` services at a time. `op=srv` asks for ports, too.
+// A closed-loop DNS load generator with peerload's arguments and output. Each client has its own
+// socket and queries one of `keys` services at a time. `op=srv` sends SRV queries instead of A
+// queries.
 import { createSocket } from 'node:dgram';
 import { closedLoop, now, parseWords } from './closed-loop.mjs';
 

@@ -1,4 +1,5 @@
-// The DNS of a gateway, `ADDRESS SERVICES INSTANCES`: so many instances of each service.
+// Runs the gateway's DNS server alone. Arguments: `ADDRESS SERVICES INSTANCES`, where INSTANCES is
+// per service.
 import { room } from '../dist.mjs';
 import { logger, tableOf } from './gateway-table.mjs';
 

@@ -1,4 +1,4 @@
-// Log entries as a node would have made them, with the code of the build that is measured.
+// Creates log entries as a node would, using the build under test.
 import { room } from '../dist.mjs';
 
 const { encodeEnvelope, putEntryHeader } = await room('protocol');
@@ -6,7 +6,7 @@ const isFlat = putEntryHeader !== undefined;
 
 export const node = 'B'.repeat(16);
 
-/** A log entry and the change that it makes. Time stands still. */
+/** Returns a log entry and its decoded body. All timestamps are 0. */
 export function entryOf(index, body) {
   if (body.kind === 'membership') {
     const payload = { kind: 'membership', membership: body.membership };
@@ -17,7 +17,7 @@ export function entryOf(index, body) {
   return { entry: entryWith(index, payload), body: { kind: 'command', envelope } };
 }
 
-/** Earlier builds look for the payload beside the rest, and keep the encoded bytes there too. */
+/** Older builds nest the payload and cache the encoded bytes in the entry. */
 const entryWith = (index, payload) => {
   const place = { index, term: 1, time: 0 };
   return isFlat ? { ...place, ...payload } : { ...place, payload, encoded: null };

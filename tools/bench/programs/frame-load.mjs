@@ -1,6 +1,7 @@
-// peerload without Go: a closed loop of doozer's frames (docs/reference/protocol.md) from one Node process, with its words and its
-// lines: `node frame-load.mjs addrs=HOST:PORT,... op=put clients=64 ...`. Frames are written and read by hand: what was
-// answered together is asked again together, in one write.
+// A Node.js replacement for peerload, with the same arguments and output: `node frame-load.mjs
+// addrs=HOST:PORT,... op=put clients=64 ...`. It encodes legacy protocol frames
+// (docs/reference/protocol.md) directly, and sends the requests that follow a batch of responses in
+// one write.
 import { connect } from 'node:net';
 import { closedLoop, now, parseWords } from './closed-loop.mjs';
 
@@ -9,7 +10,7 @@ const value = Buffer.alloc(spec.size, 'v');
 const frameMax = 8 << 20;
 const get = 1;
 const set = 2;
-/** -1 as a varint of 64 bits: whatever is there. */
+/** Revision -1 (unconditional write) as a 64-bit varint. */
 const anyRevision = [9 << 3, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1];
 
 await closedLoop(spec, dial);
@@ -24,7 +25,7 @@ function dial(address) {
   });
 }
 
-/** Resolves when there is nothing more to send, or the connection is gone. */
+/** Resolves when no requests remain or the connection closes. */
 function runOn(socket, loop) {
   const { depth, patienceMs } = spec;
   const tags = new Int32Array(depth).map((_, i) => i);
@@ -37,7 +38,7 @@ function runOn(socket, loop) {
     const next = loop.next();
     isBusy[slot] = next === null ? 0 : 1;
     if (next === null) return;
-    // The slot plus a multiple of the depth, so that a late answer is told apart.
+    // The tag is the slot plus a multiple of the depth, so that late responses can be recognised.
     tags[slot] += depth;
     sentMs[slot] = now();
     outstanding++;
@@ -102,7 +103,7 @@ function requestOf(tag, { put, key }) {
   return frame.subarray(0, end);
 }
 
-/** Writes a whole number below 2^31 and returns where it ends. */
+/** Writes an integer below 2^31 and returns the end offset. */
 function varint(frame, from, n) {
   let end = from;
   let left = n;
@@ -114,7 +115,7 @@ function varint(frame, from, n) {
   return end;
 }
 
-/** Tells of each whole answer, and returns what is left. */
+/** Reports each complete response and returns the remaining bytes. */
 function readFrames(bytes, answered) {
   let at = 0;
   while (bytes.length - at >= 4) {
@@ -127,7 +128,7 @@ function readFrames(bytes, answered) {
   return bytes.subarray(at);
 }
 
-/** Field 1 is the tag, 100 the error's code; the others are passed over. */
+/** Reads field 1 (tag) and field 100 (error code), and skips the rest. */
 function readResponse(bytes, from, end, answered) {
   let at = from;
   let tag = 0;

@@ -1,4 +1,4 @@
-// What a gateway knows, without a cluster.
+// Builds a gateway's routing table without a cluster.
 import { room } from '../dist.mjs';
 
 const { Table } = await room('agent/gateway', 'table.js');
@@ -7,7 +7,10 @@ const { systemClock } = await room('io/system');
 export const clock = systemClock();
 export const logger = { info: () => {}, error: console.error, debug: () => {} };
 
-/** `instances`: { service, address }. Every request over HTTP goes to the service of the first. */
+/**
+ * Each of `instances` is { service, address }. All HTTP requests are routed to the first instance's
+ * service.
+ */
 export function tableOf(instances) {
   const file = (path, json) => ({ path, body: Buffer.from(JSON.stringify(json)), lease: 1 });
   const files = instances.map(({ service, address }, i) =>

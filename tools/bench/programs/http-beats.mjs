@@ -1,5 +1,6 @@
-// Heartbeats of services over HTTP: `node tools/bench/programs/http-beats.mjs CONNECTIONS INSTANCES FIRST SERVICES ADDRESS...`, each
-// instance three times in the ten seconds of its lease. Says `ready` when all are registered, then every second how many were sent.
+// Sends service heartbeats over HTTP, three per instance in each 10 s lease: `node
+// tools/bench/programs/http-beats.mjs CONNECTIONS INSTANCES FIRST SERVICES ADDRESS...`. Prints
+// `ready` once all instances are registered, then the heartbeat count every second.
 import { Agent, request } from 'node:http';
 
 const [connections, instances, first, services] = process.argv.slice(2, 6).map(Number);
@@ -24,20 +25,20 @@ function beat(place, i) {
   });
 }
 
-/** One connection with its share, again and again. */
+/** Sends the heartbeats of one connection's share of the instances, forever. */
 async function beats(place, registered) {
   for (let round = 0; ; round++) {
     const beganMs = performance.now();
     let sent = 0;
     const own = Math.ceil(instances / connections);
     for (let i = first + place; i < first + instances; i += connections) {
-      // One that fails is made up for by the next.
+      // The next heartbeat makes up for a failed one.
       await beat(place, i).catch((error) => {
         if (round === 0) throw error;
         console.error(error.message);
       });
       sent++;
-      // Evenly, as those of many machines come.
+      // Spread the heartbeats evenly, as if they came from many machines.
       const leftMs = round === 0 ? 0 : beganMs + (sent / own) * everyMs - performance.now();
       if (leftMs > 1) await new Promise((then) => setTimeout(then, leftMs));
     }

@@ -1,6 +1,6 @@
-// The closed loop over HTTP (docs/guides/http.md) from one Node process, with the words and the lines of peerload: each client has a
-// connection of its own, and a request on it at a time. Requests are written and read by hand, so that little of the machine goes
-// to the load.
+// A closed-loop HTTP load generator (docs/guides/http.md) with peerload's arguments and output.
+// Each client has its own connection with one outstanding request. It uses raw sockets to keep its
+// own CPU usage low.
 import { connect } from 'node:net';
 import { closedLoop, now, parseWords } from './closed-loop.mjs';
 
@@ -18,7 +18,7 @@ await closedLoop(spec, (address) => {
   });
 });
 
-/** Resolves when there is nothing more to send, or the connection is gone. */
+/** Resolves when no requests remain or the connection closes. */
 function runOn(socket, address, loop) {
   let sentMs = 0;
   let answer = '';

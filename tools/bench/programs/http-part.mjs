@@ -1,5 +1,5 @@
-// One of the processes of the case `gateway`: `instance ADDRESS` answers every request with 256 bytes; every other name is that
-// of a proxy before it, `PROXY ADDRESS INSTANCE`.
+// A server for the `gateway` case. `instance ADDRESS` responds to every request with 256 bytes.
+// `PROXY ADDRESS INSTANCE` runs the named proxy in front of that instance.
 import { Agent, createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import { room } from '../dist.mjs';

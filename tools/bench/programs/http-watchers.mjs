@@ -1,13 +1,13 @@
-// Watches of server-sent events, each on a connection of its own: `node tools/bench/programs/http-watchers.mjs COUNT GLOB ADDRESS`.
-// Says `ready` when the node has them all. A change's body is the machine's time at which it was sent; when its input ends, this
-// program says in a line of JSON how many changes came, and how late.
+// Opens server-sent event watches, one per connection: `node tools/bench/programs/http-watchers.mjs
+// COUNT GLOB ADDRESS`. Prints `ready` once all are established. The body of each change must be the
+// time at which it was sent. When stdin closes, prints the event count and latency as a line of
+// JSON.
 import { connect } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { quantile } from '../statistics.mjs';
 
 const [count, glob, address] = process.argv.slice(2);
 const [host, port] = address.split(':');
-/** So many connect at a time. */
 const together = 200;
 const request = `GET /v1/watch?glob=${glob} HTTP/1.1\r\nHost: ${address}\r\nAccept: text/event-stream\r\n\r\n`;
 const tookMs = [];
@@ -25,7 +25,7 @@ process.stdin.on('end', () => {
 });
 process.stdin.resume();
 
-/** Resolves with the first sign of life: changes count from there. */
+/** Resolves on the first event id, after which the watch receives changes. */
 function watchOne() {
   const socket = connect({ host, port: Number(port) });
   socket.setEncoding('latin1');

@@ -1,8 +1,9 @@
-// Loaded into a node that is measured (node --import): for every tenth of a second, the longest time between
-// two looks of its event loop at a timer, and the longest time that its main thread computed between two.
-// The first holds what other processes of a busy machine took; the second is the node's own doing.
+// A probe loaded into the measured node (node --import). For every 100 ms it records the longest
+// wall time and the longest main-thread CPU time between two timer ticks. Wall time includes delays
+// caused by other processes; CPU time is the node's alone.
 //
-// SNAPSHOT_EVERY_BYTES: snapshots after so many bytes of log, for a machine on which 64 MiB take too long.
+// SNAPSHOT_EVERY_BYTES sets the log bytes between snapshots, for machines on which writing 64 MiB
+// takes too long.
 import { openSync, readSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { room } from '../dist.mjs';
@@ -12,7 +13,7 @@ const everyMs = 100;
 const every = Number(process.env.SNAPSHOT_EVERY_BYTES ?? 0);
 if (every > 0) Object.assign(limits, { snapshotEveryBytes: every, logKeptBytes: every / 8 });
 
-// Nanoseconds on a processor, nanoseconds of waiting for one, turns.
+// The fields are nanoseconds on a CPU, nanoseconds waiting for one, and the number of time slices.
 const schedule = openSync(`/proc/self/task/${process.pid}/schedstat`, 'r');
 const text = Buffer.alloc(64);
 const computedMs = () =>

@@ -1,6 +1,7 @@
-// Clients that take a number each, all at once, over HTTP: `node key-takers.mjs doozer|etcd CLIENTS ADDRESS...`. With etcd each
-// compares and swaps a counter until it was the one, for a minute at most. Prints { takers, tookMs, perS, requests }: how many have
-// theirs, and how long that took. It fails when two have the same number.
+// Concurrent HTTP clients that each take one unique number: `node key-takers.mjs doozer|etcd
+// CLIENTS ADDRESS...`. With etcd, each retries a compare-and-swap on a counter for up to a minute.
+// Prints { takers, tookMs, perS, requests }, where `takers` is the number of clients that
+// succeeded. Fails if two clients get the same number.
 import { Agent, request } from 'node:http';
 
 const [system, count, ...addresses] = process.argv.slice(2);
@@ -50,7 +51,7 @@ const systems = {
           success: [{ request_put: { key: counter, value } }],
         });
         if (succeeded === true) return next;
-        // All at once again and again, hardly any would ever be the one.
+        // Without a randomised backoff, contention would let almost no client succeed.
         await new Promise((resolve) => setTimeout(resolve, Math.random() * pauseMs));
       }
     },
@@ -62,7 +63,7 @@ const clients = Array.from({ length: Number(count) }, (_, i) => ({
   agent: new Agent({ keepAlive: true, maxSockets: 1 }),
   address: addresses[i % addresses.length],
 }));
-// Connections are there before the time counts.
+// Open the connections before timing starts.
 for (const { agent, address } of clients) await warm(agent, address);
 requests = 0;
 const beganMs = performance.now();

@@ -1,5 +1,6 @@
-// Many clients in one process, each with a lease and files on it: `node tools/bench/programs/lease-holders.mjs CLIENTS FILES
-// LENGTH_MS NAME ADDRESS...`. Says `ready` when all files are there, and keeps its leases alive until it is killed.
+// Runs many clients, each with a lease and files attached to it: `node
+// tools/bench/programs/lease-holders.mjs CLIENTS FILES LENGTH_MS NAME ADDRESS...`. Prints `ready`
+// once all files exist, and renews the leases until it is killed.
 import { room } from '../dist.mjs';
 
 const { connect } = await room('client/connect');

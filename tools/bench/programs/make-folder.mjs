@@ -1,11 +1,11 @@
-// Makes the data folder of a lone node that holds many files: in a snapshot with a tail of log behind it, or in
-// the log alone: `node make-folder.mjs PLAN`, a plan of folder.mjs in JSON. Everything is written by the code that a node
-// runs, of the build that is measured (BENCH_DIST); only nobody is asked.
+// Builds a single-node data directory with many files, either as a snapshot plus a log tail or in
+// the log alone: `node make-folder.mjs PLAN`, where PLAN is JSON as described in folder.mjs. It
+// calls the storage code of the build under test (BENCH_DIST) directly, without running a node.
 import { room } from '../dist.mjs';
 import { bodyOf, pathOf } from '../folder.mjs';
 import { entryOf, node } from './entries.mjs';
 
-// Older builds want a checksum.
+// Older builds require a checksum function.
 const { checksum, openDisk } = await room('io/system');
 const { apply, emptyTree, encodeSnapshot, sessionsVersion, usualLimits } = await room('core/tree');
 const { openWal } = await room('server/wal');
@@ -41,7 +41,7 @@ function* entriesOf({ address, files, valueBytes, tail }) {
   yield entryOf(index++, { kind: 'membership', membership: membershipOf(address) });
   yield entryOf(index++, foundCommand(address));
   for (let n = 0; n < files + tail; n++) {
-    // The tail writes again what stands all over the tree.
+    // The tail overwrites files scattered across the tree.
     const file = n < files ? n : ((n - files) * 7919) % Math.max(1, files);
     const body = bodyOf(n, valueBytes);
     yield entryOf(index++, { kind: 'set', path: pathOf(file), body, guard: -1 });
