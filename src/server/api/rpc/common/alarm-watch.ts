@@ -199,7 +199,7 @@ function ownConcerns(status: NodeStatus, host: Host): readonly Concern[] {
       ? concern(
           'older-copy',
           "this node's data directory is an older copy: the node does not participate until it has a new id",
-          'no action is needed if this clears within a minute; otherwise start the missing voters, and see docs/operations/troubleshooting.md, "A data folder that is an older copy"',
+          'no action is needed if this clears within a minute; otherwise start the missing voters, and see docs/operations/troubleshooting.md, "An outdated data directory"',
         )
       : []),
     ...(waitsFor !== null && !isOlderCopy
