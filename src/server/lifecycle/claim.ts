@@ -35,7 +35,7 @@ export type Claim = {
  *
  * First /ctl/boot/NAME is made, on a lease: one at a time. Then, under it, all is read again, and the right is
  * taken in a transaction that holds only while that very file is there: /ctl/kept/NAME/ID, which has no lease if
- * the node keeps data. docs/adr/0018 explains why there are never two founders.
+ * the node keeps data. ADR 18 explains why there are never two founders.
  *
  * @throws what the boot cluster says, ERR_OUTCOME_UNKNOWN too: then look again, the next look tells.
  */
