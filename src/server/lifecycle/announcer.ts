@@ -9,7 +9,7 @@ import { keptFile, nameServiceFile } from '../../core/paths/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import { nameLeaseMs } from './claim.ts';
 
-/** What a node publishes of itself at this moment. */
+/** The data that a node currently publishes about itself. */
 export type Announcement = {
   readonly name: string;
   readonly id: NodeId;
@@ -17,36 +17,39 @@ export type Announcement = {
   readonly clusterId: string;
   readonly isVoter: boolean;
   readonly keepsData: boolean;
-  /** It knows who leads. */
+  /** True if this node knows the current leader. */
   readonly isLed: boolean;
-  /** All members, if this node leads and so knows for certain; else `null`. */
+  /** All member ids if this node is the leader, and `null` otherwise. */
   readonly members: ReadonlySet<string> | null;
 };
 
 export type AnnouncerParts = {
-  /** Opens a client of the boot cluster. @throws ERR_UNREACHABLE and the like: it is tried again. */
+  /** Connects to the boot cluster. The announcer retries after any `ClusterError`. */
   readonly connect: (signal: AbortSignal) => Promise<Client>;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** `null`: nothing yet. */
+  /** Returns `null` until the node has something to announce. */
   readonly own: () => Announcement | null;
-  /** Where nodes of this name are, as far as the boot cluster knows: they may have moved. */
+  /**
+   * Receives the addresses that the boot cluster lists for this cluster, so the node can find moved
+   * peers.
+   */
   readonly found: (addresses: readonly string[]) => void;
 };
 
 const lookMs = 500;
-/** What is there is compared with what should be: it may have been deleted. */
+/** The interval for verifying the published files, which an operator may have deleted. */
 const compareMs = 10_000;
-/** Without a leader it is the others that are looked for there. */
+/** The shorter interval without a leader, when the node is searching for its peers. */
 const searchMs = 1000;
 const releaseMs = 1000;
-/** So many in a row, and a new client is opened. */
+/** After this many consecutive failures, the announcer opens a new client. */
 const failuresMax = 3;
 
 /**
- * Keeps /ctl/ns/NAME/ID, on a lease, while the node votes, and /ctl/kept/NAME/ID, without one, since it holds
- * data. What fails is tried again, and logged once. The leader also removes what is left of
- * nodes that are members no more.
+ * Maintains two files in the boot cluster: /ctl/ns/NAME/ID, on a lease, while the node is a voter,
+ * and /ctl/kept/NAME/ID, without a lease if the node has a data directory. Failures are retried and
+ * logged once. The leader also deletes the files of former members.
  */
 export class Announcer {
   readonly #parts: AnnouncerParts;
@@ -60,7 +63,7 @@ export class Announcer {
   #timer: Timer | null = null;
   #turn: Promise<void> = Promise.resolve();
 
-  /** `claim`: the client and the lease under which this node founded the cluster. */
+  /** `claim` is the client and lease with which this node bootstrapped the cluster, if it did. */
   constructor(parts: AnnouncerParts, claim: { client: Client; lease: Lease } | null) {
     this.#parts = parts;
     this.#client = claim?.client ?? null;
@@ -76,7 +79,7 @@ export class Announcer {
     });
   }
 
-  /** Takes what goes with the lease away at once, if the boot cluster is there. May be called twice. */
+  /** Releases the lease, which deletes its files if the boot cluster is reachable. Idempotent. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#timer?.cancel();
@@ -99,7 +102,7 @@ export class Announcer {
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
       if (!(error instanceof ClusterError)) throw error;
-      // Whether it was done is not known: it is written again.
+      // The outcome is unknown, so the next poll writes the files again.
       this.#published = '';
       if (!this.#isCut) logger.info({ error: error.message }, 'not announced in the boot cluster');
       this.#isCut = true;
@@ -107,7 +110,10 @@ export class Announcer {
     }
   }
 
-  /** Another boot cluster may answer there by now, which this client would take for a stranger for ever. */
+  /**
+   * Drops the client. The boot cluster may have been recreated, and this client would reject it
+   * forever.
+   */
   async #begin(): Promise<void> {
     const client = this.#client;
     this.#client = null;
@@ -136,7 +142,7 @@ export class Announcer {
     this.#comparedAtMs = clock.now();
   }
 
-  /** Nodes that are members no more will not come back under their ids. */
+  /** Deletes the files of former members, which never return under the same id. */
   async #clean(client: Client, own: Announcement, names: Pick<Names, 'announced' | 'kept'>) {
     const clusterOf = new Map(names.kept.map(({ clusterId, id }) => [id, clusterId]));
     for (const { created, id, path } of [...names.announced, ...names.kept]) {
@@ -157,7 +163,10 @@ export class Announcer {
   }
 }
 
-/** What differs between what stands there and what should. `isNew`: nothing goes with that lease yet. */
+/**
+ * Returns the operations that bring the published files up to date. `isNew` means that the lease
+ * has no files yet.
+ */
 function changes(
   own: Announcement,
   { announced, kept }: Pick<Names, 'announced' | 'kept'>,

@@ -1,30 +1,31 @@
-// Who founds a cluster: decided in the boot cluster, once.
+// Elects, through the boot cluster, the single node that bootstraps a cluster.
 import { ClusterError } from '../../base/index.ts';
 import { type BootClient, type NameEntry, readNames } from '../../client/discovery/index.ts';
 import type { CallOptions, Lease } from '../../client/index.ts';
 import { del, put, when } from '../../client/index.ts';
 import { bootFile, keptFile } from '../../core/paths/index.ts';
 
-/** How long entries outlive the last keep-alive of the node that wrote them. */
+/** How long a node's entries outlive its last keep-alive. */
 export const nameLeaseMs = 10_000;
-/** Entries removed in one transaction, each with its guard. */
+/** The number of entries that one transaction deletes, each with its own guard. */
 const removedAtOnce = 32;
 
 export type Candidate = {
   readonly name: string;
   readonly id: string;
-  /** host:port where others reach it. */
+  /** The advertised host:port. */
   readonly address: string;
-  /** It has a data folder: what it founds outlives its process. */
+  /** True if the node has a data directory, so that the cluster outlives its process. */
   readonly keepsData: boolean;
 };
 
-/** The right to found the cluster, and what announces it. */
+/** The right to bootstrap the cluster, and the lease under which it is announced. */
 export type Claim = {
   readonly lease: Lease;
   /**
-   * Asked right before the first entry is written. With a data folder it stays: the boot cluster remembers
-   * who founded. Without one it ends with the lease.
+   * Checked just before the first log entry is written. With a data directory the claim is
+   * permanent, because the boot cluster records it without a lease. Otherwise it expires with the
+   * lease.
    */
   readonly isGood: () => boolean;
 };
@@ -51,11 +52,11 @@ export async function claimFounding(
     claimed = await claimUnder(lease, client, candidate, gone, options);
     return claimed ? { lease, isGood: () => candidate.keepsData || !lease.isLost } : null;
   } catch (error) {
-    // This process stood still, or the boot cluster did: whatever was won is lost.
+    // This process or the boot cluster stalled until the lease expired, so the claim is lost.
     if (error instanceof ClusterError && error.code === 'ERR_NO_LEASE') return null;
     throw error;
   } finally {
-    // What was made goes with it, and nothing of it can come to be later.
+    // Releasing the lease deletes the boot file and makes any delayed write on it fail.
     if (!claimed) await lease.release(options).catch(() => undefined);
   }
 }
@@ -76,7 +77,8 @@ async function claimUnder(
   const [made] = won.results;
   if (!won.succeeded || made === undefined) return false;
   const mine = when.created(boot, '=', made.revision);
-  // Whoever had the right before has left its mark by now: it was made while its own boot file was there.
+  // An earlier winner's entry is visible by now, because it was written while that node's boot file
+  // existed.
   const { announced, kept } = await readNames(client, name, options);
   const isGone = (entry: NameEntry) =>
     gone.some(({ path, created }) => path === entry.path && created === entry.created);

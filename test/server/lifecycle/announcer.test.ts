@@ -56,8 +56,8 @@ function write(path: string, body: string): void {
   boot.transact([], [put as never], new Set());
 }
 
-describe('a node that runs', () => {
-  test('is announced while it votes, and is no more at once when it stops', async () => {
+describe('Announcer', () => {
+  test('announces a node while it is a voter, and withdraws it on stop', async () => {
     announcer.start();
     await clock.advance(1000);
     expect(files()).toEqual({ [ns]: 's:1', [kept]: 's:1 C1' });
@@ -70,7 +70,7 @@ describe('a node that runs', () => {
     expect(files()).toEqual({ [kept]: 's:1 C1' });
   });
 
-  test('says its new address', async () => {
+  test('publishes a changed address', async () => {
     write(ns, 'old:1');
     write(kept, 'old:1 C1');
     announcer.start();
@@ -78,7 +78,7 @@ describe('a node that runs', () => {
     expect(files()).toEqual({ [ns]: 's:1', [kept]: 's:1 C1' });
   });
 
-  test('hears within a second where others are now, while it knows no leader', async () => {
+  test('reports the addresses of peers promptly while there is no leader', async () => {
     said = said && { ...said, isLed: false, members: null };
     announcer.start();
     await clock.advance(1000);
@@ -87,7 +87,7 @@ describe('a node that runs', () => {
     expect(heard).toContain('o:2');
   });
 
-  test('without data leaves nothing when it stops', async () => {
+  test('leaves no files behind for a node without a data directory', async () => {
     said = said && { ...said, keepsData: false };
     announcer.start();
     await clock.advance(1000);
@@ -96,7 +96,7 @@ describe('a node that runs', () => {
     expect(files()).toEqual({});
   });
 
-  test('is announced again when its lease was lost, or its file deleted', async () => {
+  test('announces again after the lease expired or the file was deleted', async () => {
     announcer.start();
     await clock.advance(1000);
     fake.stillFor(60_000);
@@ -107,7 +107,7 @@ describe('a node that runs', () => {
     expect(files()[ns]).toBe('s:1');
   });
 
-  test('writes nothing while all is as it should be', async () => {
+  test('writes nothing while the files are up to date', async () => {
     announcer.start();
     await clock.advance(1000);
     const { revision } = boot;
@@ -115,7 +115,7 @@ describe('a node that runs', () => {
     expect(boot.revision).toBe(revision);
   });
 
-  test('goes on without the boot cluster, and says once that it is away and once that it is back', async () => {
+  test('survives an outage of the boot cluster, and logs its start and end once', async () => {
     isDown = true;
     announcer.start();
     await clock.advance(60_000);
@@ -126,7 +126,7 @@ describe('a node that runs', () => {
     expect(files()[ns]).toBe('s:1');
   });
 
-  test('removes what is left of nodes that are members no more, if it leads', async () => {
+  test('deletes the files of former members only on the leader', async () => {
     write(`/ctl/ns/x/${other}`, 'o:1');
     write(`/ctl/kept/x/${other}`, 'o:1 C1');
     said = said && { ...said, members: null };
@@ -138,7 +138,7 @@ describe('a node that runs', () => {
     expect(Object.keys(files()).sort()).toEqual([kept, ns].sort());
   });
 
-  test('says that another cluster has its name, and leaves that alone', async () => {
+  test('reports another cluster with the same name and keeps its files', async () => {
     write(`/ctl/kept/x/${other}`, 'o:1 C2');
     announcer.start();
     await clock.advance(1000);

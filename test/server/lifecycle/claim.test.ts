@@ -9,7 +9,7 @@ let clock: FakeClock;
 let boot: FakeBoot;
 let fake: FakeBootClient;
 let client: BootClient;
-/** What comes between any two steps of whoever claims. */
+/** Runs between any two steps of a claim. */
 let between: () => void;
 beforeEach(() => {
   clock = new FakeClock();
@@ -27,8 +27,8 @@ function write(path: string, body: string, lease = 0): void {
   expect(boot.transact([], [put as never], new Set())).toBe(true);
 }
 
-describe('claimFounding()', () => {
-  test('leaves a mark that outlives the process, and a boot file that does not', async () => {
+describe('claimBootstrap()', () => {
+  test('writes a permanent entry and a boot file that expires with the process', async () => {
     const claim = await claimFounding(client, self, []);
     expect(claim?.isGood()).toBe(true);
     expect([boot.isThere(bootPath), boot.isThere(markPath)]).toEqual([true, true]);
@@ -38,7 +38,7 @@ describe('claimFounding()', () => {
     expect(claim?.isGood()).toBe(true);
   });
 
-  test('without data leaves nothing behind, and its right ends with the lease', async () => {
+  test('leaves nothing behind without a data directory, and expires with the lease', async () => {
     const claim = await claimFounding(client, { ...self, keepsData: false }, []);
     expect(claim?.isGood()).toBe(true);
     fake.stillFor(60_000);
@@ -47,14 +47,14 @@ describe('claimFounding()', () => {
     expect(claim?.isGood()).toBe(false);
   });
 
-  test('comes second while somebody is founding', async () => {
+  test('fails while another node is bootstrapping', async () => {
     write(bootPath, 'OTHER');
     expect(await claimFounding(client, self, [])).toBe(null);
     expect(boot.isThere(markPath)).toBe(false);
   });
 
   test.each(['/ctl/kept/x/OTHER', '/ctl/ns/x/OTHER'])(
-    'founds nothing when %s came since it looked, and takes its boot file back',
+    'fails and deletes its boot file if %s appeared after the last check',
     async (path) => {
       write(path, 'o:1');
       expect(await claimFounding(client, self, [])).toBe(null);
@@ -63,7 +63,7 @@ describe('claimFounding()', () => {
     },
   );
 
-  test('removes the marks of those that are gone, but none that was made anew', async () => {
+  test('deletes the entries of vanished nodes, unless they were recreated', async () => {
     write('/ctl/kept/x/OTHER', 'o:1');
     write('/ctl/kept/y/OTHER', 'o:1');
     const { kept } = await readNames(client, 'x');
@@ -75,14 +75,14 @@ describe('claimFounding()', () => {
     expect(boot.isThere('/ctl/kept/y/OTHER')).toBe(true);
   });
 
-  test('has lost when it stood still for longer than its lease, at whatever step', async () => {
+  test('fails if the process stalls beyond its lease at any step', async () => {
     let steps = 0;
     between = () => {
       steps++;
     };
     await claimFounding(client, self, []);
     const all = steps;
-    // After the last transaction the right is its own: two steps are after that.
+    // The last two steps follow the final transaction, when the claim is already won.
     for (let step = 1; step < all - 1; step++) {
       boot = new FakeBoot();
       fake = new FakeBootClient(boot, clock, async () => {
