@@ -104,7 +104,8 @@ export class Announcer {
       if (!(error instanceof ClusterError)) throw error;
       // The outcome is unknown, so the next poll writes the files again.
       this.#published = '';
-      if (!this.#isCut) logger.info({ error: error.message }, 'not announced in the boot cluster');
+      if (!this.#isCut)
+        logger.info({ error: error.message }, 'cannot announce this node in the boot cluster');
       this.#isCut = true;
       if (++this.#failures % failuresMax === 0) await this.#begin();
     }
@@ -151,7 +152,7 @@ export class Announcer {
       if (theirs !== own.clusterId) {
         this.#parts.logger.error(
           { path, ours: own.clusterId, theirs },
-          'another cluster of this name is announced: one of them must go',
+          'another cluster with this name is announced in the boot cluster; stop or rename one of them',
         );
         continue;
       }

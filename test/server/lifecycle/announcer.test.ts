@@ -119,7 +119,7 @@ describe('Announcer', () => {
     isDown = true;
     announcer.start();
     await clock.advance(60_000);
-    expect(told).toEqual(['not announced in the boot cluster']);
+    expect(told).toEqual(['cannot announce this node in the boot cluster']);
     isDown = false;
     await clock.advance(1000);
     expect(told.at(-1)).toBe('announced in the boot cluster again');
@@ -142,7 +142,9 @@ describe('Announcer', () => {
     write(`/ctl/kept/x/${other}`, 'o:1 C2');
     announcer.start();
     await clock.advance(1000);
-    expect(told).toEqual(['another cluster of this name is announced: one of them must go']);
+    expect(told).toEqual([
+      'another cluster with this name is announced in the boot cluster; stop or rename one of them',
+    ]);
     expect(Object.keys(files())).toContain(`/ctl/kept/x/${other}`);
   });
 });
