@@ -2,7 +2,7 @@ import type { Entry } from '../core/raft/index.ts';
 import type { Change } from '../core/tree/index.ts';
 import { decodeEnvelope } from './command.ts';
 
-/** A log entry as the tree takes it in. */
+/** Converts a log entry to the change that the tree applies. */
 export function changeOf(entry: Entry): Change {
   const { index, term, time } = entry;
   switch (entry.kind) {

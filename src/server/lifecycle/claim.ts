@@ -31,14 +31,17 @@ export type Claim = {
 };
 
 /**
- * Tries to become the one that founds. `gone`: entries that were found to be of nobody any more; while there is
- * any other, nobody founds. `null`: somebody else is before, look again.
+ * Tries to claim the right to bootstrap. Returns `null` if another node came first; the caller
+ * should then check again. `gone` lists the entries known to belong to nodes that no longer exist.
+ * Any other entry blocks the claim.
  *
- * First /ctl/boot/NAME is made, on a lease: one at a time. Then, under it, all is read again, and the right is
- * taken in a transaction that holds only while that very file is there: /ctl/kept/NAME/ID, which has no lease if
- * the node keeps data. ADR 18 explains why there are never two founders.
+ * The candidate first creates /ctl/boot/NAME on a lease, which admits one candidate at a time. It
+ * then rereads all entries and writes /ctl/kept/NAME/ID in a transaction that requires its boot
+ * file to still exist. That file has no lease if the node keeps data. ADR 18 explains why two nodes
+ * can never both succeed.
  *
- * @throws what the boot cluster says, ERR_OUTCOME_UNKNOWN too: then look again, the next look tells.
+ * @throws any error of the boot cluster, including ERR_OUTCOME_UNKNOWN; the next check reveals the
+ * outcome.
  */
 export async function claimFounding(
   client: BootClient,
