@@ -135,7 +135,7 @@ function textOf(it: BackupStatus): string {
   if (it.store !== null) {
     answers.push(
       ['newest copy', newestText(it)],
-      ['copied', `${it.copiedBy === null ? 'by nobody' : `by ${it.copiedBy}`}, to ${it.store}`],
+      ['copied', `${it.copiedBy === null ? 'by no node' : `by ${it.copiedBy}`}, to ${it.store}`],
       ['proved', provedText(it)],
       ['key', keyText(it)],
     );

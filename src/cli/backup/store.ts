@@ -24,11 +24,11 @@ export const init: Action = {
         (id) => `it already contains a backup of cluster ${id}: see doozer backup list`,
       ),
       marker.keyFingerprint === null
-        ? 'not encrypted: whoever reads the store reads everything'
-        : `encrypted with key ${marker.keyFingerprint}: keep a copy of the key file elsewhere, without it nothing can be restored`,
+        ? 'not encrypted: anyone who can read the store can read all data'
+        : `encrypted with key ${marker.keyFingerprint}: keep a copy of the key file elsewhere, because a restore requires it`,
       marker.holdsClaims
-        ? 'a cluster that lost all machines comes back by itself'
-        : 'this store lets two writers have one name: after the loss of all machines somebody has to call doozerd restore',
+        ? 'a cluster that loses all machines is restored automatically'
+        : 'this store does not support conditional writes: after losing all machines, run doozerd restore',
     ];
     const text = lines.map((line) => `${line}\n`).join('');
     await context.print(text, { store: store.name, ...marker, clusterIds });
