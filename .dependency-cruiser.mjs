@@ -81,7 +81,7 @@ const commonRules = [
     'only-system-folders-use-node-modules',
     'Pure, types and ported folders have no disk, socket, clock or process of their own: use a port.',
     { path: modulesOfKind('pure', 'types', 'ported').map(filesOf) },
-    // They only compute: checksums and ciphers. Chance comes from a port.
+    // Checksums, ciphers and compression do no I/O. Randomness comes from io/interfaces.
     { dependencyTypes: ['core'], pathNot: '^(node:)?(crypto|zlib)$' },
   ),
   rule(
@@ -125,7 +125,7 @@ const commonRules = [
     from: { path: '^src/' },
     module: {
       path: '^src/',
-      // The last ones are started as a thread and as a process.
+      // The last two patterns match entry points of threads and child processes.
       pathNot: [
         '/index\\.ts$',
         '\\.d\\.ts$',

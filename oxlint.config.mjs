@@ -1,4 +1,5 @@
-// What needs types or knows the folders; formatting and the common lint rules are biome's, and so are tests and tools.
+// Rules that need type information or depend on the module kind. Biome handles formatting, general
+// lint rules, tests and tools.
 import { modulesOfKind, nestedModules } from './tools/architecture.mjs';
 
 // A module that contains other modules has no subdirectories of its own.

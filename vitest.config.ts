@@ -2,7 +2,8 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 
 export default defineConfig({
-  // Tests load what was built: to compile it once more would take seconds a file, and run slower.
+  // Tests load the build from dist, because transforming the source again takes seconds per file
+  // and runs slower.
   resolve: {
     alias: [
       {
@@ -16,13 +17,13 @@ export default defineConfig({
     include: ['test/**/*.test.ts'],
     globalSetup: ['test/support/build.ts'],
     setupFiles: ['test/support/seed.ts'],
-    // Files share their worker's modules: nothing in src/ keeps state in a module, and 40 small files
-    // take 0.5 s instead of 4.7 s. What a test changes in its process it puts back.
+    // Test files share their worker's modules, which cuts 40 small files from 4.7 s to 0.5 s. This
+    // is safe because src/ has no module-level state. Tests must undo any changes to their process.
     isolate: false,
     pool: 'forks',
-    // One more than there are processors: tests with real nodes wait much of their time.
+    // One extra worker, because tests with real nodes spend much of their time waiting.
     maxWorkers: availableParallelism() + 1,
-    // For what hangs. A machine that does much else may take long for what is sound.
+    // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 60_000,
     hookTimeout: 60_000,
     allowOnly: false,

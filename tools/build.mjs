@@ -1,6 +1,6 @@
-// Writes dist/: the compiled source and drills, and in dist/lib what the package contains: the programs and the
-// library in few files, because a program that loads hundreds takes twice as long to start. Only what changed is
-// compiled again; what has no source any more is removed.
+// Compiles the source and drills incrementally into dist/, and removes stale output. Also bundles
+// the published programs and library into a few files in dist/lib, because loading hundreds of
+// files doubles the startup time.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -22,11 +22,11 @@ for (const folder of compiled) {
     for (const ending of outputs) wanted.add(`dist/${file.slice(0, -'.ts'.length)}${ending}`);
   }
 }
-// What the source reads from its folders, the compiled source finds in the same places.
+// Data files that the code reads at run time keep their relative paths in dist.
 const beside = ['package.json', ...filesUnder(web, ...webEndings)];
 for (const file of beside) wanted.add(`dist/${file}`);
 
-// The compiler's notes say what it wrote, not what is still there.
+// The incremental build info does not notice deleted output files.
 if ([...wanted].some((file) => !existsSync(join(top, file)))) {
   rmSync(join(top, 'dist', '.tsbuildinfo'), { force: true });
 }
@@ -47,14 +47,14 @@ const args = [compiler, '-p', 'tsconfig.build.json', '--pretty', isTerminal];
 const { status } = spawnSync(process.execPath, args, { cwd: top, stdio: 'inherit' });
 if (status !== 0) process.exit(status ?? 1);
 
-// filesUnder skips a folder called dist when it meets one, not when it is asked for one.
+// `filesUnder` skips nested directories named dist, but accepts one in its argument.
 for (const file of compiled.flatMap((folder) => filesUnder(`dist/${folder}`, ''))) {
   if (!wanted.has(file)) rmSync(join(top, file));
 }
 
 await packaged();
 
-/** Programs may be starting from there meanwhile: only what changed is written. */
+/** Writes dist/lib. Unchanged files are left alone, because programs may be starting from them. */
 async function packaged() {
   const { build } = await import('esbuild');
   const from = (name) => join(top, 'dist', 'src', name, 'index.js');
@@ -93,7 +93,7 @@ async function packaged() {
   for (const file of filesUnder('dist/lib', '')) if (!files.has(file)) rmSync(join(top, file));
 }
 
-/** The declarations that `file` needs, itself included. */
+/** Collects `file` and the declaration files that it imports, transitively. */
 function typesOf(file, found = new Set()) {
   if (found.has(file)) return found;
   found.add(file);

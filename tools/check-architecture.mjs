@@ -1,5 +1,5 @@
-// src/ is built as tools/architecture.mjs says. dependency-cruiser shows which import breaks which rule; when it read
-// fewer files than there are (say, because it cannot parse TypeScript), that is a failure too.
+// Checks src/ against tools/architecture.mjs with dependency-cruiser. Also fails if
+// dependency-cruiser skipped files, for example because it could not parse TypeScript.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { cruise } from 'dependency-cruiser';
@@ -51,7 +51,7 @@ if (unread.length > 0) {
 }
 process.exitCode = unread.length + violations.length + faults.length > 0 ? 1 : 0;
 
-/** What a file may hold by its place, as far as no linter's rule says it. */
+/** Checks the rules on file contents that no linter covers. */
 function formFaults(file) {
   const kind = modules[moduleOf(file)]?.kind;
   const text = readFileSync(join(top, file), 'utf8').replaceAll(
@@ -69,7 +69,7 @@ function formFaults(file) {
   return found;
 }
 
-/** Where the table, the folders, package.json and tsconfig.pure.json disagree. */
+/** Checks that the table agrees with the directories, package.json and tsconfig.pure.json. */
 function tableFaults() {
   const found = [];
   const names = Object.keys(modules);

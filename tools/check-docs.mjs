@@ -1,5 +1,6 @@
-// Compares the documents with the code: links, names, numbers and messages, the lists of errors, invariants,
-// modules and packages. The public API and the ports must have docstrings.
+// Checks the docs against the code: links, names, numbers, messages, and the lists of errors,
+// invariants, modules and packages. Also requires doc comments on the public API and on
+// src/io/interfaces.
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import ts from 'typescript';
@@ -29,7 +30,7 @@ for (const line of faults) console.error(line);
 if (faults.length > 0) process.exit(1);
 console.log(`docs: ${pages.length} pages, links and lists hold`);
 
-/** Every relative link leads to a file, and to a heading in it if it names one. */
+/** Checks that every relative link points to an existing file and heading. */
 function checkLinks() {
   const anchors = new Map();
   const anchorsOf = (file) => {
@@ -53,7 +54,7 @@ function checkLinks() {
   }
 }
 
-/** Where the code refers to a page, and perhaps to a heading of it: `docs/x.md, "Heading"`. */
+/** Checks references from the code to a page and an optional heading: `docs/x.md, "Heading"`. */
 function checkReferences() {
   for (const [file, whole] of source) {
     // Text that is stored in the tree cannot change when a page moves.
@@ -66,7 +67,7 @@ function checkReferences() {
   }
 }
 
-/** Files, scripts, commands, options and variables that pages name as code. */
+/** Checks that the files, scripts, commands, options and variables in code spans exist. */
 function checkNames() {
   const { scripts } = JSON.parse(read('package.json'));
   const manual = (page) => read(`docs/reference/man/${page}`).replaceAll(/\\f[BIR]|\\/g, '');
@@ -99,7 +100,9 @@ function checkNames() {
   }
 }
 
-/** Numbers with their name in the code behind them: "8 MiB (`limits.frameBytesMax`)". */
+/**
+ * Checks numbers that are followed by the name of their constant: "8 MiB (`limits.frameBytesMax`)".
+ */
 function checkNumbers() {
   const values = new Map();
   const of = { kib: 1024, mib: 1024 ** 2 };
@@ -125,7 +128,7 @@ function checkNumbers() {
   }
 }
 
-/** The page for trouble begins rows and items with what a node prints, and has every alarm. */
+/** Checks that the troubleshooting page quotes real messages and lists every alarm. */
 function checkMessages() {
   const page = 'docs/operations/troubleshooting.md';
   const text = read(page);
@@ -141,7 +144,7 @@ function checkMessages() {
   }
 }
 
-/** Why each package is there. */
+/** Checks that the dependency ADR lists exactly the packages in package.json. */
 function checkPackages() {
   const page = 'docs/internals/adr/0012-few-dependencies.md';
   const { dependencies, devDependencies } = JSON.parse(read('package.json'));
@@ -155,7 +158,7 @@ function checkPackages() {
     if (!used.includes(name)) fault(page, `${name} is not in package.json`);
 }
 
-/** The lines of a page, those of code blocks and the code in others blanked. */
+/** Returns the lines of a page with code blocks and code spans blanked out. */
 function prose(text) {
   let fence = null;
   return text.split('\n').map((line) => {
@@ -167,7 +170,7 @@ function prose(text) {
   });
 }
 
-/** The anchors that headings get where the repository is shown. */
+/** Returns the anchors of a page's headings, as GitHub generates them. */
 function headingAnchors(text) {
   const seen = new Map();
   const anchors = new Set();
@@ -182,7 +185,9 @@ function headingAnchors(text) {
   return anchors;
 }
 
-/** What others rely on says what it promises: the library's exported names, and every part of a port. */
+/**
+ * Requires doc comments on the library's exports and on every type and member in src/io/interfaces.
+ */
 function checkDocstrings() {
   const entries = ['src/client/index.ts', 'src/client/connect/index.ts'];
   const ports = filesUnder('src/io/interfaces', '.ts').filter(
@@ -236,7 +241,10 @@ function checkDocstrings() {
   }
 }
 
-/** The members of a port; the variants of a union are told by the union's own docstring. */
+/**
+ * Returns the members of an interface or object type. Union variants are covered by the union's doc
+ * comment.
+ */
 function membersOf(statement) {
   if (ts.isInterfaceDeclaration(statement)) return statement.members;
   const { type } = statement;
@@ -244,7 +252,7 @@ function membersOf(statement) {
   return parts.filter(ts.isTypeLiteralNode).flatMap(({ members }) => [...members]);
 }
 
-/** docs/internals/architecture.md says what each folder of src/ does. */
+/** Checks that docs/internals/architecture.md lists every module. */
 function checkModules() {
   const page = 'docs/internals/architecture.md';
   const [, table = ''] = /^\| Module \| Does \|\n(.*?)\n\n/ms.exec(read(page)) ?? [];
@@ -254,7 +262,7 @@ function checkModules() {
   for (const name of rows) if (!folders.includes(name)) fault(page, `there is no src/${name}`);
 }
 
-/** docs/reference/errors.md has one section for each row of the table in src/base/errors.ts, and no other. */
+/** Checks that docs/reference/errors.md has exactly one section per code in src/base/errors.ts. */
 function checkErrors() {
   const [page, table] = ['docs/reference/errors.md', 'src/base/errors.ts'];
   if (!existsSync(join(top, table))) return;
@@ -274,8 +282,8 @@ function checkErrors() {
 }
 
 /**
- * docs/internals/invariants.md has a row for every id that an assertion begins with (`'R1: applied <= ...'`). A row without one
- * names its tests.
+ * Checks that docs/internals/invariants.md has a row for every id that prefixes an assertion (`'R1:
+ * applied <= ...'`). A row without an assertion must name its tests.
  */
 function checkInvariants() {
   const page = 'docs/internals/invariants.md';

@@ -1,6 +1,7 @@
-// The package as others get it. Builds it, compares docs/reference/client-api.md and docs/reference/node-api.md with its public surface, packs it
-// as `npm publish` would, and has publint and attw look at the archive: every path of package.json is
-// there, and its types are found and true. ESM only is what it is, so attw looks at nothing else.
+// Checks the published package. Builds it, compares the API reference pages with its exports, and
+// packs it as `npm publish` would. publint and attw then verify that every path in package.json
+// exists and that the types resolve correctly. The package is ESM only, so attw checks no other
+// mode.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +11,7 @@ import { top } from './files.mjs';
 import { pack } from './pack.mjs';
 import { runAll } from './run-all.mjs';
 
-/** Lines of a difference that are shown; all of them are in the diff after a rewrite. */
+/** The number of diff lines to print. `git diff` shows all of them after `npm run api`. */
 const shownLines = 40;
 
 const built = spawnSync(process.execPath, [join(top, 'tools', 'build.mjs')], { stdio: 'inherit' });
@@ -29,14 +30,14 @@ if (lines.length > 0) {
   );
 }
 
-// What they say is of interest when it is bad.
+// Show the tools' output only on failure.
 process.env.CHECK_BRIEF = '1';
 const folder = mkdtempSync(join(tmpdir(), 'doozer-pack-'));
 try {
   const archive = pack(folder);
   const failed = await runAll([
     { name: 'publint', command: `publint run "${archive}" --strict` },
-    // Not of the package, but of the build too: bugs that the simulator is to notice still have a place in it.
+    // Also check that the simulator's mutants still apply, since that needs the build too.
     { name: 'mutants', command: 'node tools/sim-mutants.mjs --check --later --dist dist' },
     { name: 'attw', command: `attw "${archive}" --profile esm-only --no-emoji --no-color` },
   ]);

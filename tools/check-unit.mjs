@@ -1,12 +1,14 @@
-// Has systemd read the units in docs/operations/deploy, and judge how much it lets the service do. Left out, and said so, where
-// there is no systemd-analyze.
+// Verifies the units in docs/operations/deploy with systemd-analyze and checks their exposure
+// score. Prints a notice and skips the check if systemd-analyze is not installed.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { top } from './files.mjs';
 
-/** systemd's own scale: 0 may do nothing, 10 everything; what it calls "OK" ends at 5. */
+/**
+ * On systemd's scale, 0 is fully sandboxed and 10 is unrestricted. Scores up to 5 are rated "OK".
+ */
 const exposureMax = 3;
 
 const units = ['doozerd.service', 'doozer-gateway.service'];
@@ -25,7 +27,7 @@ try {
 }
 
 function check(name) {
-  // Only the path of the program is another one here.
+  // Change only the program path, which must exist on this machine.
   const copy = join(folder, name);
   const text = readFileSync(join(top, 'docs/operations/deploy', name), 'utf8');
   writeFileSync(copy, text.replace(/\/usr\/bin\/doozerd?\b/, process.execPath));
@@ -36,7 +38,7 @@ function check(name) {
   if (words.length > 0) fail(`systemd-analyze verify: ${words.join('\n')}`);
   const judged = analyze('security', '--offline=true', `--threshold=${exposureMax * 10}`, copy);
   const verdict = /Overall exposure level.*/.exec(judged.stdout)?.[0];
-  // Versions before 250 look at running services only.
+  // Versions before 250 can only analyse running services.
   if (verdict === undefined) console.log('left out: this systemd-analyze cannot judge a file');
   else if (judged.status !== 0) fail(`${name}: ${verdict}; at most ${exposureMax} is wanted`);
   else console.log(verdict.replace(copy, name));

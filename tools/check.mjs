@@ -1,6 +1,6 @@
-// The one answer to "may this go in?": every script of package.json whose name starts with `check:`,
-// side by side, then the tests. Verifies and never mends: a reviewed diff stays as it was reviewed.
-// `--no-tests` leaves the tests out, for a pipeline that has just run them.
+// Runs all `check:` scripts of package.json in parallel, then the tests. It never modifies files,
+// so a reviewed diff stays as reviewed. `--no-tests` skips the tests, for a pipeline that has
+// already run them.
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// `npm run drill -- <name>`: one firedrill with real processes; `all` runs every one.
+// `npm run drill -- <name>` runs one fire drill with real processes, and `all` runs every drill.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ensureBuilt, runNode } from './ensure.mjs';

@@ -1,5 +1,5 @@
-// What `npm test`, `npm start` and `npm run drill` share: a fresh clone is made ready first, so that
-// each works as the first command ever given. Uses nothing that would have to be installed.
+// Installs and builds on demand, so that `npm test`, `npm start` and `npm run drill` work in a
+// fresh clone. Must not import any installed package.
 import { spawn } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,10 @@ export const compiler = join(top, 'node_modules', 'typescript-7', 'bin', 'tsc');
 /** npm writes the lock file and its own copy in node_modules within this time of each other. */
 const slackMillis = 2_000;
 
-/** Runs a command in the top folder with our terminal, hands signals on, and resolves with its exit code. */
+/**
+ * Runs a command in the project root with inherited stdio, forwards signals, and resolves with its
+ * exit code.
+ */
 export function run(command, args) {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { cwd: top, stdio: 'inherit' });
@@ -31,7 +34,7 @@ export function runNode(...args) {
   return run(process.execPath, args);
 }
 
-/** Installs what package-lock.json says when node_modules is missing or older. */
+/** Runs `npm ci` if node_modules is missing or older than package-lock.json. */
 export async function ensureInstalled() {
   const [major, minor] = process.versions.node.split('.').map(Number);
   if (major < oldest[0] || (major === oldest[0] && minor < oldest[1])) {
@@ -48,7 +51,7 @@ export async function ensureInstalled() {
     return;
   }
   console.log('installing what it needs (npm ci); the first time this takes a minute');
-  // What `prepare` does is done next, for all to see.
+  // Skip `prepare`, because the build runs next with visible output.
   const words = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
   // A calling npm exports its own options, and these would skip the compiler.
   const local = ['--global=false', '--location=project', '--include=dev', `--prefix=${top}`];

@@ -1,16 +1,17 @@
-// Which files there are. Tools read the disk, not git: what is written and not yet added counts.
+// Lists project files from the disk rather than from git, so that untracked files are included.
 import { readdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The top folder of the project. */
+/** The project root. */
 export const top = fileURLToPath(new URL('..', import.meta.url));
 
 const skipped = new Set(['node_modules', 'dist', 'coverage', 'tmp', '.git']);
 
 /**
- * Files below `folder` (relative to the top) whose name ends in one of `endings`, sorted, as paths
- * from the top with forward slashes. A folder that does not exist holds none.
+ * Returns the files under `folder` whose names end in one of `endings`, sorted. All paths are
+ * relative to the project root and use forward slashes. Returns an empty list if the directory does
+ * not exist.
  */
 export function filesUnder(folder, ...endings) {
   let entries;
@@ -32,7 +33,7 @@ export function filesUnder(folder, ...endings) {
   return found.sort();
 }
 
-/** A path as it is shown to people: from where they stand. */
+/** Converts a project path to one relative to the working directory, for display. */
 export function shown(path) {
   return relative(process.cwd(), join(top, path)) || '.';
 }

@@ -1,11 +1,11 @@
-// The package as an archive: `npm pack` without its own build, which whoever asks has made already.
-// `node tools/pack.mjs FOLDER` prints where the archive is.
+// Runs `npm pack` on an existing build, without rebuilding. `node tools/pack.mjs DIRECTORY` prints
+// the path of the archive.
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { top } from './files.mjs';
 
-/** Packs what was built into `folder`; the archive's path. */
+/** Writes the archive to `folder` and returns its path. */
 export function pack(folder) {
   const args = ['pack', '--ignore-scripts', '--json', '--pack-destination', folder];
   const said = execFileSync('npm', args, { cwd: top, encoding: 'utf8', stdio: 'pipe' });

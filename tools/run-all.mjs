@@ -1,5 +1,5 @@
-// Runs several command lines side by side, as many at a time as there are CPUs, and shows each one's
-// output when it has ended. `node tools/run-all.mjs "tsc -p a" "tsc -p b"`
+// Runs commands in parallel, one per CPU, and prints the output of each when it exits: `node
+// tools/run-all.mjs "tsc -p a" "tsc -p b"`
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
@@ -8,7 +8,7 @@ import { top } from './files.mjs';
 
 const path = [join(top, 'node_modules', '.bin'), process.env.PATH].join(delimiter);
 
-/** Runs one command line in the top folder; resolves with its exit code and all it said. */
+/** Runs a command in the project root and resolves with its exit code and output. */
 function runOne(command) {
   return new Promise((resolve) => {
     const began = performance.now();
@@ -25,10 +25,10 @@ function runOne(command) {
 }
 
 /**
- * Runs named command lines side by side and shows what they said, each whole.
+ * Runs named commands in parallel and prints their output without interleaving.
  *
  * @param {readonly { name: string, command: string }[]} jobs
- * @returns {Promise<string[]>} the names of those that failed
+ * @returns {Promise<string[]>} the names of the jobs that failed
  */
 export async function runAll(jobs) {
   const waiting = [...jobs];

@@ -1,5 +1,5 @@
-// `npm run sim:mutants`: puts known bugs back, one at a time, into a copy of the build, and counts the seeds
-// until the simulator notices. Nothing of a mutant can reach a user: the copy is thrown away.
+// `npm run sim:mutants`: injects known bugs, one at a time, into a temporary copy of the build, and
+// counts the seeds that the simulator needs to detect each. The real build is never modified.
 import { cpSync, mkdirSync, readFileSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -52,10 +52,13 @@ if (options.list) {
   process.exit(0);
 }
 
-/** A bug may need the mechanism broken, too, that would hide it: then it has edits in several files. */
+/** `also` holds edits to other files, which disable mechanisms that would mask the bug. */
 const patchesOf = ({ file, edits, also = [] }) => [{ file, edits }, ...also];
 
-/** The files with the bug in them. Each edit must fit exactly once, or the mutant is of another time. */
+/**
+ * Returns the mutated files. Each edit must match exactly once; otherwise the mutant is out of
+ * date.
+ */
 function mutated(mutant) {
   return patchesOf(mutant).map(({ file, edits }) => {
     let text = readFileSync(join(top, dist, file), 'utf8');
@@ -81,7 +84,7 @@ function copyWith({ id }, files) {
   return folder;
 }
 
-/** The first seed from `from` on that fails, or `null`. */
+/** Returns the failure with the lowest seed in [from, end), or `null`. */
 async function firstFailure(folder, wanted, from, end) {
   let caught = null;
   await batch({
@@ -99,7 +102,7 @@ async function firstFailure(folder, wanted, from, end) {
   return caught;
 }
 
-/** What the build itself does with a seed: one that fails without the bug says nothing about it. */
+/** A seed that also fails on the unmodified build does not count as catching the mutant. */
 const unmutated = await load(dist);
 const isClean = async (seed, wanted) =>
   (await runSeed(unmutated, seed, { wanted })).violation === null;

@@ -1,4 +1,5 @@
-// `npm run sim`: a made-up cluster from one number; docs/internals/simulator.md tells what its lines mean.
+// `npm run sim`: simulates a cluster deterministically from a seed. docs/internals/simulator.md
+// explains the output.
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -23,7 +24,7 @@ const usage = `usage: npm run sim -- [options]
   --json         the report as one line of JSON
   --dist FOLDER  another build of this project (default dist)`;
 
-/** Runs the shrinker may take. */
+/** The maximum number of runs for shrinking. */
 const triesMax = 400;
 
 const { values: options } = parseArgs({
@@ -66,8 +67,6 @@ function whole(name) {
   process.exit(2);
 }
 
-// --- one ------------------------------------------------------------------------------------------
-
 async function one(seed) {
   const rooms = await load(dist);
   const listener = options.quiet || options.shrink ? undefined : (line) => console.log(line);
@@ -99,8 +98,6 @@ async function shrunk(rooms, seed, { checker }) {
   console.log(`tasks: ${[...left.tasks].join(' ') || 'none'}`);
   return 1;
 }
-
-// --- many -----------------------------------------------------------------------------------------
 
 function fresh() {
   const from = options.from === 'random' ? Math.floor(Math.random() * 2 ** 31) : whole('from');

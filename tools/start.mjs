@@ -1,4 +1,4 @@
-// `npm start`: a three-node cluster on this machine, to look at. Installs and builds first if needed.
+// `npm start`: runs a three-node demo cluster on this machine. Installs and builds first if needed.
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, fstatSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -24,19 +24,20 @@ const doozerd = join(top, 'bin', 'doozerd.js');
 const doozer = join(top, 'bin', 'doozer.js');
 const tether = pathToFileURL(join(top, 'tools', 'tether.mjs')).href;
 
-/** Ours alone: names and addresses meant for another cluster would lead astray; secrets hold here too. */
+/** The environment without URIs, which could point to another cluster. Secrets still apply. */
 const env = { ...process.env };
 for (const name of ['DOOZER_URI', 'DOOZER_BOOT_URI']) delete env[name];
 const secret = env.DOOZER_RWSECRET ? `&sk=${encodeURIComponent(env.DOOZER_RWSECRET)}` : '';
 
-/** Whoever is told to stop while it starts throws this. */
+/** Thrown when a stop is requested during startup. */
 const interrupted = new Error('interrupted');
 
-/** Starts the nodes, stays until told to stop, and returns the exit code. */
+/** Runs the cluster until it is stopped, and returns the exit code. */
 async function runCluster() {
   let claims;
   try {
-    // Held while things are installed and built: a second `npm start` is told at once.
+    // Reserve the ports during the install and build, so that a second `npm start` fails
+    // immediately.
     claims = await claim(nodes.flatMap(({ listen, web }) => [listen, web]));
   } catch (error) {
     console.error(error.message);
@@ -59,7 +60,7 @@ async function runCluster() {
   return cluster.failed ? 1 : 0;
 }
 
-/** Calls back when npm is gone without having told us. */
+/** Calls `then` if the parent process (npm) exits without sending a signal. */
 function whenOrphaned(then) {
   const { ppid } = process;
   const timer = setInterval(() => {
@@ -70,7 +71,7 @@ function whenOrphaned(then) {
   timer.unref();
 }
 
-/** Takes the addresses; resolves with what gives each of them back. */
+/** Binds the addresses and resolves with a release function for each. */
 async function claim(addresses) {
   const claims = new Map();
   for (const address of addresses) {
@@ -110,7 +111,7 @@ class Cluster {
     mkdirSync(join(top, folder), { recursive: true });
     for (const [i, node] of nodes.entries()) {
       await this.#spawn(i, node);
-      // One after the other, so that the slots are in the order of the addresses.
+      // Start the nodes one at a time, so that slots follow the order of the addresses.
       if (isNew) await this.#answers(node.listen);
     }
     for (const { listen } of nodes) await this.#answers(listen);
@@ -122,7 +123,7 @@ class Cluster {
     await this.#welcome();
   }
 
-  /** Ends every node in order, then all that is left. */
+  /** Sends SIGTERM to every node, and SIGKILL to any that outlast the timeout. */
   async stop() {
     if (this.stopping) return this.ended;
     this.stopping = true;
@@ -146,7 +147,8 @@ class Cluster {
     const log = join(top, `${data}.log`);
     const fd = openSync(log, 'a');
     const logged = fstatSync(fd).size;
-    // A session of its own: Ctrl-C reaches us, and we stop the nodes in order.
+    // Detach the node, so that Ctrl-C reaches only this process, which then stops the nodes
+    // gracefully.
     const child = spawn(process.execPath, ['--import', tether, doozerd, ...args], {
       cwd: top,
       env,
@@ -168,7 +170,7 @@ class Cluster {
     });
   }
 
-  /** A cluster to play with goes on without a node, as clusters do. */
+  /** Handles a node's exit. Once the cluster is ready, the remaining nodes keep running. */
   #lost(command) {
     if (this.ready && this.#running.size > 0) {
       console.error(`start it again with:\n  ${command}`);
@@ -182,7 +184,7 @@ class Cluster {
     return (await this.#ask('get', `/ctl/cal/${slot}`)).stdout !== '';
   }
 
-  /** Runs `doozer ARGS` with an empty body; `-a` in them beats the cluster's own URI. */
+  /** Runs `doozer ARGS` with empty stdin. An `-a` in `args` overrides the cluster URI. */
   #ask(...args) {
     if (this.stopping) throw interrupted;
     const child = spawn(process.execPath, [doozer, '-a', uri + secret, ...args], {
@@ -203,7 +205,7 @@ class Cluster {
     });
   }
 
-  /** Waits until `done` says so; tells whether it did in time. */
+  /** Polls until `done` returns true. Returns false on timeout. */
   async #until(msMax, done) {
     const until = Date.now() + msMax;
     while (Date.now() < until) {
@@ -220,7 +222,7 @@ class Cluster {
     throw new Error(`The node at ${listen} did not answer within ${readyMsMax / 1000} s`);
   }
 
-  /** Makes a slot and waits until a node holds it. */
+  /** Creates a slot and waits until a node holds it. */
   async #fill(slot, isNew) {
     await this.#ask('add', `/ctl/cal/${slot}`);
     if (await this.#until(slotMsMax, () => this.#isHeld(slot))) return;

@@ -1,5 +1,5 @@
-// `npm test`: what the README tells a newcomer. Installs if needed, builds, runs the tests.
-// Arguments are handed to the runner: `npm test -- test/core/tree`.
+// `npm test`: installs if needed, builds, and runs the tests. Arguments go to vitest: `npm test --
+// test/core/tree`.
 import { join } from 'node:path';
 import { ensureBuilt, runNode } from './ensure.mjs';
 

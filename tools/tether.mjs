@@ -1,7 +1,7 @@
-// `node --import tools/tether.mjs PROGRAM`: ends the program in order when whoever started it is gone,
-// however that went: standard input is a pipe that only the starter holds open.
+// `node --import tools/tether.mjs PROGRAM` sends the program SIGTERM when its parent exits for any
+// reason. stdin must be a pipe that only the parent holds open.
 process.stdin.on('end', () => process.kill(process.pid, 'SIGTERM'));
 process.stdin.on('error', () => process.kill(process.pid, 'SIGTERM'));
 process.stdin.resume();
-// No reason to stay once the program is done.
+// Do not keep the process alive after the program has finished.
 process.stdin.unref();

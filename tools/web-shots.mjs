@@ -1,5 +1,5 @@
-// Photographs the web view for docs/: `node tools/web-shots.mjs [FOLDER]`, on a build. Starts a cluster of its own in a scratch folder,
-// plays the fire drill with it, and has Debian's Chromium take the pictures.
+// Takes the web view screenshots for docs/: `node tools/web-shots.mjs [DIRECTORY]`. Needs a build
+// and Debian's Chromium. Starts a temporary cluster and runs the node-failure drill on it.
 import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { top } from './files.mjs';
 const folder = process.argv[2] ?? join(top, 'docs/operations/web-view');
 const wide = { width: 1040, height: 640 };
 const narrow = { width: 400, height: 760 };
-/** How long the charts of the pictures reach back. */
+/** The time span that the charts cover. */
 const loadMs = 100_000;
 const settledMs = 1500;
 
@@ -30,7 +30,7 @@ try {
     [8048, 8002],
   ])
     await start(listen, web);
-  // At the first node, so that it has something to time.
+  // Connect to the first node, so that it has request latencies to show.
   const client = await connectTo(nodes[0].address);
   for (const slot of [1, 2]) await client.set(`/ctl/cal/${slot}`, '', 0);
   await furnish(client);
@@ -47,7 +47,7 @@ try {
   await endAll();
 }
 
-/** At the ports of the README where nobody else has them. */
+/** Starts a node on the README's ports, or on free ports if those are in use. */
 async function start(listen, web) {
   const address = `127.0.0.1:${await portNear(listen)}`;
   const webAddress = `127.0.0.1:${await portNear(web)}`;
@@ -67,7 +67,7 @@ function portNear(wanted) {
   });
 }
 
-/** A tree as a small company might have it. */
+/** Writes a realistic sample tree. */
 async function furnish(client) {
   const files = {
     '/config/web/limits': '{"requests":200,"burst":50,"per":"second","exempt":["10.0.0.0/8"]}',
@@ -84,7 +84,7 @@ async function furnish(client) {
   for (const [path, body] of Object.entries(files)) await client.set(path, body, -1);
 }
 
-/** Some writes, more at one time and less at another, until `stop`. */
+/** Writes at a varying rate until `stop` is called. */
 function startLoad(client) {
   const beganMs = performance.now();
   let stopped = false;
@@ -115,7 +115,10 @@ function shoot(page, name) {
   return page.screenshot({ path: join(folder, `${name}.png`) });
 }
 
-/** Changes light up, one file was deleted a moment ago; in the light, in the dark, and on a telephone. */
+/**
+ * Captures the tree with a highlighted change and a just-deleted file, in light, dark and narrow
+ * layouts.
+ */
 async function tree(client) {
   for (const [name, options] of [
     ['tree', {}],
@@ -146,7 +149,10 @@ async function tree(client) {
   }
 }
 
-/** Some pass, one fails, one was taken out; another service has nobody left who passes. */
+/**
+ * Captures the services page with passing, failing and drained instances, and a service with no
+ * passing instance.
+ */
 async function services(client) {
   const instance = (address, more) => JSON.stringify({ address, static: true, ...more });
   const failing = { state: 'failing', reason: 'GET /health: 503' };
@@ -173,7 +179,10 @@ async function cluster() {
   await page.context().close();
 }
 
-/** A voter stands still: it fades, its slot is emptied, a fresh node takes it. */
+/**
+ * Suspends a voter and captures it becoming unresponsive, its slot being emptied, and a new node
+ * taking the slot.
+ */
 async function drill() {
   const page = await open(nodes[0], '/$cluster', { viewport: { ...wide, height: 560 } });
   await page.waitForSelector('[data-member]');
@@ -190,7 +199,7 @@ async function drill() {
   await page.context().close();
 }
 
-/** The node that the page is on is killed. */
+/** Captures the banner shown after the page's node is killed. */
 async function banner() {
   const page = await open(nodes[2], '/svc/');
   await page.waitForSelector('[data-path="/svc/web"]');

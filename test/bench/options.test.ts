@@ -3,14 +3,14 @@ import { parseOptions } from '../../tools/bench/options.mjs';
 
 const names = ['put-1', 'get-1'];
 
-describe('the words of the bench', () => {
-  it('are all cases of this checkout in five rounds of five seconds when there are none', () => {
+describe('benchmark options', () => {
+  it('defaults to all cases on this checkout, in five rounds of five seconds', () => {
     const options = parseOptions([], names);
     expect(options).toMatchObject({ cases: names, rounds: 5, secs: 5 });
     expect(options.builds).toEqual([{ name: 'doozer', folder: null, nodeArgs: [], env: {} }]);
   });
 
-  it('name cases, rounds, seconds and words for node', () => {
+  it('parses cases, rounds, seconds and Node.js options', () => {
     const words = [
       '--cases',
       'get-1',
@@ -25,14 +25,14 @@ describe('the words of the bench', () => {
     expect(builds[0]?.nodeArgs).toEqual(['--cpu-prof', '-i']);
   });
 
-  it('pair two builds as A and B', () => {
+  it('names paired builds A and B', () => {
     expect(parseOptions(['--paired', 'old/dist', 'new/dist'], names).builds).toEqual([
       { name: 'A', folder: 'old/dist', nodeArgs: [], env: {} },
       { name: 'B', folder: 'new/dist', nodeArgs: [], env: {} },
     ]);
   });
 
-  it('give the second of a pair settings of its own', () => {
+  it('applies --node-args-b and --env-b only to build B', () => {
     const words = ['--node-args=--one', '--node-args-b=--two', '--env-b=X=1 Y=a=b'];
     const [a, b] = parseOptions(['--paired', 'dist', 'dist', ...words], names).builds;
     expect(a).toMatchObject({ nodeArgs: ['--one'], env: {} });
@@ -50,7 +50,7 @@ describe('the words of the bench', () => {
     [['stray'], 'Cannot make out "stray"'],
     [['--load', 'java'], '--load "java": it is go or node'],
     [['--unheard-of'], '--unheard-of'],
-  ])('are refused with the word and what it may be: %j', (words, why) => {
+  ])('rejects %j with an explanation', (words, why) => {
     expect(() => parseOptions(words, names)).toThrow(why);
   });
 });

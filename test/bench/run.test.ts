@@ -5,7 +5,7 @@ const a = { name: 'A', system: 'doozer' };
 const b = { name: 'B', system: 'doozer' };
 const quiet = () => {};
 
-/** A case that notes what happens to it; `fails` says which rounds do. */
+/** Creates a case that records its calls in `calls`. `fails` selects the rounds that throw. */
 function caseThat(story: string[], fails: (who: string, n: number) => boolean = () => false) {
   return {
     name: 'put',
@@ -27,15 +27,15 @@ function caseThat(story: string[], fails: (who: string, n: number) => boolean = 
   };
 }
 
-describe('cases in rounds', () => {
-  it('take turns, and another one goes first each time', async () => {
+describe('runCases', () => {
+  it('alternates contenders and rotates their order each round', async () => {
     const story: string[] = [];
     const plan = { cases: [caseThat(story)], contenders: [a, b], options: { rounds: 2 } };
     await runCases(plan, quiet, quiet);
     expect(story.join(', ')).toBe('A opens, B opens, A 0, B 0, B 1, A 1, A closes, B closes');
   });
 
-  it('go on without whoever failed, who begins anew with the next round', async () => {
+  it('continues after a contender fails, and reopens it for the next round', async () => {
     const story: string[] = [];
     const one = caseThat(story, (who, n) => who === 'A' && n === 0);
     const plan = { cases: [one], contenders: [a, b], options: { rounds: 2 } };
@@ -53,14 +53,14 @@ describe('cases in rounds', () => {
     expect(result?.faults).toEqual({ A: ['round 0'], B: [] });
   });
 
-  it('leave out who fails each time', async () => {
+  it('drops a contender after three failures', async () => {
     const one = caseThat([], () => true);
     const plan = { cases: [one], contenders: [a], options: { rounds: 10 } };
     const [result] = await runCases(plan, quiet, quiet);
     expect(result?.faults['A']).toEqual(['round 0', 'round 1', 'round 2']);
   });
 
-  it('are as many as the case says, and only for whom it is', async () => {
+  it('uses the round count of the case and skips systems that it does not list', async () => {
     const story: string[] = [];
     const rounds = (_options, { name }) => (name === 'A' ? 2 : 1);
     const peer = { name: 'etcd', system: 'etcd' };

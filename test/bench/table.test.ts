@@ -9,10 +9,10 @@ const rate = (least: number, than = 'peer') => ({
 const rates = (...all: readonly number[]) => all.map((opsPerS) => ({ opsPerS }));
 const words = (table: string, line: number) => table.split('\n')[line]?.split(/ {2,}/);
 
-describe('the table', () => {
+describe('benchmark table', () => {
   const samples = { doozer: rates(30, 10, 20), etcd: rates(5), zookeeper: rates(8) };
 
-  it('has medians, the spread, the ratio to the better peer, and whether the aim is met', () => {
+  it('shows the median, range, ratio to the better peer, and whether the target is met', () => {
     const table = tableOf([{ name: 'put-64', metrics: [rate(2.5)], samples, faults: {} }]);
     expect(words(table, 1)).toEqual([
       'put-64',
@@ -26,7 +26,7 @@ describe('the table', () => {
     ]);
   });
 
-  it('says when an aim is missed, and nothing where the peer was not measured', () => {
+  it('marks a missed target, and gives no result if the peer was not measured', () => {
     const metrics = [rate(4.5, 'etcd')];
     const missed = tableOf([{ name: 'put', metrics, samples, faults: {} }]);
     expect(words(missed, 1)?.at(-1)).toBe('MISSED');
@@ -34,7 +34,7 @@ describe('the table', () => {
     expect(words(alone, 1)?.at(-1)).toBe('>= 4.50 x etcd');
   });
 
-  it('takes less of a time for better', () => {
+  it('treats a lower latency as better', () => {
     const metric = { key: 'p99Ms', unit: 'ms', target: { than: 'peer', most: 0.5 } };
     const times = (p99Ms: number) => [{ p99Ms }];
     const of = { doozer: times(2), etcd: times(8), zookeeper: times(5) };
@@ -42,7 +42,7 @@ describe('the table', () => {
     expect(words(table, 1)?.slice(5)).toEqual(['0.40', '<= 0.500 x better', 'met']);
   });
 
-  it('tells of a case that failed, and why, beside the ones that did not', () => {
+  it('reports a failed case and its reason alongside successful cases', () => {
     const failed = {
       name: 'get',
       metrics: [rate(1)],
@@ -55,14 +55,14 @@ describe('the table', () => {
     expect(table).toContain('get: doozer failed: no answer');
   });
 
-  it('keeps the rounds that did not fail', () => {
+  it('keeps the successful rounds of a case that had a failure', () => {
     const faults = { doozer: ['no leader'] };
     const table = tableOf([{ name: 'put', metrics: [rate(2)], samples, faults }]);
     expect(words(table, 1)?.slice(2, 3)).toEqual(['20.0 (10.0..30.0)']);
     expect(table).toContain('put: doozer failed: no leader');
   });
 
-  it('tells of a load that may have measured itself', () => {
+  it('warns when the load generator may be the bottleneck', () => {
     const busy = {
       doozer: [{ opsPerS: 1, loadCores: 0.95 }],
       etcd: [{ opsPerS: 1, loadCores: 0.1 }],
@@ -72,7 +72,7 @@ describe('the table', () => {
     expect(table).not.toContain('busy with etcd');
   });
 
-  it('of two builds has the ratio of B to A in each round in which both were measured', () => {
+  it('shows the ratio of B to A over the rounds in which both were measured', () => {
     const round = (n: number, opsPerS: number) => ({ round: n, opsPerS });
     const paired = {
       A: [round(0, 100), round(1, 200), round(2, 400), round(3, 1)],

@@ -1,16 +1,17 @@
-// Cases in rounds. Within a round the contenders take turns, so that what the machine does besides hits all alike; the
-// clusters of the others stand idle meanwhile. Starting each anew for its turn would cost more than it gives: a start
-// takes seconds, and a process that has just started is not what one measures. What idling costs is the case `idle`.
+// Runs cases in rounds. Contenders alternate within a round, so that background load affects them
+// equally. The other clusters stay up but idle, because a restart takes seconds and leaves the
+// processes cold. The `idle` case measures the cost of an idle cluster.
 
-/** A contender that failed so often in a case is out of it. */
+/** A contender is dropped from a case after this many failures. */
 const faultsMax = 3;
 
 /**
- * @param plan  { cases, contenders, options, scratch, tools }: a contender is { name, system, stand, nodeArgs, env }.
- * @param tell  Takes a line on what goes on.
- * @param done  Takes all results so far, after each case.
- * @returns for each case { name, about, metrics, samples, faults }: by contender the figures of each round, and what went
- *   wrong, if anything did. After a fault a contender begins the next round anew; the others go on.
+ * @param plan { cases, contenders, options, scratch, tools }. A contender is
+ * { name, system, stand, nodeArgs, env }.
+ * @param log Receives progress lines.
+ * @param done Called after each case with all results so far.
+ * @returns { name, about, metrics, samples, faults } for each case, with the measurements and
+ * errors keyed by contender. A contender that fails is set up again for the next round.
  */
 export async function runCases({ cases, contenders, options, scratch, tools }, tell, done) {
   const results = [];
@@ -33,14 +34,14 @@ async function runCase(runs) {
   const rounds = Math.max(0, ...runs.map((run) => run.rounds));
   for (const run of runs) await run.ready();
   for (let round = 0; round < rounds; round++) {
-    // Who goes first changes: a place in the turn may be a good or a bad one.
+    // Rotate the order, because the position within a round may affect the result.
     const first = round % runs.length;
     for (const run of [...runs.slice(first), ...runs.slice(0, first)]) await run.round(round);
   }
   for (const run of runs) await run.close();
 }
 
-/** All at the same time: what else the machine does hits them alike. */
+/** Runs all contenders concurrently, so that they see the same background load. */
 async function runTogether(runs) {
   const rounds = Math.max(0, ...runs.map((run) => run.rounds));
   for (const run of runs) await run.ready();
@@ -50,7 +51,7 @@ async function runTogether(runs) {
   for (const run of runs) await run.close();
 }
 
-/** One contender in one case. */
+/** The rounds of one contender in one case. */
 class Run {
   samples = [];
   faults = [];
@@ -58,7 +59,7 @@ class Run {
   #case;
   #stage;
   #tell;
-  /** { round, close } while it is ready. */
+  /** { round, close } while the case is open. */
   #handle = null;
 
   constructor(one, stage, rounds, tell) {

@@ -1,5 +1,5 @@
-// A build that is measured, copied so that building again meanwhile changes nothing: dist and bin as they were, and the
-// packages they need.
+// Copies the build under test (dist and bin, plus a link to its packages), so that a rebuild cannot
+// affect a running benchmark.
 import { cpSync, existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url';
 const top = fileURLToPath(new URL('../..', import.meta.url));
 
 /**
- * @param folder  A checkout that is built, or its dist. The launcher is the bin beside dist, or this checkout's where
- *   there is none; packages are those above it, or this checkout's.
- * @returns where it is, and where its dist and its doozerd are.
+ * @param folder A built checkout or its dist directory. The `bin` and `node_modules` that belong to
+ * it are used if they exist, and this checkout's otherwise.
+ * @returns The build's name and the paths of the copied dist and doozerd.
  */
 export function makeStand(scratch, folder, name) {
   const given = resolve(folder);
@@ -21,7 +21,7 @@ export function makeStand(scratch, folder, name) {
     basename(dist) === 'dist' && existsSync(join(dirname(dist), 'bin')) ? dirname(dist) : top;
   const stand = join(scratch, `stand-${name}`);
   mkdirSync(stand);
-  // The first release has no lib: its programs load src.
+  // The first release has no lib directory; its programs load src.
   for (const part of ['src', 'lib'].filter((name) => existsSync(join(dist, name)))) {
     cpSync(join(dist, part), join(stand, 'dist', part), { recursive: true });
   }

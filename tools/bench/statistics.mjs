@@ -1,6 +1,6 @@
-// What is made of the figures of several rounds.
+// Statistics over the rounds of a case.
 
-/** The middle one; of an even number the mean of the two in the middle. NaN of none. */
+/** Returns NaN for an empty list. */
 export function median(numbers) {
   const sorted = [...numbers].sort((a, b) => a - b);
   const half = Math.floor(sorted.length / 2);
@@ -8,7 +8,7 @@ export function median(numbers) {
   return sorted.length % 2 === 1 ? sorted[half] : (sorted[half - 1] + sorted[half]) / 2;
 }
 
-/** Of at least one number. */
+/** `numbers` must not be empty. */
 export function summary(numbers) {
   return {
     median: median(numbers),
@@ -18,7 +18,9 @@ export function summary(numbers) {
   };
 }
 
-/** The rounds in which both were measured: `b / a` of each, then their summary; `null` of none. */
+/**
+ * Summarises `b / a` over the rounds in which both were measured. Returns `null` if there are none.
+ */
 export function pairedRatio(a, b) {
   const ratios = [];
   for (let i = 0; i < Math.min(a.length, b.length); i++) {
@@ -27,11 +29,11 @@ export function pairedRatio(a, b) {
   return ratios.length === 0 ? null : summary(ratios);
 }
 
-/** Of sorted numbers, the one below which `part` of them lie; 0 of none. */
+/** Returns the quantile `part` (0 to 1) of a sorted list, or 0 if the list is empty. */
 export const quantile = (sorted, part) =>
   sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * part))] ?? 0;
 
-/** Three figures that matter, no more. */
+/** Formats a number with about three significant digits, and thousands separators. */
 export function short(n) {
   if (!Number.isFinite(n)) return '-';
   const size = Math.abs(n);

@@ -1,11 +1,11 @@
-// Results as people read them: a line for each figure of each case.
+// Formats results as a table with one row per metric of each case.
 import { median, pairedRatio, short, summary } from './statistics.mjs';
 
 const peers = ['etcd', 'zookeeper'];
-/** Beyond so many cores a load of one process may be what is measured. */
+/** A load generator that uses more cores than this may itself be the bottleneck. */
 const loadCoresMax = 0.8;
 
-/** One contender of ours, and peers if there are any: medians, spread, ratio to the better peer, the target. */
+/** Formats one doozer build and any peers: median, range, ratio to the better peer, and target. */
 export function tableOf(results) {
   const withPeers = results.some(({ samples }) => peers.some((peer) => peer in samples));
   const head = ['case', 'figure', 'doozer', ...(withPeers ? [...peers, 'to the better'] : [])];
@@ -23,7 +23,7 @@ export function tableOf(results) {
   return `${aligned(rows)}${remarksOf(results)}`;
 }
 
-/** Two builds: the ratio of B to A in each round, its median and spread. */
+/** Formats two builds, with the median and range of the per-round ratio of B to A. */
 export function pairedTableOf(results) {
   const rows = [['case', 'figure', 'A', 'B', 'B/A', 'spread of B/A']];
   for (const result of results) {
@@ -41,12 +41,15 @@ const times = (n) => n.toFixed(2);
 const spread = ({ min, max }, format) => `${format(min)}..${format(max)}`;
 const titleOf = ({ key, unit }) => `${key.replace(/(Ns|Us|Ms|Mb|PerS)$/, '')} ${unit}`;
 
-/** Of each round; a figure that was not taken is not there. */
+/** Returns a metric's value in each round, omitting rounds without one. */
 export function figuresOf({ samples }, { key }, name) {
   return (samples[name] ?? []).map((figures) => figures[key]).filter(Number.isFinite);
 }
 
-/** With a gap where a round failed: what is compared was measured one after the other. */
+/**
+ * Indexes the values by round, leaving gaps for failed rounds, so that only values of the same
+ * round are compared.
+ */
 function byRound({ samples }, { key }, name) {
   const all = [];
   for (const figures of samples[name] ?? []) all[figures.round] = figures[key];
@@ -62,7 +65,10 @@ function cellOf(result, metric, name) {
   return `${short(all.median)}${around}${rate}`;
 }
 
-/** Median to median; to `peer`: to the better of the two. `null` when one was not measured. */
+/**
+ * Returns the ratio of medians, or `null` if either is missing. `peer` selects the better of etcd
+ * and ZooKeeper.
+ */
 export function ratioTo(result, metric, than) {
   const ours = median(figuresOf(result, metric, 'doozer'));
   const theirs = (than === 'peer' ? peers : [than])
@@ -73,7 +79,7 @@ export function ratioTo(result, metric, than) {
   return ours / better;
 }
 
-/** What it should be, and whether it is. */
+/** Returns the cells for the target and for whether it was met. */
 function aimOf(result, metric) {
   const aims = [metric.target ?? []].flat();
   const told = aims.map((aim) => {
@@ -86,7 +92,7 @@ function aimOf(result, metric) {
   return [told.join(', '), verdicts.every((met) => met) ? 'met' : 'MISSED'];
 }
 
-/** `null`: what it takes to tell was not measured. */
+/** Returns `null` if a required measurement is missing. */
 export function isMet(result, metric, { than, least, most }) {
   const own = median(figuresOf(result, metric, 'doozer'));
   const value = than === undefined ? own : ratioTo(result, metric, than);
@@ -94,7 +100,7 @@ export function isMet(result, metric, { than, least, most }) {
   return least === undefined ? value <= most : value >= least;
 }
 
-/** What went wrong, and loads that may have measured themselves. */
+/** Lists failures, and load generators that may have been the bottleneck. */
 function remarksOf(results) {
   const lines = results.flatMap(({ name, faults, samples }) => [
     ...Object.entries(faults).flatMap(([who, all]) =>

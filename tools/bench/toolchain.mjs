@@ -1,4 +1,5 @@
-// What drives the load, and Debian's packages of the peers: made ready once, before anything is measured.
+// Builds the load generators and installs Debian's etcd and ZooKeeper packages, once before any
+// measurement.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,14 +14,14 @@ const packages = [
   'zookeeper',
   'default-jdk-headless',
 ];
-/** Where Debian's packages put Go's sources and Java's archives. */
+/** Where Debian installs Go sources and Java archives. */
 const goPath = '/usr/share/gocode';
 const javaPath = '/usr/share/java/*';
 
 const fileOf = (name) => fileURLToPath(new URL(name, import.meta.url));
 const has = (command, ...words) => spawnSync(command, words).status === 0;
 
-/** Installs what of the peers is missing, after saying so. */
+/** Installs any missing packages, printing the command first. */
 export async function installPeers() {
   const isThere = (name) => has('dpkg', '-s', name);
   const missing = packages.filter((name) => !isThere(name));
@@ -32,7 +33,7 @@ export async function installPeers() {
 
 /**
  * @param {{ scratch: string, peers: boolean, load: 'go' | 'node' | null }} plan
- * @returns by system what starts its load, and `name`, which stands in the table.
+ * @returns The command and display name of each load generator, keyed by system.
  */
 export async function makeTools({ scratch, peers, load }) {
   const program = join(scratch, 'peerload');

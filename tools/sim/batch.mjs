@@ -1,4 +1,4 @@
-// Many seeds on all cores.
+// Runs many seeds across all cores.
 import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
@@ -6,10 +6,12 @@ import { fileURLToPath } from 'node:url';
 const worker = fileURLToPath(new URL('worker.mjs', import.meta.url));
 
 /**
- * Runs seeds from `from` on, in lots, until `mayGoOn` says no.
+ * Runs seeds starting at `from`, `lot` at a time per worker. `mayGoOn` returns how many more seeds
+ * may run, and `told` receives the result of each lot.
  *
- * @param {{ dist?: string, wanted?: object, from: number, lot?: number, workers?: number, stopAtFirst?: boolean,
- *   mayGoOn: (next: number) => boolean, told: (result: object) => void }} options
+ * @param {{ dist?: string, wanted?: object, from: number, lot?: number, workers?: number,
+ * stopAtFirst?: boolean,
+ * mayGoOn: (next: number) => boolean, told: (result: object) => void }} options
  */
 export async function batch({
   dist = 'dist',

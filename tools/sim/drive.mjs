@@ -1,14 +1,15 @@
-// Drives made-up worlds: one action, then every promise that can go on goes on, then the next.
+// Drives a simulation, draining the microtask queue after each action.
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { top } from '../files.mjs';
 
-/** The simulator of a build: the project's own, or a changed copy of it. */
+/** Loads the simulator from a build, which may be a mutated copy. */
 export async function load(dist) {
   return { sim: await import(pathToFileURL(join(resolve(top, dist), 'src/sim/index.js')).href) };
 }
 
-// Node drains promises between two immediates of one lot, so a lot costs the event loop one turn.
+// Node drains microtasks between immediates, so a whole batch of steps needs only one event loop
+// iteration.
 const lot = 64;
 
 /** Steps until the run is over. */
@@ -27,9 +28,7 @@ export function drive(run) {
   });
 }
 
-/**
- * One run from its seed. A promise that is rejected with nobody to hear of it is a failure of the run too.
- */
+/** Runs one seed. An unhandled promise rejection fails the run. */
 export async function runSeed({ sim }, seed, { wanted, ...options } = {}) {
   const plan = sim.drawPlan(seed, wanted);
   const run = new sim.Run(plan, options);

@@ -1,7 +1,7 @@
-// One process of a batch: takes lots of seeds from its parent, and tells what came of them.
+// A worker process for batch.mjs. Receives ranges of seeds from its parent and reports the results.
 import { load, runSeed } from './drive.mjs';
 
-// Refusals are everyday here, and their stacks cost more than they do.
+// Errors are routine in simulated runs, and capturing their stack traces is expensive.
 Error.stackTraceLimit = 0;
 const rooms = await load(process.argv[2] ?? 'dist');
 const { addCounts } = rooms.sim;

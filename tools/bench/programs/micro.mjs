@@ -1,6 +1,6 @@
-// Microbenchmarks of the parts of a put, of the build that is measured (BENCH_DIST): `node micro.mjs FOLDER MS`. Each runs for
-// MS, after as long to warm up; FOLDER is for the write-ahead log. Prints one line of JSON: nanoseconds for each
-// operation, by name.
+// Microbenchmarks for the stages of a put in the build under test (BENCH_DIST): `node micro.mjs
+// DIRECTORY MS`. Each warms up for MS and then runs for MS. DIRECTORY holds the write-ahead log.
+// Prints one line of JSON with the nanoseconds per operation, by name.
 import { codecs } from './micro/codecs.mjs';
 import { raftTurns } from './micro/raft-turns.mjs';
 import { trees } from './micro/trees.mjs';
@@ -10,7 +10,7 @@ const [folder, msText] = process.argv.slice(2);
 const ms = Number(msText);
 const took = {};
 
-/** What `run` returns is kept here, so that nothing is left out as unused. */
+/** Holds the result of `run`, so that the JIT cannot eliminate the work. */
 let kept = null;
 
 const cpuMs = () => {
@@ -19,8 +19,9 @@ const cpuMs = () => {
 };
 
 /**
- * Runs `run` again and again. Told is processor time, the collector's included: by the clock a busy machine would stand in
- * the figure. @param operations  How many of them one call is.
+ * Calls `run` repeatedly and records CPU time, including GC, because wall time would depend on the
+ * machine's load.
+ * @param operations The number of operations per call.
  */
 function measure(name, operations, run) {
   const spend = (limitMs) => {
@@ -38,7 +39,7 @@ function measure(name, operations, run) {
   took[name] = spend(ms);
 }
 
-/** The same for what waits for the disk, by the clock. */
+/** Like `measure`, but uses wall time, for operations that wait for the disk. */
 async function measureWaiting(name, operations, run) {
   const spend = async (limitMs) => {
     const beganMs = performance.now();
@@ -53,7 +54,7 @@ async function measureWaiting(name, operations, run) {
   took[name] = await spend(ms);
 }
 
-/** What cannot be measured, of a build with other modules, leaves the rest as it is. */
+/** A group may fail on a build with different modules. The other groups still run. */
 const faults = [];
 for (const group of [
   () => codecs(measure),

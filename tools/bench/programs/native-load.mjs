@@ -1,6 +1,6 @@
-// A closed loop through our own client library: `node native-load.mjs addrs=HOST:PORT,... op=put clients=64 ...`, with the
-// words and the lines of peerload. One process, `clients` clients with `depth` calls outstanding each; the library is that
-// of the build that is measured (BENCH_DIST).
+// A closed-loop load generator that uses the client library of the build under test (BENCH_DIST),
+// with peerload's arguments and output: `node native-load.mjs addrs=HOST:PORT,... op=put clients=64
+// ...`. One process runs `clients` clients, each with `depth` outstanding calls.
 import { room } from '../dist.mjs';
 import { closedLoop, now, parseWords } from './closed-loop.mjs';
 
@@ -11,7 +11,7 @@ const body = new Uint8Array(size).map((_, i) => (i * 31) & 255);
 const timeoutMs = spec.patienceMs;
 
 await closedLoop(spec, async (address) => {
-  // The others too, so that it goes on when its own is gone.
+  // List the other nodes too, so that the client can fail over.
   const addresses = [address, ...addrs.filter((other) => other !== address)];
   const client = await connect({ addresses, openTimeoutMs: 20_000 });
   return { run: (loop) => Promise.all(Array.from({ length: depth }, () => runOne(client, loop))) };

@@ -1,5 +1,6 @@
-// An S3 server in memory, for one cluster. After SIGUSR2 it does as its first argument says: `stall` answers nothing any
-// more, `refuse` answers 403, `trickle` takes a second for each answer.
+// An in-memory S3 server for one cluster. SIGUSR2 activates the fault named by the first argument:
+// `stall` never responds, `refuse` responds with 403, and `trickle` delays each response by a
+// second.
 import { createServer } from 'node:http';
 
 const [mode, port] = process.argv.slice(2);

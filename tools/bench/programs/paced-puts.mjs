@@ -1,5 +1,6 @@
-// Puts at a steady rate over a few connections: `node tools/bench/programs/paced-puts.mjs RATE FILES BYTES ADDRESS`. Says `ready` when it
-// has begun, and with how many a second it kept up, in a line of JSON, when its input ends.
+// Sends puts at a steady rate over a few connections: `node tools/bench/programs/paced-puts.mjs
+// RATE FILES BYTES ADDRESS`. Prints `ready` once started. When stdin closes, prints the achieved
+// rate as a line of JSON.
 import { performance } from 'node:perf_hooks';
 import { room } from '../dist.mjs';
 import { bodyOf, pathOf } from '../folder.mjs';

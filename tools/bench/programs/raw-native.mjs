@@ -1,14 +1,15 @@
-// A bare connection of the native protocol (docs/reference/protocol.md): WebSocket frames by hand, messages through the encoders of
-// the build that is measured. For loads that would be slower than what they measure if each event became an object.
+// A minimal client of the native protocol (docs/reference/protocol.md). It builds WebSocket frames
+// directly and encodes messages with the build under test. For load generators that would become
+// the bottleneck if they allocated an object per event.
 import { connect } from 'node:net';
 import { room } from '../dist.mjs';
 
-// The first release has it all in one room.
+// The first release exports these from a single protocol module.
 const { encodeClientHello, encodeRequests, decodeReplies, decodeServerHello } = await room(
   'protocol/client',
 ).catch(() => room('protocol'));
 
-/** The oldest that nodes speak: countEvents reads it. */
+/** The oldest version that nodes support. `countEvents` parses its format. */
 const oldestVersion = 4;
 const eventsKind = 8;
 const binary = 2;
@@ -17,8 +18,8 @@ const closing = 8;
 export { decodeReplies };
 
 /**
- * Resolves with { send(requests), close() } once the node said welcome; `onMessage` takes each message after that, and `onEnd`
- * the reason when the connection ends.
+ * Resolves with { send(requests), close() } once the node has sent its welcome. `onMessage`
+ * receives each later message, and `onEnd` the reason when the connection closes.
  */
 export function openRaw(address, onMessage, onEnd, version = oldestVersion) {
   const at = address.lastIndexOf(':');
@@ -67,7 +68,7 @@ export function openRaw(address, onMessage, onEnd, version = oldestVersion) {
   });
 }
 
-/** A whole message, masked with zeros: a mask all the same, and free. */
+/** Wraps a message in one frame. The mask is all zeros, which is valid and needs no XOR. */
 function frameOf(bytes) {
   const { length } = bytes;
   const lengthBytes = length > 65_535 ? 8 : length > 125 ? 2 : 0;
@@ -80,7 +81,10 @@ function frameOf(bytes) {
   return frame;
 }
 
-/** Hands on each whole frame, and returns what is left. A node sends each message in one. */
+/**
+ * Passes each complete frame to `message` and returns the remaining bytes. Nodes never fragment
+ * messages.
+ */
 function readFrames(bytes, message) {
   let at = 0;
   for (;;) {
@@ -99,9 +103,10 @@ function readFrames(bytes, message) {
 }
 
 /**
- * How many events a message holds, read over without making anything of them: replies [8, tag, progress, [event, ...]].
+ * Counts the events in a message without decoding them. Each reply is [8, tag, progress, [event,
+ * ...]].
  *
- * @throws Error when it holds another reply: the watch has ended.
+ * @throws Error on any other reply, which means that the watch has ended.
  */
 export function countEvents(bytes) {
   const reader = { bytes, at: 0 };
@@ -133,7 +138,7 @@ function number(reader, length) {
   return n;
 }
 
-/** Of msgpack what our messages use; the others do not come. */
+/** Skips one MessagePack value. Supports only the types that the protocol uses. */
 function skip(reader) {
   const type = reader.bytes[reader.at++];
   if (type < 0x80 || type >= 0xe0 || (type >= 0xc0 && type <= 0xc3)) return;

@@ -1,5 +1,6 @@
-// Programs that register services: `node tools/bench/programs/registrants.mjs CLIENTS INSTANCES FIRST SERVICES ADDRESS...`, so many
-// instances in all, numbered from FIRST on. Says `ready` when all are registered, and keeps them until it is killed.
+// Registers INSTANCES service instances in total, numbered from FIRST: `node
+// tools/bench/programs/registrants.mjs CLIENTS INSTANCES FIRST SERVICES ADDRESS...`. Prints `ready`
+// once all are registered, and keeps them alive until it is killed.
 import { room } from '../dist.mjs';
 
 const { connect } = await room('client/connect');

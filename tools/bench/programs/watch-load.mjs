@@ -1,7 +1,8 @@
-// One writer of one file, and many watches of it: `node watch-load.mjs addrs=HOST:PORT,... watches=1000 clients=10 secs=5`.
-// The words and lines of peerload; `ops` are events delivered, its times are from sending a put until all watches have
-// seen it. `clients` connections share the watches, spread over the nodes. The writer stays `ahead` puts ahead of the watches:
-// what is delivered in a second is then what the nodes can deliver.
+// One writer and many watches on one file, with peerload's arguments and output: `node
+// watch-load.mjs addrs=HOST:PORT,... watches=1000 clients=10 secs=5`. `ops` counts delivered
+// events, and latency runs from sending a put until every watch has received it. The watches share
+// `clients` connections, spread over the nodes. The writer stays `ahead` puts ahead of the watches,
+// so the nodes' delivery rate is the limit.
 import { quantile } from '../statistics.mjs';
 import { now, parseWords } from './closed-loop.mjs';
 import { countEvents, decodeReplies, openRaw } from './raw-native.mjs';
@@ -11,13 +12,13 @@ const spec = parseWords([...usual, ...process.argv.slice(2)]);
 const { addrs, clients, watches, ahead, patienceMs } = spec;
 const path = '/bench/watched';
 const body = new Uint8Array(spec.size).fill(120);
-/** Connections that are opened at the same time. */
+/** The number of connections opened concurrently. */
 const atOnce = 50;
-/** More than will ever be used. */
+/** Effectively unlimited. */
 const credits = 2 ** 40;
 
 let delivered = 0;
-/** When each put was sent, and how many of them all watches have seen. */
+/** The send time of each put, and the number of puts that every watch has received. */
 const sentMs = [];
 let seen = 0;
 const tookMs = [];
@@ -52,7 +53,7 @@ function put(tag) {
   writer.send([{ kind: 'set', tag, path, body, rev: -1, lease: 0, ...inSession }]);
 }
 
-/** Before anybody watches. Resolves with its revision. */
+/** Writes the file before any watch is opened, and resolves with the revision. */
 function firstPut() {
   put(1);
   return new Promise((resolve) => {
@@ -92,7 +93,10 @@ function onEvents(bytes) {
   look();
 }
 
-/** Notes what all watches have seen by now. Events come about in order, so their number tells. */
+/**
+ * Records the puts that every watch has received. Events arrive roughly in order, so their count is
+ * enough.
+ */
 function look() {
   const before = seen;
   while (seen < sentMs.length && delivered >= (seen + 1) * watches) {
@@ -106,7 +110,7 @@ function look() {
 
 function write() {
   while (!isStopped && sentMs.length - seen < ahead) {
-    // The tags of those that are not answered differ.
+    // Outstanding requests need distinct tags.
     put((sentMs.length % (4 * ahead)) + 1);
     sentMs.push(now());
   }

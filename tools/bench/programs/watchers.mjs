@@ -1,6 +1,8 @@
-// Watches: `node tools/bench/programs/watchers.mjs WATCHES CLIENTS all|own|put ADDRESS`. Nobody reads those of `all`, each of all that
-// puts change, and of `own`, each of a file of its own, the first of one that changes. `put`: each of a file that paced-puts.mjs
-// changes, and read. Says `ready` when the node has them all.
+// Opens watches, and prints `ready` once the node has them all: `node
+// tools/bench/programs/watchers.mjs WATCHES CLIENTS all|own|put ADDRESS`.
+// - `all`: each watches every file that the load writes, and is never read.
+// - `own`: each watches a different file, and is never read. Only the first file changes.
+// - `put`: each watches one file that paced-puts.mjs writes, and is read.
 import { room } from '../dist.mjs';
 import { pathOf } from '../folder.mjs';
 import { keyOf } from './closed-loop.mjs';
@@ -22,7 +24,7 @@ for (let i = 0; i < clients; i++) {
     const watch = client.watch(glob, { from });
     open.push(mode === 'put' ? read(watch) : watch);
   }
-  // Answered behind them.
+  // The node handles this request after the watch requests.
   await client.rev();
 }
 console.log('ready');

@@ -1,5 +1,6 @@
-// Pages that nobody looks at: `node tools/bench/programs/web-viewers.mjs COUNT WEB LIST...` opens so many streams, each with these lists
-// and the cluster, and reads them. Says `ready` when all are open; when its input ends, in a line of JSON, what one page got a second.
+// Simulates open web view pages: `node tools/bench/programs/web-viewers.mjs COUNT WEB LIST...`.
+// Each of COUNT streams subscribes to the lists and to the cluster view. Prints `ready` once all
+// are open. When stdin closes, prints the frames and bytes per page per second as a line of JSON.
 import { performance } from 'node:perf_hooks';
 import { WebSocket } from 'ws';
 

@@ -1,4 +1,4 @@
-// Leases, sessions and locks in large numbers.
+// Stall scenarios with large numbers of leases, sessions and locks.
 import { until } from '../nodes.mjs';
 import { range, transaction } from './probe.mjs';
 

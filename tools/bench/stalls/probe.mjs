@@ -1,4 +1,4 @@
-// One node, the connections to it, and the measurement of its event loop.
+// Runs one node, connects to it, and measures its event loop.
 import { dirname, join } from 'node:path';
 import { madeFolder } from '../cases/large.mjs';
 import { room } from '../dist.mjs';
@@ -28,7 +28,7 @@ export async function inParallel(count, width, run) {
 
 export class Probe {
   address = '';
-  /** A client of the library, with the operator's secret if the scenario sets one. */
+  /** A library client, with the operator's secret if the scenario sets one. */
   client = null;
   #stage;
   #scenario;
@@ -120,7 +120,7 @@ export class Probe {
         ),
       );
     };
-    /** Like `ask`, but a refusal is an error. */
+    /** Like `ask`, but throws if a request is rejected. */
     const run = async (requests, batch) => {
       const replies = await ask(requests, batch);
       const refusal = replies.find(({ code }) => code !== undefined);

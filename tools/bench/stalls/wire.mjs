@@ -1,9 +1,9 @@
-// Large messages, HTTP, the protocol of 2011, and the requests of operators.
+// Stall scenarios for large messages, HTTP, the legacy protocol and operator requests.
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { inParallel, range, transaction } from './probe.mjs';
 
-/** A GET of `/ctl/name` in doozer's protocol, with a tag of three bytes. */
+/** Encodes a legacy GET of `/ctl/name` with a three-byte tag. */
 function doozerGet(tag) {
   const path = [...Buffer.from('/ctl/name')];
   const fields = [

@@ -1,13 +1,12 @@
-// What the clusters of this folder have in common, whoever wrote them.
+// The cluster interface shared by doozer, etcd and ZooKeeper.
 import { memoryOf, sum } from '../kernel.mjs';
 
-/** Members of each cluster. */
 export const count = 3;
 
 /**
- * @param parts  { system, addresses, members, leader, healthy, startMember }: `members` are processes, `leader` resolves
- *   with the place of who leads, `healthy` once all members serve, `startMember(place)` starts the process of a member on
- *   what it has.
+ * @param deps { system, addresses, members, leader, healthy, startMember }. `members` are
+ * processes. `leader()` resolves with the leader's index, and `healthy()` once all members serve.
+ * `startMember(index)` starts a member on its existing data.
  */
 export function clusterOf(parts) {
   const { members, startMember } = parts;
@@ -26,7 +25,7 @@ export function clusterOf(parts) {
   };
 }
 
-/** Ends what was started when starting the rest failed. */
+/** Kills the members started so far if `starting` fails. */
 export async function orEnd(members, starting) {
   try {
     return await starting();

@@ -1,12 +1,13 @@
-// Three voters of doozer on loopback.
+// Starts a doozer cluster on loopback, with three voters by default.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { answers, connectTo, freeAddress, startNode, until } from '../nodes.mjs';
 import { clusterOf, count, orEnd } from './cluster.mjs';
 
 /**
- * @param plan  { folder, doozerd?, nodeArgs?, env?, args?, voters?, first? }: `doozerd` the launcher of a build, `args`
- *   flags for every node, `first` what the first node begins with: { address, data }, when it is not to be empty.
+ * @param plan { folder, doozerd?, nodeArgs?, env?, args?, voters?, first? }. `doozerd` is the
+ * build's launcher, and `args` are flags for every node. `first` is { address, data } if the first
+ * node starts on existing data.
  */
 export async function startDoozer(plan) {
   const { folder, doozerd, nodeArgs = [], env = {}, args = [], voters = count } = plan;
@@ -35,7 +36,7 @@ export async function startDoozer(plan) {
   });
 }
 
-/** Makes a slot for each voter but the first, and waits until nodes hold them. */
+/** Creates a slot for each additional voter and waits until a node holds it. */
 async function giveVotes(address, voters) {
   const client = await connectTo(address);
   try {
@@ -51,7 +52,7 @@ async function giveVotes(address, voters) {
   }
 }
 
-/** The place of the node that leads. */
+/** Returns the index of the leader's address. */
 export async function leaderAmong(addresses) {
   const client = await connectTo(...addresses);
   try {

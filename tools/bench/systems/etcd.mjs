@@ -1,4 +1,5 @@
-// Three members of Debian's etcd on loopback, with its defaults: it syncs each write, as we do.
+// Starts three members of Debian's etcd on loopback with default settings. Like doozer, etcd syncs
+// every write.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { freeAddress, until } from '../nodes.mjs';

@@ -1,4 +1,4 @@
-// One cluster of a contender: a build of ours by its name, or a peer.
+// Starts a cluster for a contender: a doozer build, etcd or ZooKeeper.
 import { join } from 'node:path';
 import { startDoozer } from './doozer.mjs';
 import { startEtcd } from './etcd.mjs';
@@ -7,8 +7,8 @@ import { startZooKeeper } from './zookeeper.mjs';
 let started = 0;
 
 /**
- * @param stage  { contender: { name, system, stand, nodeArgs, env }, scratch }
- * @param more  What startDoozer takes beside.
+ * @param stage { contender: { name, system, stand, nodeArgs, env }, scratch }
+ * @param more Additional options for `startDoozer`.
  */
 export function startCluster({ contender, scratch }, more = {}) {
   const folder = join(scratch, `${contender.name}-${++started}`);
@@ -22,5 +22,5 @@ export function startCluster({ contender, scratch }, more = {}) {
   });
 }
 
-/** How nodes of a build are started. */
+/** Returns the `startNode` options that select a contender's build. */
 export const launchOf = ({ stand, nodeArgs, env }) => ({ doozerd: stand.doozerd, nodeArgs, env });

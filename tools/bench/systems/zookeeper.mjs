@@ -1,5 +1,6 @@
-// Three servers of Debian's ZooKeeper on loopback. It syncs its log before it answers, as we do (forceSync is its default);
-// a tick of 500 ms instead of 2,000 lets it notice a silent leader sooner, which is in its favour.
+// Starts three servers of Debian's ZooKeeper on loopback. Like doozer, it syncs its log before
+// responding (forceSync is the default). The tick is 500 ms instead of 2,000, which favours
+// ZooKeeper because it detects an unresponsive leader sooner.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -59,7 +60,7 @@ function writeSettings(own, place, ports) {
   writeFileSync(join(own, 'log4j.properties'), `${logging.join('\n')}\n`);
 }
 
-/** What a server says it is: leader or follower; `null` while it says nothing. */
+/** Returns a server's mode (leader or follower), or `null` if it reports none. */
 function modeOf(port) {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');

@@ -1,4 +1,4 @@
-// The protocol of 2011: its framing, its protobuf messages, and whole sessions against a node.
+// The legacy protocol: its framing, its protobuf messages, and whole sessions against a node.
 import { ensure, ensureEqual } from '../check.mjs';
 import { codec, codecGenerator, golden } from '../codec.mjs';
 import { serve } from '../live-node.mjs';

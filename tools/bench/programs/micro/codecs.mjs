@@ -1,4 +1,4 @@
-// What travels: frames of both protocols, and entries of the log.
+// Benchmarks the codecs of the legacy protocol, the native protocol and log entries.
 import { room } from '../../dist.mjs';
 import { entryOf } from '../entries.mjs';
 
@@ -21,7 +21,7 @@ function doozerFrames(measure) {
   const { doozerVerbs, emptyDoozerRequest, emptyDoozerResponse } = ofDoozer;
   const set = { ...emptyDoozerRequest, tag: 7, verb: doozerVerbs.SET, path, value, rev: -1 };
   const frame = encodeDoozerRequest(set);
-  // With its length, or without: the framer tells.
+  // Use the framer to detect whether this build's encoder includes the length prefix.
   const stream = new DoozerFramer().push(frame).length === 1 ? frame : withLength(frame);
   const chunk = Buffer.concat(Array.from({ length: together }, () => stream));
   const framer = new DoozerFramer();

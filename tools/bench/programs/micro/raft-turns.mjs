@@ -1,5 +1,5 @@
-// Three cores of raft in memory, whose disks and links take no time: what a proposal costs them all, until it is committed
-// everywhere, alone and with 63 others in its turn.
+// Runs three Raft cores in memory with instant disks and links. Measures their total cost of
+// committing a batch of 1 or 64 proposals on all three.
 import { room } from '../../dist.mjs';
 
 const { limits, prng } = await room('base');
@@ -17,7 +17,7 @@ const membership = {
 const position = { index: 1, term: 1 };
 const meta = { ...position, time: 0, membership, membershipAt: position };
 const command = new Uint8Array(300);
-/** The log is made shorter each time it is so long. */
+/** The log is compacted whenever it reaches this length. */
 const keptEntries = 20_000;
 
 export function raftTurns(measure) {
@@ -57,7 +57,7 @@ class Cores {
     return this.#committed;
   }
 
-  /** Until nobody wishes anything. */
+  /** Runs the cores until none has output. */
   #settle() {
     for (let isBusy = true; isBusy; ) {
       isBusy = false;

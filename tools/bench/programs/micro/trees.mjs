@@ -1,4 +1,4 @@
-// The tree: a set, a get and a walk among 100,000 files.
+// Benchmarks set, get and walk on a tree of 100,000 files.
 import { room } from '../../dist.mjs';
 import { pathOf } from '../../folder.mjs';
 import { envelopeOf } from '../entries.mjs';
@@ -7,7 +7,7 @@ const { apply, emptyTree, fileAt, walk } = await room('core/tree');
 const { compileGlob } = await room('core/paths');
 
 const files = 100_000;
-/** A prime step through all files: neighbours would be in the processor's cache. */
+/** A prime stride through the files, because neighbouring files would hit the CPU cache. */
 const step = 7919;
 const together = 64;
 

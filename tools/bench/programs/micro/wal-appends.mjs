@@ -1,9 +1,10 @@
-// The write-ahead log on a real disk: entries of 300 bytes, alone and 64 together, until they are durable.
+// Benchmarks durable appends of 300-byte entries to the write-ahead log on a real disk, in batches
+// of 1 and 64.
 import { join } from 'node:path';
 import { room } from '../../dist.mjs';
 import { entryOf, node } from '../entries.mjs';
 
-// Older builds want a checksum.
+// Older builds require a checksum function.
 const { checksum, openDisk } = await room('io/system');
 const { openWal } = await room('server/wal');
 
@@ -28,7 +29,7 @@ export async function walAppends(folder, measure) {
         through: { index: index - 1, term: 1 },
       });
     };
-    // Hard state first: entries of a term stand under it.
+    // The term must be saved before any entry of that term.
     await wal.log.save({
       ...{ snapshot: null, hardState: { term: 1, votedFor: node }, truncateFrom: null },
       ...{ entries: [], through: { index: 0, term: 0 } },
