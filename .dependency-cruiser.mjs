@@ -61,50 +61,50 @@ const moduleRules = Object.entries(modules).flatMap(([name, { may, npm }]) => [
 const commonRules = [
   rule(
     'no-cycles',
-    'Imports, also those of types alone, go one way, between folders and between files.',
+    'Circular imports are not allowed, including type-only imports.',
     {},
     { circular: true },
   ),
   rule(
     'drills-and-tools-through-index',
-    'Firedrills and tools use a folder of src/ through its index.ts.',
+    'Fire drills and tools must import a module of src/ through its index.ts.',
     { path: '^(firedrills|tools)/' },
     { path: '^src/', pathNot: indexes },
   ),
   rule(
     'not-your-own-part-index',
-    "Inside a part of protocol import the file, not the part's index.ts.",
+    "Inside a subdirectory of protocol, import the file itself, not that directory's index.ts.",
     { path: '^src/protocol/([^/]+)/.+' },
     { path: '^src/protocol/$1/index\\.ts$' },
   ),
   rule(
     'only-system-folders-use-node-modules',
-    'Pure, types and ported folders have no disk, socket, clock or process of their own: use a port.',
+    'Pure, types and ported modules must not use Node built-ins for I/O or time: use io/interfaces.',
     { path: modulesOfKind('pure', 'types', 'ported').map(filesOf) },
     // Checksums, ciphers and compression do no I/O. Randomness comes from io/interfaces.
     { dependencyTypes: ['core'], pathNot: '^(node:)?(crypto|zlib)$' },
   ),
   rule(
     'client-speaks-client-protocol-only',
-    'The client library must not pull in the peer codecs, and with them the types of raft.',
+    'The client library must not import the peer codecs, which depend on the Raft types.',
     { path: '^src/client/' },
     { path: '^src/protocol/', pathNot: '^src/protocol/native/' },
   ),
   rule(
     'bin-only-starts-cli',
-    'bin/ only calls cli, as it was built.',
+    'bin/ may only import the built cli bundle.',
     { path: '^bin/' },
     { path: '(^|/)(src|dist)/', pathNot: '(^|/)dist/lib/cli\\.js$' },
   ),
   rule(
     'src-never-imports-tests',
-    'What is shipped knows nothing of tests, drills and tools.',
+    'Published code must not import tests, drills, tools or bin/.',
     { path: '^src/' },
     { path: '^(test|firedrills|tools|bin)/' },
   ),
   rule(
     'no-dev-deps-in-src',
-    'A development package is not there when doozer is installed: make it a dependency, or do without.',
+    'Development dependencies are not installed with doozer: make the package a dependency, or avoid it.',
     { path: '^src/' },
     {
       dependencyTypes: ['npm-dev'],
@@ -120,7 +120,7 @@ const commonRules = [
   ),
   {
     name: 'no-orphans',
-    comment: 'Nobody imports this file: it is dead, or its index.ts forgot it.',
+    comment: 'No file imports this one: delete it, or export it from its index.ts.',
     severity: 'error',
     from: { path: '^src/' },
     module: {

@@ -9,24 +9,24 @@ const filesOfKind = (...kinds) =>
   );
 
 const globalsOfTheSystem = [
-  ['Date', 'Use ticks, ClusterTime or the Clock port.'],
-  ['performance', 'Use the Clock port.'],
-  ['setTimeout', 'Use ticks or the Clock port.'],
-  ['setInterval', 'Use ticks or the Clock port.'],
-  ['setImmediate', 'Use the Clock port.'],
-  ['clearTimeout', 'Use the Clock port.'],
-  ['clearInterval', 'Use the Clock port.'],
-  ['queueMicrotask', 'Who is driven does not schedule itself.'],
-  ['process', 'Plain values come through the constructor.'],
-  ['Buffer', 'Bytes are Uint8Array.'],
-  ['crypto', 'Take a Prng, or the Random port.'],
-  ['fetch', 'Go through a port.'],
-  ['WebSocket', 'Go through a port.'],
-  ['Intl', 'Its answers depend on the machine.'],
-  ['console', 'Return what happened, or use the Logger port.'],
-  ['globalThis', 'It hides all of the above.'],
+  ['Date', 'Use ticks, ClusterTime or the Clock interface.'],
+  ['performance', 'Use the Clock interface.'],
+  ['setTimeout', 'Use ticks or the Clock interface.'],
+  ['setInterval', 'Use ticks or the Clock interface.'],
+  ['setImmediate', 'Use the Clock interface.'],
+  ['clearTimeout', 'Use the Clock interface.'],
+  ['clearInterval', 'Use the Clock interface.'],
+  ['queueMicrotask', 'Leave scheduling to the caller.'],
+  ['process', 'Pass the values to the constructor.'],
+  ['Buffer', 'Use Uint8Array.'],
+  ['crypto', 'Use a Prng or the Random interface.'],
+  ['fetch', 'Use an interface from io/interfaces.'],
+  ['WebSocket', 'Use an interface from io/interfaces.'],
+  ['Intl', 'Its results depend on the machine.'],
+  ['console', 'Return the result, or use the Logger interface.'],
+  ['globalThis', 'It bypasses the restrictions on other globals.'],
 ].map(([name, message]) => ({ name, message }));
-const noWaiting = 'Pure code does not wait: return what is wanted and be called again.';
+const noWaiting = 'Pure code must be synchronous: return a request for the caller to carry out.';
 
 export default {
   plugins: ['typescript', 'oxc'],
@@ -57,7 +57,7 @@ export default {
         'no-restricted-globals': ['error', ...globalsOfTheSystem],
         'no-restricted-properties': [
           'error',
-          { object: 'Math', property: 'random', message: 'Take a Prng.' },
+          { object: 'Math', property: 'random', message: 'Use a Prng.' },
           { property: 'localeCompare', message: 'Order depends on the machine; compare bytes.' },
           { property: 'toLocaleString', message: 'Output depends on the machine.' },
         ],

@@ -169,30 +169,30 @@ const pages = [
   {
     name: 'docs/reference/client-api.md',
     entry: 'dist/src/client/connect/index.d.ts',
-    head: `# The client library, name by name
+    head: `# Client API reference
 
-Written by \`npm run api\` from what was built; do not edit. [client.md](../guides/client.md) tells how to use it. Of each comment
-the first paragraph stands here, and what may be thrown.
+Generated from the build by \`npm run api\`; do not edit. See [client.md](../guides/client.md) for a guide. Each entry shows
+the first paragraph of its doc comment and the errors that it may throw.
 
-## What \`doozer\` offers
+## Exports of \`doozer\`
 `,
   },
   {
     name: 'docs/reference/node-api.md',
     entry: 'dist/src/server/embed/index.d.ts',
-    head: `# A node inside a program, name by name
+    head: `# Embedded node API reference
 
-Written by \`npm run api\` from what was built; do not edit. [embedding.md](../guides/embedding.md) tells how to use it. What
-\`doozer\` offers too is in [client-api.md](client-api.md).
+Generated from the build by \`npm run api\`; do not edit. See [embedding.md](../guides/embedding.md) for a guide. Names that
+\`doozer\` also exports are in [client-api.md](client-api.md).
 
-## What \`doozer/node\` offers
+## Exports of \`doozer/node\`
 `,
   },
 ];
 
-const between = `## What those name
+const between = `## Referenced types
 
-These cannot be imported by name; their shapes are promised all the same.
+These types cannot be imported by name, but their shapes are part of the public API.
 `;
 
 /** Returns a line diff between the committed pages and the build. */
@@ -206,7 +206,7 @@ export function differences() {
       ...is.filter((line) => !should.includes(line)).map((line) => `- ${line}`),
       ...should.filter((line) => !is.includes(line)).map((line) => `+ ${line}`),
     ];
-    return [`  ${name}`, ...(lines.length > 0 ? lines : ['  the same lines in another order'])];
+    return [`  ${name}`, ...(lines.length > 0 ? lines : ['  same lines in a different order'])];
   });
 }
 
@@ -216,6 +216,6 @@ if (import.meta.url === pathToFileURL(process.argv[1]).href) {
   if (built.status !== 0) process.exit(built.status ?? 1);
   for (const [name, text] of reports()) {
     writeFileSync(join(top, name), text);
-    console.log(`${name} is written`);
+    console.log(`wrote ${name}`);
   }
 }

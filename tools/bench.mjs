@@ -48,7 +48,9 @@ async function main() {
   const results = await runCases(plan, tell, keep);
   console.log(options.builds.length === 2 ? pairedTableOf(results) : tableOf(results));
   const loads = Object.entries(tools).map(([system, { name }]) => `${system} by ${name}`);
-  console.log(`load: ${loads.join(', ')}; load of the machine before ${began.load[0].toFixed(2)}`);
+  console.log(
+    `load generators: ${loads.join(', ')}; load average before the run: ${began.load[0].toFixed(2)}`,
+  );
   if (results.some(({ faults }) => Object.values(faults).flat().length > 0)) process.exitCode = 1;
 }
 

@@ -37,7 +37,9 @@ if (!existsSync(compiler)) {
   // Without the build, a package or a global installation would lack the programs.
   const needsBuild = isGlobalInstall || ['pack', 'publish'].includes(npm_command);
   if (npm_lifecycle_event === 'prepare' && !needsBuild) {
-    console.log('not built: the compiler is a development package, and those were left out');
+    console.log(
+      'skipping the build: development dependencies, including the compiler, are not installed',
+    );
     process.exit(0);
   }
   await ensureInstalled();

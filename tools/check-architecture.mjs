@@ -46,7 +46,7 @@ if (unread.length > 0) {
     console.error(`    ${comments.get(rule.name)}`);
   }
   if (violations.length + faults.length === 0) {
-    console.log(`architecture: ${sources.length} files, ${links} imports, no rule broken`);
+    console.log(`architecture: ${sources.length} files, ${links} imports, no violations`);
   }
 }
 process.exitCode = unread.length + violations.length + faults.length > 0 ? 1 : 0;
@@ -61,11 +61,11 @@ function formFaults(file) {
   const found = [];
   const isList = /^(?:\s*export (?:type )?\{[^}]*\} from '[^']+';)*\s*$/;
   if (entryPoints.some((name) => file === `src/${name}/index.ts`) && !isList.test(text))
-    found.push(`${file}: an index.ts re-exports by name and holds nothing of its own`);
+    found.push(`${file}: an index.ts may only contain named re-exports`);
   if (kind === 'types' && /^(?!(?:import|export)? ?(?:type|interface) )\w/m.test(text))
-    found.push(`${file}: this folder holds types only, no running line`);
+    found.push(`${file}: this module may only contain types`);
   if (kind === 'pure' && /\bfor \((?:const|let) \w+ in /.test(text))
-    found.push(`${file}: the order of keys is no contract; iterate an array or a Map`);
+    found.push(`${file}: do not rely on the order of object keys; iterate an array or a Map`);
   return found;
 }
 
@@ -92,7 +92,7 @@ function tableFaults() {
   const { dependencies = {} } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
   const used = Object.values(modules).flatMap(({ npm }) => npm);
   for (const name of Object.keys(dependencies)) {
-    if (!used.includes(name)) found.push(`no folder may use the dependency "${name}"`);
+    if (!used.includes(name)) found.push(`no module is allowed to use the dependency "${name}"`);
   }
   const { include } = JSON.parse(readFileSync(join(top, 'tsconfig.pure.json'), 'utf8'));
   const expected = modulesOfKind('pure')

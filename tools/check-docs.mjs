@@ -28,7 +28,7 @@ checkPackages();
 
 for (const line of faults) console.error(line);
 if (faults.length > 0) process.exit(1);
-console.log(`docs: ${pages.length} pages, links and lists hold`);
+console.log(`docs: ${pages.length} pages checked, no problems`);
 
 /** Checks that every relative link points to an existing file and heading. */
 function checkLinks() {
@@ -45,7 +45,7 @@ function checkLinks() {
         const [path, anchor] = decodeURIComponent(target).split('#');
         const to = path === '' ? file : posix.normalize(posix.join(dirname(file), path));
         if (to.startsWith('..') || !existsSync(join(top, to))) {
-          fault(where, `"${target}" leads nowhere`);
+          fault(where, `broken link "${target}"`);
         } else if (anchor && to.endsWith('.md') && !anchorsOf(to).has(anchor)) {
           fault(where, `${to} has no heading "#${anchor}"`);
         }
@@ -136,7 +136,8 @@ function checkMessages() {
   const first = (part) =>
     allMatches(part, /^(?:\| |- )(`[^|:]+)/gm).flatMap((cell) => allMatches(cell, /`([^`]+)`/g));
   for (const message of [...first(alarms), ...first(lines)]) {
-    if (!sourceText.includes(message)) fault(page, `no node says "${message}"`);
+    if (!sourceText.includes(message))
+      fault(page, `the message "${message}" does not occur in src`);
   }
   const names = allMatches(sourceText, /(?:nodeAlarmNames|judgedNames) = \[(.*?)\]/gs).join();
   for (const name of allMatches(names, /'([a-z-]+)'/g)) {

@@ -21,13 +21,11 @@ const lines = differences();
 const count = (sign) => lines.filter((line) => line.startsWith(sign)).length;
 if (lines.length > 0) {
   console.error(
-    `the public surface is not what its pages say; ${count('-')} lines go, ${count('+')} come:`,
+    `the API reference is out of date (${count('-')} lines removed, ${count('+')} added):`,
   );
   for (const line of lines.slice(0, shownLines)) console.error(`  ${line}`);
-  if (lines.length > shownLines) console.error(`  and ${lines.length - shownLines} lines more`);
-  console.error(
-    'If the public surface is to change, `npm run api` writes the pages anew; commit it too.',
-  );
+  if (lines.length > shownLines) console.error(`  and ${lines.length - shownLines} more lines`);
+  console.error('If the API change is intended, run `npm run api` and commit the pages.');
 }
 
 // Show the tools' output only on failure.

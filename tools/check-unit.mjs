@@ -18,7 +18,7 @@ const analyze = (...words) =>
 
 try {
   if (analyze('--version').error !== undefined) {
-    console.log('left out: there is no systemd-analyze here (Debian: apt-get install systemd)');
+    console.log('skipped: systemd-analyze is not installed (Debian: apt-get install systemd)');
   } else {
     for (const name of units) check(name);
   }
@@ -39,8 +39,9 @@ function check(name) {
   const judged = analyze('security', '--offline=true', `--threshold=${exposureMax * 10}`, copy);
   const verdict = /Overall exposure level.*/.exec(judged.stdout)?.[0];
   // Versions before 250 can only analyse running services.
-  if (verdict === undefined) console.log('left out: this systemd-analyze cannot judge a file');
-  else if (judged.status !== 0) fail(`${name}: ${verdict}; at most ${exposureMax} is wanted`);
+  if (verdict === undefined)
+    console.log('skipped: this systemd-analyze cannot analyse unit files offline');
+  else if (judged.status !== 0) fail(`${name}: ${verdict}; the maximum is ${exposureMax}`);
   else console.log(verdict.replace(copy, name));
 }
 

@@ -9,7 +9,7 @@ import { runAll } from './run-all.mjs';
 
 const unknown = process.argv.slice(2).filter((word) => word !== '--no-tests');
 if (unknown.length > 0) {
-  console.error(`check: unknown option "${unknown[0]}"; there is only --no-tests`);
+  console.error(`check: unknown option "${unknown[0]}"; the only option is --no-tests`);
   process.exit(2);
 }
 
@@ -30,6 +30,6 @@ if (!process.argv.includes('--no-tests')) {
 }
 
 const seconds = ((performance.now() - began) / 1000).toFixed(1);
-const verdict = failed.length > 0 ? `failed: ${failed.join(', ')}` : 'all well';
+const verdict = failed.length > 0 ? `failed: ${failed.join(', ')}` : 'all passed';
 console.log(`check: ${verdict} (${seconds} s)`);
 process.exitCode = failed.length > 0 ? 1 : 0;

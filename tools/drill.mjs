@@ -5,7 +5,7 @@ import { ensureBuilt, runNode } from './ensure.mjs';
 import { top } from './files.mjs';
 
 if (!existsSync(join(top, 'firedrills', 'run.ts'))) {
-  console.error('There is no firedrills/run.ts to run drills with.');
+  console.error('Cannot run drills: firedrills/run.ts is missing.');
   process.exit(1);
 }
 await ensureBuilt();

@@ -50,7 +50,7 @@ export async function ensureInstalled() {
   ) {
     return;
   }
-  console.log('installing what it needs (npm ci); the first time this takes a minute');
+  console.log('installing dependencies (npm ci); this takes a minute the first time');
   // Skip `prepare`, because the build runs next with visible output.
   const words = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
   // A calling npm exports its own options, and these would skip the compiler.

@@ -10,14 +10,15 @@ import { load, runSeed } from './sim/drive.mjs';
 import { later, mutants } from './sim/mutants/index.mjs';
 
 const usage = `usage: npm run sim:mutants -- [options] [ID ...]
-  --seeds N      at most so many runs a mutant (default 10000)
+
+  --seeds N      maximum runs per mutant (default 10000)
   --from N       the first seed (default 1)
-  --workers N    processes (default: one a core)
-  --list         only what each of them is, and where it is from
-  --check        only whether each mutant still fits the build
-  --later        those that the simulator cannot catch yet, too
-  --json FILE    the table, also as JSON
-  --dist FOLDER  another build`;
+  --workers N    number of processes (default: one per core)
+  --list         describe each mutant and its source, without running it
+  --check        only check that each mutant still applies to the build
+  --later        include mutants that the simulator cannot catch yet
+  --json FILE    also write the results as JSON
+  --dist FOLDER  use another build`;
 
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
@@ -43,12 +44,14 @@ const all = options.later || positionals.length > 0 ? [...mutants, ...later] : m
 const chosen = all.filter(({ id }) => positionals.length === 0 || positionals.includes(id));
 const unknown = positionals.filter((id) => !all.some((mutant) => mutant.id === id));
 if (unknown.length > 0) {
-  console.error(`There is no mutant ${unknown.join(', ')}.`);
+  console.error(`Unknown mutant: ${unknown.join(', ')}`);
   process.exit(2);
 }
 
 if (options.list) {
-  for (const { id, bug, source } of chosen) console.log(`${id.padEnd(34)} ${bug} (${source})`);
+  for (const { id, bug, source } of chosen) {
+    console.log(`${id.padEnd(34)} ${bug}${source === undefined ? '' : ` (${source})`}`);
+  }
   process.exit(0);
 }
 
@@ -65,7 +68,7 @@ function mutated(mutant) {
     if (edits.length === 0) throw new Error(`${mutant.id} changes nothing`);
     for (const [find, replace] of edits) {
       const count = text.split(find).length - 1;
-      if (count !== 1) throw new Error(`${mutant.id} fits ${file} ${count} times: ${find}`);
+      if (count !== 1) throw new Error(`${mutant.id} matches ${file} ${count} times: ${find}`);
       text = text.replace(find, () => replace);
     }
     return { file, text };
@@ -127,7 +130,7 @@ async function hunt(mutant) {
   return {
     id: mutant.id,
     bug: mutant.bug,
-    source: mutant.source,
+    source: mutant.source ?? null,
     seeds: caught === null ? null : caught.seed - from + 1,
     seed: caught?.seed ?? null,
     checker: caught?.checker ?? null,
@@ -147,7 +150,7 @@ for (const mutant of chosen) {
   }
 }
 if (options.check || misfits > 0) {
-  console.log(`${chosen.length} mutants, ${misfits} do not fit`);
+  console.log(`${chosen.length} mutants, ${misfits} do not apply`);
   process.exit(misfits === 0 ? 0 : 1);
 }
 
@@ -166,7 +169,7 @@ for (const mutant of chosen) {
 const taken = table.flatMap(({ seeds }) => (seeds === null ? [] : [seeds])).sort((a, b) => a - b);
 const median = taken[Math.floor((taken.length - 1) / 2)] ?? 0;
 console.log(
-  `\n${taken.length} of ${table.length} caught; seeds: median ${median}, most ${taken.at(-1) ?? 0}`,
+  `\n${taken.length} of ${table.length} caught; seeds: median ${median}, max ${taken.at(-1) ?? 0}`,
 );
 if (options.json !== undefined) writeFileSync(options.json, `${JSON.stringify(table, null, 1)}\n`);
 process.exitCode = taken.length === table.length ? 0 : 1;

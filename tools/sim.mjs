@@ -9,20 +9,21 @@ import { batch } from './sim/batch.mjs';
 import { load, runSeed } from './sim/drive.mjs';
 
 const usage = `usage: npm run sim -- [options]
-  --seed N       one run, a line for each thing that happens
-  --quiet        with --seed: only how it ended
-  --shrink       with --seed: leaves out what the failure does not need, and tells what is left
-  --runs N       so many runs (default 200)
-  --minutes M    as many runs as fit
-  --from N       the first seed; "random" draws one and says it (default 1)
-  --old-copies   with machines that are put back on older copies of their folders
-  --replicas     with replicas, which every fourth run has anyway
-  --backup       with a backup, from which each cluster comes back after all machines were lost
-  --resume       go on where the last batch with --resume ended, and add to its counts
-  --workers N    processes (default: one a core)
-  --no-floors    few runs may miss what is rare
-  --json         the report as one line of JSON
-  --dist FOLDER  another build of this project (default dist)`;
+
+  --seed N       run one seed and print a line per event
+  --quiet        with --seed: print only the result
+  --shrink       with --seed: minimise a failing run and print the remaining steps
+  --runs N       number of runs (default 200)
+  --minutes M    run for this many minutes instead
+  --from N       the first seed; "random" picks one and prints it (default 1)
+  --old-copies   roll machines back to older copies of their data directories
+  --replicas     add replicas to every run (default: every fourth run)
+  --backup       take a backup, lose all machines, and restore each cluster from it
+  --resume       continue the last --resume batch and add to its counts
+  --workers N    number of processes (default: one per core)
+  --no-floors    do not require minimum counts of rare events, for small batches
+  --json         print the report as one line of JSON
+  --dist FOLDER  use another build (default dist)`;
 
 /** The maximum number of runs for shrinking. */
 const triesMax = 400;
@@ -63,7 +64,7 @@ process.exitCode = options.seed === undefined ? await many() : await one(whole('
 function whole(name) {
   const number = Number(options[name]);
   if (Number.isSafeInteger(number) && number >= 0) return number;
-  console.error(`--${name} is "${options[name]}"; it must be a whole number, 0 or more`);
+  console.error(`--${name} is "${options[name]}"; it must be a non-negative integer`);
   process.exit(2);
 }
 
@@ -78,7 +79,7 @@ async function one(seed) {
 
 function tell({ seed, violation, actions, madeUpMs, fingerprint }) {
   const how = violation === null ? 'clean' : `FAILED ${violation.message}`;
-  const size = `${actions} actions, ${(madeUpMs / 1000).toFixed(1)} made-up s, ${fingerprint}`;
+  const size = `${actions} actions, ${(madeUpMs / 1000).toFixed(1)} simulated s, ${fingerprint}`;
   console.log(`seed ${seed}: ${how}\n${size}`);
 }
 
@@ -159,7 +160,7 @@ async function many() {
       keep(file, state);
       if (!options.json)
         console.log(
-          `${state.runs} runs, ${state.failures.length} failed, ${(state.runs / state.seconds).toFixed(1)} a second`,
+          `${state.runs} runs, ${state.failures.length} failed, ${(state.runs / state.seconds).toFixed(1)} per second`,
         );
     },
   });

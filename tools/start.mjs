@@ -162,7 +162,7 @@ class Cluster {
         this.#running.delete(child);
         resolve();
         if (this.stopping) return;
-        console.error(`the node at ${listen} ended with ${signal ?? `status ${status}`}`);
+        console.error(`the node at ${listen} exited with ${signal ?? `status ${status}`}`);
         const said = readFileSync(log).subarray(logged).toString().trim().split('\n');
         for (const line of said.filter((each) => !each.startsWith('{'))) console.error(line);
         this.#lost(`node bin/doozerd.js ${args.join(' ')}`);
@@ -219,7 +219,7 @@ class Cluster {
   async #answers(listen) {
     const rev = ['-a', `doozer:?ca=${listen}${secret}`, 'rev'];
     if (await this.#until(readyMsMax, async () => (await this.#ask(...rev)).status === 0)) return;
-    throw new Error(`The node at ${listen} did not answer within ${readyMsMax / 1000} s`);
+    throw new Error(`The node at ${listen} did not respond within ${readyMsMax / 1000} s`);
   }
 
   /** Creates a slot and waits until a node holds it. */

@@ -40,15 +40,15 @@ describe('benchmark options', () => {
   });
 
   it.each([
-    [['--cases', 'put-1,nothing'], 'the case "nothing": there are put-1, get-1'],
-    [['--rounds', 'many'], '--rounds "many": it is a number from 1 to 1000'],
-    [['--secs', '0'], '--secs "0": it is a number from 0.1 to 600'],
+    [['--cases', 'put-1,nothing'], 'Unknown case "nothing": choose from put-1, get-1'],
+    [['--rounds', 'many'], '--rounds "many": expected a number from 1 to 1000'],
+    [['--secs', '0'], '--secs "0": expected a number from 0.1 to 600'],
     [['--paired', 'old/dist'], 'takes two builds, A and B'],
-    [['--paired', 'a', 'b', '--dist', 'c'], 'Cannot take --dist with --paired'],
-    [['--env-b=X=1'], 'there is no second build without --paired'],
-    [['--paired', 'a', 'b', '--env-b=X'], '--env-b "X": it is NAME=VALUE'],
-    [['stray'], 'Cannot make out "stray"'],
-    [['--load', 'java'], '--load "java": it is go or node'],
+    [['--paired', 'a', 'b', '--dist', 'c'], '--dist cannot be combined with --paired'],
+    [['--env-b=X=1'], '--node-args-b and --env-b require --paired'],
+    [['--paired', 'a', 'b', '--env-b=X'], '--env-b "X": expected NAME=VALUE'],
+    [['stray'], 'Unexpected argument "stray"'],
+    [['--load', 'java'], '--load "java": expected go or node'],
     [['--unheard-of'], '--unheard-of'],
   ])('rejects %j with an explanation', (words, why) => {
     expect(() => parseOptions(words, names)).toThrow(why);

@@ -68,8 +68,10 @@ describe('benchmark table', () => {
       etcd: [{ opsPerS: 1, loadCores: 0.1 }],
     };
     const table = tableOf([{ name: 'get', metrics: [rate(2)], samples: busy, faults: {} }]);
-    expect(table).toContain('get: the load kept 0.95 cores busy with doozer: it may be the limit');
-    expect(table).not.toContain('busy with etcd');
+    expect(table).toContain(
+      'get: the load generator used 0.95 cores with doozer and may be the bottleneck',
+    );
+    expect(table).not.toContain('cores with etcd');
   });
 
   it('shows the ratio of B to A over the rounds in which both were measured', () => {

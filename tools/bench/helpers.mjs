@@ -24,7 +24,7 @@ export async function startHelper(name, words, env = {}) {
       if (said.includes('ready\n')) ready();
     });
     void helper.ended.then((code) => {
-      failed(new Error(`${name} ended with ${code} before it was ready: ${complaints}`));
+      failed(new Error(`${name} exited with ${code} before it was ready: ${complaints}`));
     });
   });
   clearTimeout(timer);

@@ -35,7 +35,7 @@ export function startLoad(tool, spec) {
     else last = said;
   });
   const result = limited(load, spec).then((status) => {
-    const error = new Error(`the load ended with status ${status}: ${complaints}`);
+    const error = new Error(`the load generator exited with status ${status}: ${complaints}`);
     begun.reject(error);
     over.reject(error);
     if (status !== 0 || last === null) throw error;

@@ -66,7 +66,7 @@ export const connectTo = (...addresses) => connect({ addresses, openTimeoutMs: s
 export async function answers(node, address) {
   const endMs = performance.now() + startMs;
   for (;;) {
-    if (!node.isRunning()) throw new Error(`doozerd ended:\n${node.log().slice(-2000)}`);
+    if (!node.isRunning()) throw new Error(`doozerd exited:\n${node.log().slice(-2000)}`);
     try {
       const client = await connect({ addresses: [address], openTimeoutMs: 500 });
       try {
@@ -90,7 +90,7 @@ export async function until(what, isSo, { limitMs = 60_000, everyMs = 50 } = {})
   const endMs = performance.now() + limitMs;
   for (;;) {
     if (await isSo()) return;
-    if (performance.now() > endMs) throw new Error(`within ${limitMs / 1000} s ${what}`);
+    if (performance.now() > endMs) throw new Error(`timed out after ${limitMs / 1000} s: ${what}`);
     await pause(everyMs);
   }
 }

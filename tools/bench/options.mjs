@@ -3,25 +3,25 @@ import { parseArgs } from 'node:util';
 
 export const usage = `npm run bench -- [options]
 
-Three nodes on loopback, data on disk, fsync on; each case in rounds; one table of medians.
+Runs each case for several rounds on three loopback nodes, with data on disk and fsync on, and prints the medians.
 
-  --cases A,B         only these; --list names them all
-  --rounds N          rounds of each case (default 5)
-  --secs S            measured seconds of a round (default 5)
-  --peers             etcd and ZooKeeper too; Debian's packages are installed where they are missing
-  --paired DIST DIST  two builds of ours against each other, in turns: B to A
-  --together          loads all at the same time, not in turns: on a busy machine "node us" compares best so
-  --dist FOLDER       a build other than this checkout's: a checkout that is built, or its dist
-  --failovers N       kills and stops of the leader (default 30; of a peer's a third)
+  --cases A,B         run only these cases (see --list)
+  --rounds N          rounds per case (default 5)
+  --secs S            measured seconds per round (default 5)
+  --peers             also run etcd and ZooKeeper; installs Debian's packages if they are missing
+  --paired DIST DIST  alternate between two builds, and report B relative to A
+  --together          run the loads concurrently; best for comparing "node us" on a busy machine
+  --dist FOLDER       measure another build: a built checkout or its dist directory
+  --failovers N       number of leader kills and stops (default 30; a third as many for peers)
   --files-part P      scales the files, services and watches of the large cases, for a quick run (default 1)
-  --every BYTES       put-snapshot: a snapshot after so many bytes of log (default 40000000; 0: the node's own measure)
-  --load go|node      what drives doozer's frames (default go, if it is there)
-  --node-args="..."   words for node before doozerd, such as --cpu-prof
-  --node-args-b="..." the same for the second build of a pair only: two settings of one build can be compared
-  --env-b="A=1 B=2"   the environment of its nodes
-  --json FILE         everything that was measured, too
-  --micro             the same as --cases micro
-  --list              the names of all cases`;
+  --every BYTES       put-snapshot: log bytes between snapshots (default 40000000; 0 uses the node's default)
+  --load go|node      load generator for the legacy protocol (default go, if installed)
+  --node-args="..."   Node.js options for doozerd, such as --cpu-prof
+  --node-args-b="..." extra Node.js options for build B, to compare two settings of one build
+  --env-b="A=1 B=2"   environment variables for the nodes of build B
+  --json FILE         also write all measurements to FILE
+  --micro             same as --cases micro
+  --list              list all cases`;
 
 const spec = {
   cases: { type: 'string' },
@@ -61,7 +61,7 @@ export function parseOptions(words, names) {
   const numbers = Object.keys(bounds).map((name) => [name, numberOf(name, values[name])]);
   const { rounds, secs, failovers, every, 'files-part': filesPart } = Object.fromEntries(numbers);
   if (values.load !== undefined && !['go', 'node'].includes(values.load)) {
-    throw new Error(`Cannot take --load "${values.load}": it is go or node`);
+    throw new Error(`Invalid --load "${values.load}": expected go or node`);
   }
   return {
     ...{ rounds, secs, failovers, every, filesPart },
@@ -88,7 +88,7 @@ function numberOf(name, text) {
   const n = Number(text);
   const [least, most] = bounds[name];
   if (text.trim() === '' || !(n >= least && n <= most)) {
-    throw new Error(`Cannot take --${name} "${text}": it is a number from ${least} to ${most}`);
+    throw new Error(`Invalid --${name} "${text}": expected a number from ${least} to ${most}`);
   }
   return n;
 }
@@ -98,7 +98,7 @@ function casesOf(text, names) {
   const wanted = text.split(',').map((name) => name.trim());
   const unknown = wanted.find((name) => !names.includes(name));
   if (unknown !== undefined) {
-    throw new Error(`Cannot run the case "${unknown}": there are ${names.join(', ')}`);
+    throw new Error(`Unknown case "${unknown}": choose from ${names.join(', ')}`);
   }
   return wanted;
 }
@@ -114,18 +114,16 @@ function buildsOf(values, positionals) {
   const argsOfSecond = wordsOf(values['node-args-b']);
   const envOfSecond = envOf(wordsOf(values['env-b']));
   if (paired === undefined) {
-    if (second !== undefined) throw new Error(`Cannot make out "${second}"\n\n${usage}`);
+    if (second !== undefined) throw new Error(`Unexpected argument "${second}"\n\n${usage}`);
     if (argsOfSecond.length > 0 || values['env-b'] !== '') {
-      throw new Error(
-        'Cannot take --node-args-b or --env-b: there is no second build without --paired',
-      );
+      throw new Error('--node-args-b and --env-b require --paired');
     }
     return [{ name: 'doozer', folder: dist ?? null, nodeArgs, env: {} }];
   }
   if (second === undefined || extra !== undefined) {
-    throw new Error('Cannot pair: --paired takes two builds, A and B');
+    throw new Error('--paired takes two builds, A and B');
   }
-  if (dist !== undefined) throw new Error('Cannot take --dist with --paired: the pair names both');
+  if (dist !== undefined) throw new Error('--dist cannot be combined with --paired');
   return [
     { name: 'A', folder: paired, nodeArgs, env: {} },
     { name: 'B', folder: second, nodeArgs: [...nodeArgs, ...argsOfSecond], env: envOfSecond },
@@ -136,7 +134,7 @@ const wordsOf = (text) => text.split(' ').filter((word) => word !== '');
 
 function envOf(words) {
   const bad = words.find((word) => !/^\w+=/.test(word));
-  if (bad !== undefined) throw new Error(`Cannot take --env-b "${bad}": it is NAME=VALUE`);
+  if (bad !== undefined) throw new Error(`Invalid --env-b "${bad}": expected NAME=VALUE`);
   return Object.fromEntries(
     words.map((word) => [word.slice(0, word.indexOf('=')), word.slice(word.indexOf('=') + 1)]),
   );

@@ -35,7 +35,7 @@ export function remove(folder) {
  * stdin is a pipe that closes when this process exits.
  */
 export function start(command, words, { log, cwd, env = {}, ipc = false } = {}) {
-  if (isEnding) throw new Error('everything is being ended');
+  if (isEnding) throw new Error('cannot start a process during shutdown');
   const fd = log === undefined ? null : openSync(log, 'a');
   const stdio = fd === null ? ['pipe', 'pipe', 'pipe'] : ['ignore', fd, fd];
   const [program, ...rest] = tether
@@ -143,7 +143,7 @@ export async function output(command, words, options = {}) {
   const status = await one.ended;
   if (status !== 0) {
     const said = Buffer.concat(complaints).toString().slice(-2000);
-    throw new Error(`${command} ended with ${status ?? one.child.signalCode}: ${said}`);
+    throw new Error(`${command} exited with ${status ?? one.child.signalCode}: ${said}`);
   }
   return Buffer.concat(chunks).toString();
 }

@@ -15,7 +15,9 @@ export function makeStand(scratch, folder, name) {
   const given = resolve(folder);
   const dist = existsSync(join(given, 'dist', 'src')) ? join(given, 'dist') : given;
   if (!existsSync(join(dist, 'src', 'cli', 'index.js'))) {
-    throw new Error(`"${folder}" is no build: there is no src/cli/index.js in it or its dist`);
+    throw new Error(
+      `"${folder}" is not a build: src/cli/index.js is missing from it and from its dist`,
+    );
   }
   const home =
     basename(dist) === 'dist' && existsSync(join(dirname(dist), 'bin')) ? dirname(dist) : top;

@@ -114,7 +114,9 @@ function remarksOf(results) {
 function busyLoad(name, who, rounds) {
   const cores = median(rounds.map(({ loadCores }) => loadCores).filter(Number.isFinite));
   if (!(cores > loadCoresMax)) return [];
-  return [`${name}: the load kept ${cores.toFixed(2)} cores busy with ${who}: it may be the limit`];
+  return [
+    `${name}: the load generator used ${cores.toFixed(2)} cores with ${who} and may be the bottleneck`,
+  ];
 }
 
 function aligned(rows) {

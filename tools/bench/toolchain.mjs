@@ -38,7 +38,7 @@ export async function installPeers() {
 export async function makeTools({ scratch, peers, load }) {
   const program = join(scratch, 'peerload');
   const withGo = load !== 'node' && (peers || has('go', 'version'));
-  if (load === 'go' && !withGo) throw new Error('Cannot take --load go: there is no go');
+  if (load === 'go' && !withGo) throw new Error('--load go requires Go, which is not installed');
   if (withGo) await buildGo(program, peers);
   if (peers) await buildJava(scratch);
   return {
@@ -73,5 +73,6 @@ async function buildGo(program, withEtcd) {
 async function buildJava(scratch) {
   const words = ['-proc:none', '-implicit:none', '-cp', javaPath, '-d', scratch];
   await output('javac', [...words, fileOf('./peers/ZkLoad.java')]);
-  if (!existsSync(join(scratch, 'ZkLoad.class'))) throw new Error('javac wrote no ZkLoad.class');
+  if (!existsSync(join(scratch, 'ZkLoad.class')))
+    throw new Error('javac did not produce ZkLoad.class');
 }

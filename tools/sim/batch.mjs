@@ -41,7 +41,7 @@ export async function batch({
       child.on('error', fail);
       child.on('exit', (code) => {
         if (code === 0) done();
-        else fail(new Error(`a worker ended with status ${code}`));
+        else fail(new Error(`a worker exited with status ${code}`));
       });
     });
   await Promise.all(Array.from({ length: seats }, seat));

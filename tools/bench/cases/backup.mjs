@@ -17,14 +17,10 @@ const metrics = [
 ];
 
 export const backupCases = [
-  backup('put-backup', 'puts with a backup, to none', null),
+  backup('put-backup', 'puts with backup, relative to without', null),
   backup('put-backup-stall', 'the same with a store that stalls', 'stall'),
-  backup('put-backup-refuse', 'the same with a store that refuses', 'refuse'),
-  backup(
-    'put-backup-trickle',
-    'the same with a store that takes a second for each answer',
-    'trickle',
-  ),
+  backup('put-backup-refuse', 'the same with a store that rejects requests', 'refuse'),
+  backup('put-backup-trickle', 'the same with a store that takes a second per response', 'trickle'),
 ];
 
 function backup(name, about, mode) {
@@ -44,7 +40,7 @@ function backup(name, about, mode) {
       env: { ...process.env, ...env },
       encoding: 'utf8',
     });
-    if (marked.status !== 0) throw new Error(`the store was not marked: ${marked.stderr}`);
+    if (marked.status !== 0) throw new Error(`backup init failed: ${marked.stderr}`);
     const cluster = await startCluster(stage, { args: ['-backup', url], env });
     // Let the first copy complete while the store is still healthy.
     await pause(settleMs);

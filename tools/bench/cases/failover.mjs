@@ -15,8 +15,8 @@ const measuredSeconds = { doozer: 4, etcd: 6, zookeeper: 10 };
 const metrics = (mostMs) => [{ key: 'noWritesMs', unit: 'ms', target: { most: mostMs } }];
 
 export const failoverCases = [
-  failover('leader-kill', 'no writes after kill -9 of the leader', 'SIGKILL', 200),
-  failover('leader-stop', 'no writes after SIGSTOP of the leader', 'SIGSTOP', 1000),
+  failover('leader-kill', 'write outage after kill -9 of the leader', 'SIGKILL', 200),
+  failover('leader-stop', 'write outage after SIGSTOP of the leader', 'SIGSTOP', 1000),
 ];
 
 function failover(name, about, signal, mostMs) {
@@ -43,7 +43,7 @@ async function loseLeader({ contender, tools }, cluster, signal) {
   cluster.signal(place, signal);
   try {
     const { longestGapMs, opsPerS, ops } = await puts.result;
-    if (ops === 0) throw new Error('no put succeeded, before or after');
+    if (ops === 0) throw new Error('no put succeeded before or after the signal');
     if (longestGapMs > secs * 1000 - before.measuredMs) {
       throw new Error(`no put succeeded in the ${secs} s after ${signal}`);
     }

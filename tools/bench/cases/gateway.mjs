@@ -16,8 +16,13 @@ const proxies = ['direct', 'doozer', 'nginx', 'httpProxy3'];
 const nameServers = ['doozer', 'doozerSrv', 'dnsmasq'];
 
 export const gatewayCases = [
-  inTurns('gateway', 'requests of 50 clients through a proxy, and directly', startProxies, proxies),
-  inTurns('dns', 'questions about 500 services of 20 instances', startNameServers, nameServers),
+  inTurns('gateway', 'requests from 50 clients, through a proxy and direct', startProxies, proxies),
+  inTurns(
+    'dns',
+    'DNS queries for 500 services with 20 instances each',
+    startNameServers,
+    nameServers,
+  ),
 ];
 
 /**
@@ -46,7 +51,7 @@ async function roundOf(servers, n, secs) {
   for (const { name, process, tool, words } of n % 2 === 0 ? servers : servers.toReversed()) {
     const spec = { op: 'get', ...words, clients, secs, warm: n === 0 ? 5 : 1 };
     const { errors, firstError, nodesCores, opsPerS } = await runLoad(tool, spec, [process.pid]);
-    if (errors > 0) throw new Error(`${name}: ${errors} errors, the first ${firstError}`);
+    if (errors > 0) throw new Error(`${name}: ${errors} errors, first: ${firstError}`);
     figures[`${name}PerS`] = opsPerS;
     figures[`${name}Us`] = (nodesCores / opsPerS) * 1e6;
   }
@@ -118,7 +123,7 @@ function startDnsmasq(scratch, address) {
 async function startPeer(command, words, folder, address) {
   const peer = start(command, words, { log: join(folder, 'log') });
   await until(`${command} did not listen`, () => {
-    if (!peer.isRunning()) throw new Error(`${command} ended: ${peer.log().slice(-2000)}`);
+    if (!peer.isRunning()) throw new Error(`${command} exited: ${peer.log().slice(-2000)}`);
     return isListening(address);
   });
   return peer;

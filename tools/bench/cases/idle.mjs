@@ -7,7 +7,7 @@ const settleMs = 5000;
 
 export const idleCase = {
   name: 'idle',
-  about: 'share of a core and memory of a node, nobody asking',
+  about: 'CPU and memory of an idle node',
   systems: ['doozer', 'etcd', 'zookeeper'],
   metrics: [
     { key: 'corePercent', unit: '%' },

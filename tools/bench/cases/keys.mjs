@@ -18,7 +18,8 @@ let etcds = 0;
 
 export const keysCase = {
   name: 'keys',
-  about: 'keys of one process; 1,000 clients take one each, and so with etcd by compare-and-swap',
+  about:
+    'keys from one process; one key each for 1,000 clients, compared with compare-and-swap on etcd',
   systems: ['doozer'],
   metrics: [
     { key: 'keysPerS', unit: '/s', target: { least: 1_000_000 } },

@@ -16,14 +16,14 @@ const memory = { key: 'rssMb', unit: 'MB' };
 const most = { key: 'hwmMb', unit: 'MB' };
 
 export const largeCases = [
-  opening('million', 'a lone node starts on 1,000,000 files in a snapshot', {
+  opening('million', 'startup of a single node with 1,000,000 files in a snapshot', {
     ...{ files: 1_000_000, tail: 5000, snapshot: true },
     metrics: [{ ...start, target: { most: 6000 } }, { ...memory, target: { most: 500 } }, most],
   }),
-  opening('open-log', 'the same on 300,000 files in the log, no snapshot', {
+  opening('open-log', 'the same with 300,000 files in the log and no snapshot', {
     ...{ files: 300_000, tail: 0, snapshot: false, metrics: [start, memory, most] },
   }),
-  opening('open-tail', 'the same on 1,000,000 files and 270,000 writes after the snapshot', {
+  opening('open-tail', 'the same with 1,000,000 files and 270,000 writes after the snapshot', {
     ...{ files: 1_000_000, tail: 270_000, snapshot: true, metrics: [start, memory, most] },
   }),
   {
@@ -38,7 +38,7 @@ export const largeCases = [
   },
   {
     name: 'growth',
-    about: 'a put at 1,000,000 files to one at 10,000, 64 clients',
+    about: 'cost of a put with 1,000,000 files relative to 10,000, 64 clients',
     systems,
     metrics: [
       { key: 'costRatio', unit: '', target: { most: 1.3 } },
@@ -98,7 +98,7 @@ async function openOnce({ contender }, { address, copy, files, scratch }) {
     const startMs = performance.now() - beganMs;
     await client.close();
     if (found?.body.length !== bodyOf(0, valueBytes).length) {
-      throw new Error('the last file is not there');
+      throw new Error('the last file is missing');
     }
     await pause(settleMs);
     return { startMs, ...memoryOf(node.pid) };
@@ -122,7 +122,7 @@ async function openAttach(stage) {
         const beganMs = performance.now();
         const data = join(made.scratch, `attached-${n}`);
         second = startNode({ ...common, address, data, args: ['-a', made.address] });
-        await until('the node had no vote', async () => {
+        await until('the node did not become a voter', async () => {
           return ((await client.get('/ctl/cal/1'))?.body.length ?? 0) > 0;
         });
         const votesMs = performance.now() - beganMs;
@@ -131,7 +131,7 @@ async function openAttach(stage) {
         const found = await own.get(pathOf(made.files - 1));
         const servesMs = performance.now() - beganMs;
         await Promise.all([client.close(), own.close()]);
-        if (found === null) throw new Error('the last file is not there');
+        if (found === null) throw new Error('the last file is missing');
         return { votesMs, servesMs, rssMb: memoryOf(second.pid).rssMb };
       } finally {
         await Promise.all([first.end(), second?.end()]);

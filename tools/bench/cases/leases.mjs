@@ -14,7 +14,7 @@ const goneMs = 60_000;
 
 export const leasesCase = {
   name: 'leases',
-  about: '1,000 clients with a lease of 10 s and ten files each, killed at once',
+  about: '1,000 clients, each with a 10 s lease and ten files, killed at once',
   systems: ['doozer'],
   metrics: [
     { key: 'keepAliveCores', unit: '' },
@@ -72,14 +72,14 @@ async function killAll({ options, tools }, { addresses }, holders) {
     }
   })();
   const isGone = async () => (await client.stat('/leased')) === null;
-  await until('the leased files were not gone', isGone, { limitMs: goneMs, everyMs: 20 });
+  await until('the leased files were not deleted', isGone, { limitMs: goneMs, everyMs: 20 });
   const lastGoneMs = Date.now() - killedMs;
   await Promise.race([watched, pause(goneMs)]);
   load.stop();
   const { bins } = await load.result;
   await client.close();
   if (deletedMs.length < count)
-    throw new Error(`told of ${deletedMs.length} of ${count} deletions`);
+    throw new Error(`received ${deletedMs.length} of ${count} delete events`);
   const firstGoneMs = deletedMs[0] - killedMs;
   const before = summaryOf(bins, (endMs) => endMs <= killedMs);
   const expiring = summaryOf(

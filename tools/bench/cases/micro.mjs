@@ -20,7 +20,7 @@ const names = [
 
 export const microCase = {
   name: 'micro',
-  about: 'codecs, tree, raft turn, WAL: nanoseconds for each operation',
+  about: 'codecs, tree, Raft iteration, WAL: nanoseconds per operation',
   systems: ['doozer'],
   metrics: names.map((key) => ({ key, unit: 'ns/op' })),
   open: async ({ contender, options }) => ({

@@ -25,7 +25,7 @@ function putCosts(name, load, spec) {
   ];
   return {
     name,
-    about: `heap, collections and each thread's time for a put, ${load}`,
+    about: `heap, GC pauses and CPU time by thread per put, ${load}`,
     systems: ['doozer'],
     metrics: [{ key: 'opsPerS', unit: '/s' }, ...metricsOf('leader'), ...metricsOf('follower')],
     open: async (stage) => {

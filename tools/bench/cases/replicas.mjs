@@ -39,7 +39,7 @@ export const replicaCases = [
   },
   {
     name: 'replicas-bad',
-    about: 'the leader with 8 replicas that never read and 8 that die, to none',
+    about: 'leader cost with 8 suspended and 8 crashing replicas, relative to none',
     systems,
     metrics: [
       { key: 'leaderCostRatio', unit: '', target: { most: 1.03 } },
@@ -49,14 +49,14 @@ export const replicaCases = [
   },
   {
     name: 'replicas-watched',
-    about: `the leader with 4 replicas and ${watchesEach} watchers on each, to 4 without`,
+    about: `leader cost with ${watchesEach} watchers on each of 4 replicas, relative to no watchers`,
     systems,
     metrics: [{ key: 'leaderCostRatio', unit: '', target: { most: 1.03 } }],
     open: (stage) => openWith(stage, watchedOnce),
   },
   {
     name: 'replica-behind',
-    about: `a replica comes back after ${behind.toLocaleString('en')} puts to ${behindFiles.toLocaleString('en')} files`,
+    about: `a replica catches up on ${behind.toLocaleString('en')} puts to ${behindFiles.toLocaleString('en')} files`,
     systems,
     metrics: [
       { key: 'entriesPerS', unit: '/s', target: { least: 50_000 } },
@@ -293,7 +293,7 @@ async function openBehind(stage) {
       try {
         const reader = await connectTo(address);
         const isLevel = async () => (await reader.status()).appliedIndex >= appliedIndex;
-        await until('the replica is not level', isLevel, { everyMs: 10, limitMs: 300_000 });
+        await until('the replica did not catch up', isLevel, { everyMs: 10, limitMs: 300_000 });
         const tookMs = performance.now() - beganMs;
         const replicaUs = (cpuSecondsOf(replica.pid) / entries) * 1e6;
         await reader.close();

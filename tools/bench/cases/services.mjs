@@ -65,7 +65,8 @@ async function beatsOf(stage, way) {
     let there = 0;
     for await (const _ of client.walk('/service/*/*')) there++;
     await client.close();
-    if (there < count) throw new Error(`${way}: ${there} of ${count} instances are there`);
+    if (there < count)
+      throw new Error(`${way}: only ${there} of ${count} instances are registered`);
     return { leaderCores: busy[leader] - idle[leader], entries, beats: sent, busy, idle };
   } finally {
     await Promise.all(helpers.map((helper) => helper.kill()));

@@ -18,7 +18,7 @@ const roundSecondsMax = 180;
 
 export const snapshotCase = {
   name: 'put-snapshot',
-  about: 'p99 of puts of 64 clients during a snapshot of 500,000 files, to without',
+  about: 'p99 of puts from 64 clients during a snapshot of 500,000 files, relative to without',
   systems: ['doozer'],
   metrics: [
     { key: 'p99Ratio', unit: '', target: { most: 2 } },
@@ -55,7 +55,7 @@ async function putsAndSnapshots({ options, tools }, cluster) {
   if (Math.min(seen.withSeconds, seen.withoutSeconds) < wanted) {
     const { withSeconds, withoutSeconds } = seen;
     const told = `${withSeconds} s with a snapshot and ${withoutSeconds} s without one`;
-    throw new Error(`in ${roundSecondsMax} s there were ${told}: choose another --every`);
+    throw new Error(`the ${roundSecondsMax} s round had ${told}: choose a different --every`);
   }
   const known = bins.filter(([binEndMs]) => binEndMs <= seen.untilMs);
   const during = summaryOf(known, seen.isDuring);

@@ -17,14 +17,14 @@ const metrics = (target) => [
 
 export const stalledCases = [
   // The client never reads the next event, so the node runs out of credits.
-  stalled('put-stalled', 'puts beside 1,000 watchers that never go on, to none', {
+  stalled('put-stalled', 'puts with 1,000 stalled watchers, relative to none', {
     ...{ watches: 1000, mode: 'all', keys: 1000, target: { least: 0.95 } },
   }),
   // The process is suspended, so nothing reads from its connections.
-  stalled('put-stopped', 'the same with the watchers in a process that stands still', {
+  stalled('put-stopped', 'the same with the watchers in a suspended process', {
     ...{ watches: 1000, mode: 'all', keys: 1000, isStopped: true, target: { least: 0.95 } },
   }),
-  stalled('put-others', 'puts on one file beside 10,000 watchers of a file each', {
+  stalled('put-others', 'puts to one file while 10,000 watchers each watch another file', {
     ...{ watches: 10_000, mode: 'own', keys: 1 },
   }),
 ];

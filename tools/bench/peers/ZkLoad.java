@@ -17,10 +17,10 @@ import org.apache.zookeeper.ZooDefs;
 import org.apache.zookeeper.ZooKeeper;
 
 /**
- * The closed loop of peerload, for ZooKeeper: each of `clients` sessions keeps `depth` requests outstanding. The words
- * and the lines it prints are peerload's (peerload/load.go), without bins. put is setData; get, sget and the gets of
- * mixed are getData, which a server answers from its own memory: ZooKeeper has no linearizable read. patienceMs is
- * ignored: a session's timeout is ZooKeeper's own affair.
+ * A closed-loop load generator for ZooKeeper: each of `clients` sessions keeps `depth` requests outstanding. Arguments
+ * and output match peerload (peerload/load.go), except for bins. put is setData. get, sget and the reads of mixed are
+ * getData, which a server handles locally because ZooKeeper has no linearizable read. patienceMs is ignored, since
+ * ZooKeeper manages its own session timeouts.
  */
 public class ZkLoad {
   private static final int FILL_WINDOW = 1000;
@@ -51,14 +51,14 @@ public class ZkLoad {
     if (load.op.equals("fill")) load.fill();
     else load.run();
     System.out.flush();
-    // Sessions that hang are left behind.
+    // Exit without waiting for hung sessions.
     Runtime.getRuntime().halt(0);
   }
 
   private ZkLoad(String[] arguments) {
     for (String word : arguments) {
       int at = word.indexOf('=');
-      if (at < 0) throw new IllegalArgumentException("bad word \"" + word + "\": it is no name=value");
+      if (at < 0) throw new IllegalArgumentException("invalid argument \"" + word + "\": expected name=value");
       words.put(word.substring(0, at), word.substring(at + 1));
     }
     hosts = words.get("addrs").split(",");
@@ -74,7 +74,7 @@ public class ZkLoad {
       try {
         while (System.in.read() >= 0) {}
       } catch (java.io.IOException e) {
-        // Gone is gone.
+        // Treat a read error as the end of input.
       }
       inputEnded.countDown();
     });
@@ -98,7 +98,7 @@ public class ZkLoad {
     }
   }
 
-  /** Made once: a format for each request would cost the load more than the request. */
+  /** Precomputes the keys, because formatting one per request would cost more than sending the request. */
   private String[] allKeys() {
     String[] all = new String[keys];
     for (int n = 0; n < keys; n++) all[n] = String.format(Locale.ROOT, "/bench/k%07d", n);
@@ -110,7 +110,7 @@ public class ZkLoad {
     try {
       sessions[0].create("/bench", new byte[0], ZooDefs.Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
     } catch (KeeperException.NodeExistsException e) {
-      // From the last time.
+      // Left over from a previous run.
     }
     Semaphore window = new Semaphore(FILL_WINDOW);
     CountDownLatch made = new CountDownLatch(keys);
@@ -127,7 +127,7 @@ public class ZkLoad {
     System.out.printf(Locale.ROOT, "{\"filled\":%d,\"errors\":%d}%n", keys, errors.get());
   }
 
-  /** One request at a time; its answer, on the session's own thread, sends the next. */
+  /** Keeps one request outstanding. The response callback, on the session's thread, sends the next. */
   private final class Loop {
     final ZooKeeper session;
     final Random random;
@@ -168,7 +168,7 @@ public class ZkLoad {
       if (count < took.length) took[count++] = now - sentNs;
     }
 
-    /** An error is no reason to ask faster. */
+    /** Records an error and pauses, so that failures do not raise the request rate. */
     void failed(int code) {
       if (errors.getAndIncrement() == 0) firstError.set(code);
       try {
@@ -197,7 +197,7 @@ public class ZkLoad {
     double cpuUsed = cpuSeconds() - cpu;
     System.out.println("{\"measured\":true}");
     System.out.flush();
-    // A silence that lasts until now counts too.
+    // The time since the last success also counts as a gap.
     longest.set(Math.max(longest.get(), System.nanoTime() - lastOk.get()));
     stopped = true;
     long endMs = System.currentTimeMillis() + 5000;
@@ -207,7 +207,7 @@ public class ZkLoad {
     report(loops, seconds, cpuUsed);
   }
 
-  /** With 0: until standard input ends. */
+  /** Waits for the given time or until stdin closes. With 0, waits only for stdin. */
   private void waitFor(double seconds) throws InterruptedException {
     if (seconds == 0) inputEnded.await();
     else inputEnded.await((long) (seconds * 1000), TimeUnit.MILLISECONDS);

@@ -31,7 +31,8 @@ export function parseWords(words) {
   const spec = { addrs: addrs.split(','), op, target };
   for (const [name, text] of Object.entries(numbers)) {
     spec[name] = Number(text);
-    if (!(spec[name] >= 0)) throw new Error(`bad word "${name}=${text}": it is a number`);
+    if (!(spec[name] >= 0))
+      throw new Error(`invalid argument "${name}=${text}": expected a number`);
   }
   return spec;
 }

@@ -120,7 +120,7 @@ function readFrames(bytes, answered) {
   let at = 0;
   while (bytes.length - at >= 4) {
     const length = bytes.readUInt32BE(at);
-    if (length > frameMax) throw new Error(`a frame of ${length} bytes`);
+    if (length > frameMax) throw new Error(`frame too large: ${length} bytes`);
     if (bytes.length - at - 4 < length) break;
     readResponse(bytes, at + 4, at + 4 + length, answered);
     at += 4 + length;

@@ -31,7 +31,7 @@ function watchOne() {
   socket.setEncoding('latin1');
   socket.write(request);
   return new Promise((resolve, reject) => {
-    socket.on('close', () => reject(new Error('a watch ended')));
+    socket.on('close', () => reject(new Error('a watch connection closed')));
     socket.on('error', reject);
     socket.on('data', (text) => {
       if (text.includes('\nid: ')) resolve();

@@ -6,7 +6,7 @@ import { room } from '../dist.mjs';
 
 // The first release exports these from a single protocol module.
 const { encodeClientHello, encodeRequests, decodeReplies, decodeServerHello } = await room(
-  'protocol/client',
+  'protocol/native',
 ).catch(() => room('protocol'));
 
 /** The oldest version that nodes support. `countEvents` parses its format. */
@@ -43,11 +43,12 @@ export function openRaw(address, onMessage, onEnd, version = oldestVersion) {
       socket.write(`${lines.join('\r\n')}\r\n\r\n`);
     });
     const message = (opcode, bytes) => {
-      if (opcode === closing) return failed(`the node said good-bye: ${bytes.subarray(2)}`);
+      if (opcode === closing) return failed(`the node sent a close frame: ${bytes.subarray(2)}`);
       if (opcode !== binary) return;
       if (isWelcome) return onMessage(bytes);
       const hello = decodeServerHello(bytes);
-      if (hello.kind !== 'welcome') return failed(`refused: ${hello.code} ${hello.detail}`);
+      if (hello.kind !== 'welcome')
+        return failed(`handshake rejected: ${hello.code} ${hello.detail}`);
       isWelcome = true;
       resolve({ send, close: () => socket.destroy() });
     };
@@ -114,7 +115,7 @@ export function countEvents(bytes) {
   for (let replies = listLength(reader); replies > 0; replies--) {
     const fields = listLength(reader);
     if (fields !== 4 || bytes[reader.at] !== eventsKind) {
-      throw new Error(`no events: ${JSON.stringify(decodeReplies(bytes)[0])}`);
+      throw new Error(`expected events, got ${JSON.stringify(decodeReplies(bytes)[0])}`);
     }
     for (let i = 0; i < 3; i++) skip(reader);
     const count = listLength(reader);
@@ -129,7 +130,7 @@ function listLength(reader) {
   if (type >= 0x90 && type < 0xa0) return type & 15;
   if (type === 0xdc) return number(reader, 2);
   if (type === 0xdd) return number(reader, 4);
-  throw new Error(`byte ${reader.at - 1} of a message, ${type}, begins no list`);
+  throw new Error(`expected an array at byte ${reader.at - 1}, got type ${type}`);
 }
 
 function number(reader, length) {

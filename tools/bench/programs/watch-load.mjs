@@ -43,7 +43,7 @@ for (let i = 0; i < clients; i += atOnce) {
   await Promise.all(Array.from({ length: some }, (_, k) => openWatches(i + k)));
 }
 write();
-const silence = setTimeout(fail, patienceMs, `the watches were silent for ${patienceMs} ms`);
+const silence = setTimeout(fail, patienceMs, `no watch events for ${patienceMs} ms`);
 await waitFor(spec.warm);
 await measure();
 process.exit();
@@ -63,7 +63,7 @@ function firstPut() {
 
 function onAnswer(bytes) {
   for (const reply of decodeReplies(bytes)) {
-    if (reply.kind !== 'revision') fail(`a put was answered ${JSON.stringify(reply)}`);
+    if (reply.kind !== 'revision') fail(`unexpected reply to a put: ${JSON.stringify(reply)}`);
     first?.(reply.revision);
     first = null;
   }

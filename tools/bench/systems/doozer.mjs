@@ -57,7 +57,7 @@ export async function leaderAmong(addresses) {
   const client = await connectTo(...addresses);
   try {
     let place = -1;
-    await until('nobody led', async () => {
+    await until('no leader was elected', async () => {
       const { leader } = await client.status();
       const { membership } = await client.members();
       place = addresses.indexOf(membership.addresses.get(leader));

@@ -1,9 +1,8 @@
-// Bugs in the library.
+// Bugs in the client library.
 export const client = [
   {
     id: 'watch-resumes-one-late',
-    bug: 'the library resumes a watch one revision too late',
-    source: 'consensus rule: watches',
+    bug: 'the client resumes a watch one revision too late',
     file: 'src/client/watch.js',
     edits: [
       [
@@ -14,8 +13,7 @@ export const client = [
   },
   {
     id: 'watch-repeats',
-    bug: 'the library hands out what a node repeats',
-    source: 'consensus rule: watches',
+    bug: 'the client delivers duplicate events from a node',
     file: 'src/client/watch.js',
     edits: [
       ['if (sent.revision < this.#next)\n            return;', ''],
@@ -24,8 +22,8 @@ export const client = [
   },
   {
     id: 'progress-ahead',
-    bug: 'a progress mark runs ahead of the events before it',
-    source: 'etcd#15220; row 29',
+    bug: 'a progress mark overtakes earlier events',
+    source: 'etcd#15220',
     file: 'src/client/watch.js',
     edits: [
       [
@@ -36,8 +34,8 @@ export const client = [
   },
   {
     id: 'library-repeats-writes',
-    bug: 'the library sends a write of no session again after it lost the answer',
-    source: 'etcd#14890, #18424; row 48',
+    bug: 'the client retries a write without a session after losing the response',
+    source: 'etcd#14890, #18424',
     file: 'src/client/call.js',
     edits: [
       [
@@ -48,8 +46,7 @@ export const client = [
   },
   {
     id: 'floor-forgotten',
-    bug: 'a client is told an older revision than it has seen, after it changed over to another node',
-    source: 'consensus rule: local reads, a revision floor',
+    bug: 'after failing over, a client reads an older revision than it has already seen',
     file: 'src/client/requests.js',
     edits: [
       [
@@ -60,8 +57,8 @@ export const client = [
   },
   {
     id: 'lost-is-not-done',
-    bug: 'a write whose link went before the answer is told as not done',
-    source: 'consensus rule: outcomes; etcd#14890',
+    bug: 'a write whose connection closed before the response is reported as not applied',
+    source: 'etcd#14890',
     file: 'src/client/call.js',
     edits: [
       [

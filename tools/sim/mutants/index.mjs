@@ -10,7 +10,7 @@ import { tree } from './tree.mjs';
 import { wal } from './wal.mjs';
 import { watch } from './watch.mjs';
 
-/** Every known bug that can be put back. */
+/** Known bugs that can be injected into a build. `source` is an optional public citation. */
 export const mutants = [
   ...raft,
   ...node,
@@ -24,5 +24,5 @@ export const mutants = [
   ...slowLinks,
 ];
 
-/** Bugs that no fault of the simulator brings to light yet; each says what is missing. */
+/** Bugs that the simulator cannot catch yet. */
 export const later = laterMutants;

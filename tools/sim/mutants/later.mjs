@@ -1,9 +1,8 @@
-// Bugs that no fault of the simulator brings to light yet. `needs`: what would.
+// Bugs that the simulator cannot catch yet. `needs` says what is missing.
 export const laterMutants = [
   {
     id: 'digest-trust-leader',
-    bug: 'a node is condemned by the word of its leader alone',
-    source: 'consensus rule: digest',
+    bug: "a node is marked as diverged based on the leader's digest alone",
     file: 'src/server/node/digests.js',
     edits: [
       [
@@ -11,12 +10,11 @@ export const laterMutants = [
         'const { leader } = this.#parts.core;\n        const sole = leader === null ? membership : { ...membership, voters: [leader], outgoing: null };\n        this.#judgement = judge(this.#parts.id, sole, claims);',
       ],
     ],
-    needs: 'a fault that makes one node’s tree wrong',
+    needs: "a fault that corrupts one node's tree",
   },
   {
     id: 'digest-majority-of-heard',
-    bug: 'a majority of those that were heard condemns',
-    source: 'consensus rule: digest, a strict majority of all voters',
+    bug: 'a majority of the responding voters, not of all voters, marks a node as diverged',
     file: 'src/server/node/digest-judge.js',
     edits: [
       [
@@ -24,36 +22,33 @@ export const laterMutants = [
         'holders.some((id) => membership.voters.includes(id))',
       ],
     ],
-    needs: 'a fault that makes one node’s tree wrong',
+    needs: "a fault that corrupts one node's tree",
   },
   {
     id: 'digest-any-index',
-    bug: 'trees are compared at any index',
-    source: 'consensus rule: digest, at equal index',
+    bug: 'digests taken at different indexes are compared',
     file: 'src/server/node/digest-judge.js',
     edits: [['const place = `\x24{index} ', 'const place = `']],
-    needs: 'nothing if progress or a new checker catches it: healthy nodes are condemned',
+    needs: 'a liveness check or a new checker that notices healthy nodes being marked as diverged',
   },
   {
     id: 'condemned-campaigns',
-    bug: 'a node whose tree is wrong campaigns',
-    source: 'consensus rule: digest, a condemned node does not lead',
+    bug: 'a diverged node campaigns',
     file: 'src/core/raft/state.js',
     edits: [['if (raft.isDiverged || isAloneInDoubt(raft))', 'if (isAloneInDoubt(raft))']],
-    needs: 'a fault that makes one node’s tree wrong',
+    needs: "a fault that corrupts one node's tree",
   },
   {
     id: 'condemned-serves',
-    bug: 'a node whose tree is wrong answers clients',
-    source: 'consensus rule: digest, a condemned node does not serve',
+    bug: 'a diverged node serves clients',
     file: 'src/server/node/node.js',
     edits: [['this.#parts.quarantine.divergence === null && ', '']],
-    needs: 'a fault that makes one node’s tree wrong',
+    needs: "a fault that corrupts one node's tree",
   },
   {
     id: 'prevote-refuses-own-leader',
-    bug: 'a pre-vote of the own known leader is refused, and pre-votes count as having heard it',
-    source: 'hashicorp/raft#606, #609; rows 11 and 12',
+    bug: 'a node rejects a pre-vote from its own leader, and counts it as contact with that leader',
+    source: 'hashicorp/raft#606, #609',
     file: 'src/core/raft/election.js',
     edits: [
       ['if (leader === null || leader === from || !raft.isSticky)', 'if (leader === null)'],
@@ -63,12 +58,12 @@ export const laterMutants = [
       ],
     ],
     needs:
-      'to be undone in three other places, too: timeouts are drawn anew, a closed link ends the loyalty to a leader, and a pre-candidate has none',
+      'disabling three other mechanisms: timeouts are randomised again, a closed link ends leader stickiness, and a pre-candidate has no leader',
   },
   {
     id: 'suspect-alone-campaigns',
-    bug: 'a node that sees no voter but itself, and knows that it lost some of its log, campaigns',
-    source: 'Jepsen NATS 2.12.1: a damaged node leads; row 44',
+    bug: 'a node that lost log entries campaigns when it appears to be the only voter',
+    source: 'Jepsen NATS 2.12.1',
     file: 'src/core/raft/state.js',
     edits: [['if (raft.isDiverged || isAloneInDoubt(raft))', 'if (raft.isDiverged)']],
     also: [
@@ -83,21 +78,21 @@ export const laterMutants = [
         ],
       },
     ],
-    needs: 'damage to the disk of a cluster of one, where all that may be asked is that it notices',
+    needs: 'disk corruption in a single-node cluster, where only detection can be required',
   },
   {
     id: 'no-noop',
-    bug: 'a new leader appends nothing of its own term',
+    bug: 'a new leader does not append a no-op entry',
     source: 'Raft 8',
     file: 'src/core/raft/roles.js',
     edits: [["appendAsLeader(raft, { kind: 'noop' }, log.lastTime);", '']],
     needs:
-      'a bound on how long a read may take while nobody writes: the next write takes the place of the no-op',
+      'a bound on read latency in the absence of writes, because the next write stands in for the no-op',
   },
   {
     id: 'last-words-stay',
-    bug: 'what a node said last is written after it was removed, and stays for ever',
-    source: 'etcd#20967: zombies; row 47',
+    bug: "a node's published files are written after its removal and never deleted",
+    source: 'etcd#20967',
     file: 'src/core/tree/apply.js',
     edits: [
       [
@@ -105,22 +100,21 @@ export const laterMutants = [
         '',
       ],
     ],
-    needs: 'a checker of what stands below /ctl/node, where clients may write, too',
+    needs: 'a checker for the files under /ctl/node, where clients may also write',
   },
   {
     id: 'set-aside-unconfirmed',
-    bug: 'one node’s word is enough to set the data aside',
-    source: 'consensus rule: REMOVED is confirmed',
+    bug: 'a node sets its data aside after a single unconfirmed removal notice',
     file: 'src/server/lifecycle/life.js',
     edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
-    needs: 'somebody who says so wrongly: removed-on-unknown is both together',
+    needs: 'a node that sends a false removal notice; removed-on-unknown combines both bugs',
   },
   {
     id: 'mark-while-behind',
-    bug: 'a watch that stands still for want of credits is marked as if it had been told all',
-    source: 'etcd’s robustness tests: bookmarkable; etcd#15220; row 29',
+    bug: 'a watch that is out of credits gets a progress mark for events it has not received',
+    source: 'etcd robustness tests (bookmarkable); etcd#15220',
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [['if (this.#live === null || newest - this.#told', 'if (newest - this.#told']],
-    needs: 'a watch that stands still while 500 revisions pass',
+    needs: 'a watch that stalls for 500 revisions',
   },
 ];

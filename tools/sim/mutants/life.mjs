@@ -1,9 +1,9 @@
-// Bugs in what nodes do with their lives, and in the membership controller.
+// Bugs in the node lifecycle and the membership controller.
 export const life = [
   {
     id: 'controller-below-floor',
-    bug: 'the silent are removed until one voter is left',
-    source: 'consul#5922, #8118; row 46',
+    bug: 'unresponsive voters are removed until only one is left',
+    source: 'consul#5922, #8118',
     file: 'src/server/autopilot/policy.js',
     edits: [
       [
@@ -14,22 +14,21 @@ export const life = [
   },
   {
     id: 'rejoin-founds',
-    bug: 'a node that is to come back founds a cluster of its own',
-    source: 'consensus rule: rejoin; etcd#12578; row 23',
+    bug: 'a node that should rejoin bootstraps a new cluster',
+    source: 'etcd#12578',
     file: 'src/server/lifecycle/founding.js',
     edits: [['if (mustAttach || note !== null || isTold || through.length > 0)', 'if (false)']],
   },
   {
     id: 'stall-counts-against-others',
-    bug: 'a leader that stood still takes the others for silent',
-    source: 'consensus rule: a stall of our own',
+    bug: 'a leader that was stalled treats the other nodes as unresponsive',
     file: 'src/server/node/liveness.js',
     edits: [['return this.#stalledMs + (lateMs >= stallMsMin ? lateMs : 0);', 'return 0;']],
   },
   {
     id: 'rejoin-keeps-id',
-    bug: 'a removed node comes back under its old id',
-    source: 'nats-server#7774; row 45',
+    bug: 'a removed node rejoins with its old id',
+    source: 'nats-server#7774',
     file: 'src/server/lifecycle/life.js',
     edits: [
       [
@@ -40,8 +39,7 @@ export const life = [
   },
   {
     id: 'retire-without-note',
-    bug: 'the data is set aside before the note is durable that says what comes next',
-    source: 'consensus rule: rejoin, a crash at each step; row 23',
+    bug: 'the data is set aside before the rejoin note is durable',
     file: 'src/server/lifecycle/store.js',
     edits: [
       [
@@ -52,8 +50,8 @@ export const life = [
   },
   {
     id: 'controller-removes-below-quorum',
-    bug: 'the silent are removed although not all others are there',
-    source: 'consul#5922, #8118; row 46',
+    bug: 'an unresponsive voter is removed although some remaining voters are unavailable',
+    source: 'consul#5922, #8118',
     file: 'src/server/autopilot/policy.js',
     edits: [
       ['return allAcknowledge && stay.length >= majority(view.voters.length);', 'return true;'],
@@ -67,8 +65,7 @@ export const life = [
   },
   {
     id: 'replica-starts-from-snapshot',
-    bug: 'a restarted replica serves its snapshot until a source tells it what is committed',
-    source: 'doozer 0.2.0',
+    bug: 'a restarted replica serves its snapshot until it learns the commit index from a source',
     file: 'src/server/node/replica.js',
     edits: [['isLogCommitted: true', 'isLogCommitted: false']],
     also: [

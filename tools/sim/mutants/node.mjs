@@ -1,16 +1,16 @@
-// Bugs in what stands around consensus: forwarding, reads, snapshots, apply.
+// Bugs in the node around Raft: forwarding, reads, snapshots and applying entries.
 export const node = [
   {
     id: 'feed-uncommitted',
-    bug: 'who copies the log is given what is not committed yet',
-    source: 'Raft 5.3: only what is committed is certain to stay',
+    bug: 'the log feed returns uncommitted entries',
+    source: 'Raft 5.3',
     file: 'src/server/node/feed.js',
     edits: [['const committed = applier.applied.index;', 'const committed = core.last.index;']],
   },
   {
     id: 'forward-twice',
-    bug: 'a forward that arrives twice is appended twice',
-    source: 'consensus rule: forwarding; etcd#14890; row 48',
+    bug: 'a duplicated forwarded write is appended twice',
+    source: 'etcd#14890',
     file: 'src/server/node/writes.js',
     edits: [
       [
@@ -21,8 +21,7 @@ export const node = [
   },
   {
     id: 'forward-any-term',
-    bug: 'a later leader appends what was handed to an earlier one',
-    source: 'consensus rule: forwarding',
+    bug: 'a leader appends a write that was forwarded in an earlier term',
     file: 'src/server/node/writes.js',
     edits: [
       [
@@ -34,8 +33,8 @@ export const node = [
   },
   {
     id: 'retry-unknown',
-    bug: 'a write of unknown outcome is handed on again',
-    source: 'etcd#18424; row 48',
+    bug: 'a write with an unknown outcome is forwarded again',
+    source: 'etcd#18424',
     file: 'src/server/node/proposals.js',
     edits: [
       [
@@ -46,8 +45,7 @@ export const node = [
   },
   {
     id: 'late-is-not-done',
-    bug: 'a write that waited too long is told as not done',
-    source: 'consensus rule: outcomes',
+    bug: 'a write that timed out is reported as not applied',
     file: 'src/server/node/proposals.js',
     edits: [
       [
@@ -58,8 +56,8 @@ export const node = [
   },
   {
     id: 'read-unapplied',
-    bug: 'a read is answered from a tree that has not applied its index yet',
-    source: 'dissertation 6.4, step 4',
+    bug: 'a read is served before its read index is applied',
+    source: 'Raft dissertation 6.4, step 4',
     file: 'src/server/node/reads.js',
     edits: [
       [
@@ -70,15 +68,15 @@ export const node = [
   },
   {
     id: 'read-local',
-    bug: 'a read without a revision is answered by the node alone',
-    source: 'Jepsen etcd 2014: stale reads',
+    bug: 'a read without a revision is served from local state',
+    source: 'Jepsen etcd 2014',
     file: 'src/server/api/rpc/common/pending.js',
     edits: [['client.node.read(pending);', 'pending.ready(client.node.view());']],
   },
   {
     id: 'apply-by-chance',
-    bug: 'apply does not do the same everywhere',
-    source: 'etcd#18667; etcd#13766; rows 20 and 33',
+    bug: 'applying an entry is not deterministic',
+    source: 'etcd#18667; etcd#13766',
     file: 'src/server/node/applier.js',
     edits: [
       [
@@ -89,15 +87,15 @@ export const node = [
   },
   {
     id: 'jump-is-forgotten',
-    bug: 'a write whose entry a snapshot jumped over is taken for lost, and handed on again',
-    source: 'consensus rule: outcomes; etcd#14890; row 48',
+    bug: 'a write whose entry is covered by an installed snapshot is treated as lost and forwarded again',
+    source: 'etcd#14890',
     file: 'src/server/node/loop.js',
     edits: [['writes.jumped();', '']],
   },
   {
     id: 'snapshot-of-older-state',
-    bug: 'a snapshot is written of a state that is older than its index',
-    source: 'etcd 3.5 postmortem; ZOOKEEPER-3127; rows 20 and 37',
+    bug: 'a snapshot contains a state older than its index',
+    source: 'etcd 3.5 postmortem; ZOOKEEPER-3127',
     file: 'src/server/node/loop.js',
     edits: [
       [
@@ -114,8 +112,8 @@ export const node = [
   },
   {
     id: 'snapshots-overlap',
-    bug: 'a second snapshot is begun while the first is being written',
-    source: 'etcd#18055; row 35',
+    bug: 'a snapshot starts while the previous one is still being written',
+    source: 'etcd#18055',
     file: 'src/server/node/snapshot-writer.js',
     edits: [
       ['return !this.busy && !this.#isStopped', 'return !this.#isStopped'],
@@ -124,15 +122,14 @@ export const node = [
   },
   {
     id: 'batch-of-any-boot',
-    bug: 'a refusal of an earlier boot is taken for one of this boot, and what was appended is handed on again',
-    source: 'consensus rule: a forward carries its boot',
+    bug: 'a rejection meant for a previous boot is accepted, so an appended write is forwarded again',
     file: 'src/server/node/proposals.js',
     edits: [['const before = boot * batchesPerBoot;', 'const before = 0 * boot;']],
   },
   {
     id: 'read-numbers-of-any-boot',
-    bug: 'an answer to a read of an earlier boot is taken for one of this boot',
-    source: 'etcd#20418; row 17',
+    bug: 'a read response meant for a previous boot is accepted',
+    source: 'etcd#20418',
     file: 'src/core/raft/state.js',
     edits: [['const n = options.boot * readsPerBoot;', 'const n = 0;']],
     also: [
@@ -144,8 +141,8 @@ export const node = [
   },
   {
     id: 'read-joins-asked-round',
-    bug: 'a read is answered with a round that was asked for before it came',
-    source: 'etcd#20418; row 17',
+    bug: 'a read uses a read index that was requested before the read arrived',
+    source: 'etcd#20418',
     file: 'src/server/node/reads.js',
     edits: [
       [

@@ -1,12 +1,12 @@
-// Bugs that others had in their consensus, one small change each. `find` stands once in the built file.
+// Known Raft bugs, each a small edit. The search text of an edit must occur exactly once in the built file.
 export const raft = [
   {
     id: 'count-old-term',
-    bug: 'a leader commits entries of earlier terms by counting',
-    source: 'logcabin#44; Raft 5.4.2, figure 8; row 1',
+    bug: 'a leader commits entries from earlier terms by counting replicas',
+    source: 'logcabin#44; Raft 5.4.2, figure 8',
     file: 'src/core/raft/replication.js',
     edits: [['raft.log.termAt(index) !== raft.term', 'false']],
-    // An entry of an earlier term comes with the no-op, unless an append may carry little.
+    // Limit the append size, or entries of earlier terms are always sent together with the no-op.
     also: [
       {
         file: 'src/server/node/raft-options.js',
@@ -16,8 +16,8 @@ export const raft = [
   },
   {
     id: 'change-before-own-commit',
-    bug: 'a leader changes members before anything of its own term is committed',
-    source: 'raft-dev 2015, dissertation erratum; row 2',
+    bug: 'a leader changes the membership before committing an entry in its own term',
+    source: 'raft-dev 2015, dissertation erratum',
     file: 'src/core/raft/membership.js',
     edits: [
       [
@@ -32,8 +32,8 @@ export const raft = [
   },
   {
     id: 'membership-at-apply',
-    bug: 'a membership is in force only once it is committed',
-    source: 'etcd#11284, etcd#7625; row 3',
+    bug: 'a membership takes effect on commit instead of on append',
+    source: 'etcd#11284, etcd#7625',
     file: 'src/core/raft/state.js',
     edits: [
       [
@@ -44,8 +44,8 @@ export const raft = [
   },
   {
     id: 'install-keeps-membership',
-    bug: 'an installed snapshot leaves the membership of the old log in force',
-    source: 'openraft#1808; row 4',
+    bug: 'installing a snapshot keeps the membership of the old log',
+    source: 'openraft#1808',
     file: 'src/core/raft/snapshots.js',
     edits: [
       [
@@ -57,7 +57,7 @@ export const raft = [
   {
     id: 'leave-uncommitted-joint',
     bug: 'the final membership is appended before the joint one is committed',
-    source: 'camunda#60086; row 5',
+    source: 'camunda#60086',
     file: 'src/core/raft/membership.js',
     edits: [
       [
@@ -72,8 +72,8 @@ export const raft = [
   },
   {
     id: 'restart-forgets-membership',
-    bug: 'a restart forgets memberships that were appended and not compacted',
-    source: 'camunda#58304; row 6',
+    bug: 'a restart ignores membership entries after the snapshot',
+    source: 'camunda#58304',
     file: 'src/core/raft/state.js',
     edits: [
       ["if (entry.kind === 'membership')", "if (entry.kind === 'membership' && entry.index === 1)"],
@@ -81,7 +81,7 @@ export const raft = [
   },
   {
     id: 'truncate-keeps-membership',
-    bug: 'a truncated membership stays in force',
+    bug: 'a membership stays in effect after its entry is truncated',
     source: 'openraft#1809; Raft 6',
     file: 'src/core/raft/replication.js',
     edits: [
@@ -90,8 +90,8 @@ export const raft = [
   },
   {
     id: 'removed-leader-stays',
-    bug: 'a leader that was removed goes on leading',
-    source: 'etcd#11038, raft-rs#584; row 8',
+    bug: 'a removed leader does not step down',
+    source: 'etcd#11038, raft-rs#584',
     file: 'src/core/raft/membership.js',
     edits: [
       [
@@ -102,8 +102,8 @@ export const raft = [
   },
   {
     id: 'joint-new-only',
-    bug: 'while joint, the new majority decides alone',
-    source: 'dissertation 4.3',
+    bug: 'joint consensus requires only a majority of the new voters',
+    source: 'Raft dissertation 4.3',
     file: 'src/core/raft/quorum.js',
     edits: [
       [
@@ -118,8 +118,8 @@ export const raft = [
   },
   {
     id: 'joint-old-only',
-    bug: 'while joint, the old majority decides alone',
-    source: 'dissertation 4.3',
+    bug: 'joint consensus requires only a majority of the old voters',
+    source: 'Raft dissertation 4.3',
     file: 'src/core/raft/quorum.js',
     edits: [
       [
@@ -134,7 +134,7 @@ export const raft = [
   },
   {
     id: 'half-is-quorum',
-    bug: 'half of the voters are taken for a majority',
+    bug: 'half of the voters count as a majority',
     source: 'Raft 5.2',
     file: 'src/base/membership.js',
     edits: [
@@ -146,8 +146,8 @@ export const raft = [
   },
   {
     id: 'prevote-sets-vote',
-    bug: 'answering a pre-vote gives the vote away',
-    source: 'canonical/raft#196; row 10',
+    bug: 'granting a pre-vote records a real vote',
+    source: 'canonical/raft#196',
     file: 'src/core/raft/election.js',
     edits: [
       [
@@ -158,8 +158,8 @@ export const raft = [
   },
   {
     id: 'prevote-refusal-hides-term',
-    bug: 'a refused pre-vote does not carry the term of who refuses',
-    source: 'canonical/raft#279; row 13',
+    bug: "a pre-vote rejection omits the responder's term",
+    source: 'canonical/raft#279',
     file: 'src/core/raft/step.js',
     edits: [
       [
@@ -170,28 +170,28 @@ export const raft = [
   },
   {
     id: 'any-vote-counts',
-    bug: 'a refused vote counts as a granted one',
-    source: 'databend#16175 (openraft#1220); row 14',
+    bug: 'a rejected vote counts as granted',
+    source: 'databend#16175 (openraft#1220)',
     file: 'src/core/raft/election.js',
     edits: [['noteVote(raft, from, m);', 'noteVote(raft, from, { granted: true, doubt: null });']],
   },
   {
     id: 'vote-for-any-log',
-    bug: 'a vote is given without looking at the candidate’s log',
+    bug: "a node votes without checking the candidate's log",
     source: 'Raft 5.4.1',
     file: 'src/core/raft/election.js',
     edits: [['if (comparePositions(last, log.last) < 0)\n        return refusal;', '']],
   },
   {
     id: 'vote-by-index-only',
-    bug: 'logs are compared by length alone',
+    bug: 'logs are compared by last index only, ignoring the term',
     source: 'Raft 5.4.1',
     file: 'src/core/raft/election.js',
     edits: [['if (comparePositions(last, log.last) < 0)', 'if (last.index < log.last.index)']],
   },
   {
     id: 'vote-twice',
-    bug: 'a node votes again in a term',
+    bug: 'a node votes twice in one term',
     source: 'Raft 5.2',
     file: 'src/core/raft/election.js',
     edits: [
@@ -203,8 +203,8 @@ export const raft = [
   },
   {
     id: 'vote-not-saved',
-    bug: 'a vote is not written down',
-    source: 'nats-server#5939; Raft figure 2; row 44',
+    bug: 'a vote is not persisted',
+    source: 'nats-server#5939; Raft figure 2',
     file: 'src/core/raft/election.js',
     edits: [
       [
@@ -215,7 +215,7 @@ export const raft = [
   },
   {
     id: 'term-not-saved',
-    bug: 'a new term is not written down',
+    bug: 'a new term is not persisted',
     source: 'Raft figure 2',
     file: 'src/core/raft/roles.js',
     edits: [
@@ -227,8 +227,8 @@ export const raft = [
   },
   {
     id: 'vote-before-save',
-    bug: 'a vote leaves before it is durable',
-    source: 'Raft figure 2; etcd#14370 for votes',
+    bug: 'a vote is sent before it is durable',
+    source: 'Raft figure 2; etcd#14370',
     file: 'src/core/raft/election.js',
     edits: [
       [
@@ -239,8 +239,8 @@ export const raft = [
   },
   {
     id: 'ack-before-save',
-    bug: 'an acknowledgement leaves before the entries are durable',
-    source: 'ZOOKEEPER-4785; row 39',
+    bug: 'a follower acknowledges entries before they are durable',
+    source: 'ZOOKEEPER-4785',
     file: 'src/core/raft/output.js',
     edits: [
       [
@@ -251,14 +251,14 @@ export const raft = [
   },
   {
     id: 'leader-counts-unsaved',
-    bug: 'a leader counts itself before its own disk has the entry',
-    source: 'etcd#14370; row 19',
+    bug: 'a leader counts itself towards the quorum before the entry is on its disk',
+    source: 'etcd#14370',
     file: 'src/core/raft/replication.js',
     edits: [['return raft.durableIndex;', 'return raft.log.lastIndex;']],
   },
   {
     id: 'persisted-aba',
-    bug: 'a report of a save vouches for entries that replaced those saved',
+    bug: 'a completed save marks replacement entries at the same indexes as durable',
     source: 'etcd async_storage_writes_append_aba_race',
     file: 'src/core/raft/output.js',
     edits: [
@@ -281,14 +281,13 @@ export const raft = [
   },
   {
     id: 'stale-matched',
-    bug: 'what a follower acknowledged in an earlier boot still counts',
-    source: 'consensus rule: boot numbers',
+    bug: "acknowledgements from a follower's previous boot still count",
     file: 'src/core/raft/progress.js',
     edits: [['if (p.boot !== noBoot)\n            forget(p);', '']],
   },
   {
     id: 'append-without-check',
-    bug: 'entries are appended after a place that does not agree',
+    bug: 'a follower appends entries without checking the preceding entry',
     source: 'Raft 5.3',
     file: 'src/core/raft/replication.js',
     edits: [
@@ -300,8 +299,8 @@ export const raft = [
   },
   {
     id: 'append-cuts-always',
-    bug: 'a late, short append cuts what came after it',
-    source: 'Raft 5.3: only a conflict deletes',
+    bug: 'a delayed, shorter append truncates the entries after it',
+    source: 'Raft 5.3',
     file: 'src/core/raft/replication.js',
     edits: [
       ['if (held === entry.term)\n        return;', ''],
@@ -310,13 +309,13 @@ export const raft = [
   },
   {
     id: 'ack-whole-log',
-    bug: 'a follower acknowledges all it holds, also what was not compared',
+    bug: 'a follower acknowledges its whole log, including entries not matched with the leader',
     source: 'Raft 5.3',
     file: 'src/core/raft/replication.js',
     edits: [
       ['const matched = greater(through, raft.commitIndex);', 'const matched = log.lastIndex;'],
     ],
-    // One append carries all there is, unless it may carry little.
+    // Limit the append size, or one append carries all remaining entries.
     also: [
       {
         file: 'src/server/node/raft-options.js',
@@ -326,7 +325,7 @@ export const raft = [
   },
   {
     id: 'commit-beyond-match',
-    bug: 'a heartbeat commits what was never compared',
+    bug: "a heartbeat commits entries beyond the follower's match index",
     source: 'Raft 5.3; etcd MsgHeartbeat',
     file: 'src/core/raft/replication.js',
     edits: [
@@ -335,8 +334,8 @@ export const raft = [
   },
   {
     id: 'append-commit-beyond',
-    bug: 'an append commits entries beyond its own',
-    source: 'Raft figure 2: min(leaderCommit, index of last new entry)',
+    bug: 'an append advances the commit index beyond its last entry',
+    source: 'Raft figure 2',
     file: 'src/core/raft/replication.js',
     edits: [
       [
@@ -344,7 +343,7 @@ export const raft = [
         'commitThrough(raft, lesser(m.commit, log.lastIndex));',
       ],
     ],
-    // One append carries all there is, unless it may carry little.
+    // Limit the append size, or one append carries all remaining entries.
     also: [
       {
         file: 'src/server/node/raft-options.js',
@@ -354,8 +353,8 @@ export const raft = [
   },
   {
     id: 'gap-from-packing',
-    bug: 'an append leaves out an entry when it is packed by size',
-    source: 'logcabin#160; row 49',
+    bug: 'an append skips an entry when it is limited by size',
+    source: 'logcabin#160',
     file: 'src/core/raft/log.js',
     edits: [
       [
@@ -366,15 +365,15 @@ export const raft = [
   },
   {
     id: 'read-before-own-commit',
-    bug: 'reads are served before anything of the own term is committed',
-    source: 'etcd#7331; row 16',
+    bug: 'a leader serves reads before committing an entry in its own term',
+    source: 'etcd#7331',
     file: 'src/core/raft/reads.js',
     edits: [['if (!isEstablished(raft))\n        return false;', '']],
   },
   {
     id: 'read-joins-sent-round',
-    bug: 'a read joins a round that was already sent',
-    source: 'etcd#20418, etcd#21399; row 17',
+    bug: 'a read joins a confirmation round that was already sent',
+    source: 'etcd#20418, etcd#21399',
     file: 'src/core/raft/reads.js',
     edits: [
       [
@@ -385,8 +384,8 @@ export const raft = [
   },
   {
     id: 'read-without-quorum',
-    bug: 'a leader answers reads without asking who still follows it',
-    source: 'Raft 8; lease reads without a lease',
+    bug: 'a leader serves reads without confirming its leadership',
+    source: 'Raft 8',
     file: 'src/core/raft/reads.js',
     edits: [
       ['if (!isSoleVoter(raft))\n        return true;', ''],
@@ -395,8 +394,8 @@ export const raft = [
   },
   {
     id: 'read-acks-any-round',
-    bug: 'an acknowledgement of an earlier round counts for a later one',
-    source: 'etcd#20418; row 17',
+    bug: 'an acknowledgement of an earlier read round counts for a later one',
+    source: 'etcd#20418',
     file: 'src/core/raft/reads.js',
     edits: [
       [
@@ -407,8 +406,7 @@ export const raft = [
   },
   {
     id: 'removed-on-unknown',
-    bug: 'a node that does not know the asker tells it that it was removed, and is believed',
-    source: 'consensus rule: REMOVED',
+    bug: 'a node reports an unknown peer as removed, and the peer accepts this unconfirmed',
     file: 'src/core/raft/election.js',
     edits: [
       ['if (at.index < m.memberIndex && at.term <= lastTermOf(m))\n        return false;', ''],
@@ -422,15 +420,15 @@ export const raft = [
   },
   {
     id: 'promote-silent',
-    bug: 'a learner is promoted although it is silent or behind',
-    source: 'consensus rule: promotion; etcd learner design',
+    bug: 'an unresponsive or lagging learner is promoted',
+    source: 'etcd learner design',
     file: 'src/core/raft/membership.js',
     edits: [['if (id !== raft.id && !isReady(raft, leader, id)) {', 'if (false) {']],
   },
   {
     id: 'vote-by-verified',
-    bug: 'a suspect node votes by what it can still read',
-    source: 'Alagappan et al., FAST 2018; consensus rule: suspects',
+    bug: 'a suspect node votes based only on the readable part of its log',
+    source: 'Alagappan et al., FAST 2018',
     file: 'src/core/raft/election.js',
     edits: [
       [
@@ -441,8 +439,8 @@ export const raft = [
   },
   {
     id: 'doubt-counts-as-vote',
-    bug: 'a vote given in doubt elects like any other',
-    source: 'Alagappan et al., FAST 2018; consensus rule: suspects',
+    bug: "a suspect node's doubtful vote counts as a normal vote",
+    source: 'Alagappan et al., FAST 2018',
     file: 'src/core/raft/quorum.js',
     edits: [
       [
@@ -453,14 +451,13 @@ export const raft = [
   },
   {
     id: 'suspect-heartbeat-commits',
-    bug: 'a suspect node believes a heartbeat about entries that it may have lost',
-    source: 'consensus rule: only the verified prefix is acknowledged',
+    bug: 'a heartbeat makes a suspect node commit entries that it may have lost',
     file: 'src/core/raft/replication.js',
     edits: [['if (raft.suspect === null)\n        commitThrough', 'commitThrough']],
   },
   {
     id: 'install-forgets-applied',
-    bug: 'a snapshot is installed again, and what came after it is forgotten',
+    bug: 'an old snapshot is installed again, discarding later entries',
     source: 'etcd#15271; Raft 7, figure 13',
     file: 'src/core/raft/snapshots.js',
     edits: [
@@ -473,8 +470,8 @@ export const raft = [
   },
   {
     id: 'restart-skips-replay',
-    bug: 'a restart takes its whole log for committed and applied',
-    source: 'openraft#1246; row 54',
+    bug: 'a restarted node treats its whole log as committed and applied',
+    source: 'openraft#1246',
     file: 'src/core/raft/state.js',
     edits: [
       ['options.isLogCommitted === true ? log.lastIndex : snapshot.index', 'log.lastIndex'],
@@ -483,8 +480,8 @@ export const raft = [
   },
   {
     id: 'figure-8',
-    bug: 'a leader commits entries of earlier terms by counting, and asserts nothing',
-    source: 'Raft 5.4.2, figure 8; row 1',
+    bug: 'a leader commits entries from earlier terms by counting replicas, with the assertion removed',
+    source: 'Raft 5.4.2, figure 8',
     file: 'src/core/raft/replication.js',
     edits: [['raft.log.termAt(index) !== raft.term', 'false']],
     also: [
@@ -505,8 +502,8 @@ export const raft = [
   },
   {
     id: 'prevote-counts-as-vote',
-    bug: 'a late answer to a pre-vote counts as a vote',
-    source: 'canonical/raft#196; row 10',
+    bug: 'a late pre-vote response counts as a vote',
+    source: 'canonical/raft#196',
     file: 'src/core/raft/election.js',
     edits: [
       [
@@ -517,8 +514,8 @@ export const raft = [
   },
   {
     id: 'prevote-resets-vote',
-    bug: 'answering a pre-vote forgets the vote of this term',
-    source: 'canonical/raft#196; row 10',
+    bug: 'responding to a pre-vote clears the vote of the current term',
+    source: 'canonical/raft#196',
     file: 'src/core/raft/election.js',
     edits: [
       [
@@ -540,15 +537,15 @@ export const raft = [
   },
   {
     id: 'newest-may-not-campaign',
-    bug: 'the node with the newest log may not campaign, since an entry that is not committed removes it',
-    source: 'openraft#2091, scylladb#10618; row 7',
+    bug: 'the node with the latest log cannot campaign because an uncommitted entry removes it',
+    source: 'openraft#2091, scylladb#10618',
     file: 'src/core/raft/state.js',
     edits: [[' ||\n        isVoter(committedMembership(raft).membership, raft.id));', ');']],
   },
   {
     id: 'no-prevote',
-    bug: 'a node that hears nobody raises its term again and again, and everybody follows it',
-    source: 'hashicorp/raft#524, etcd#9333, Cloudflare 2020-11-02; rows 9 and 15',
+    bug: 'a node that receives no messages keeps raising its term and disrupts the cluster',
+    source: 'hashicorp/raft#524, etcd#9333, Cloudflare 2020-11-02',
     file: 'src/core/raft/election.js',
     edits: [
       [
@@ -560,15 +557,15 @@ export const raft = [
   },
   {
     id: 'leader-without-quorum-stays',
-    bug: 'a leader that a quorum does not answer goes on sending heartbeats',
-    source: 'thesis 6.2; Cloudflare 2020-11-02; row 15',
+    bug: 'a leader keeps sending heartbeats without responses from a quorum',
+    source: 'Raft dissertation 6.2; Cloudflare 2020-11-02',
     file: 'src/core/raft/step.js',
     edits: [['if (!hasQuorum(effective(raft).membership, isHeard)) {', 'if (false) {']],
   },
   {
     id: 'sole-voter-reads-early',
-    bug: 'a sole voter serves reads before it has committed again what it had answered for',
-    source: 'etcd-io/raft#105; row 18',
+    bug: 'a restarted sole voter serves reads before recommitting acknowledged writes',
+    source: 'etcd-io/raft#105',
     file: 'src/core/raft/reads.js',
     edits: [
       [
@@ -579,8 +576,8 @@ export const raft = [
   },
   {
     id: 'snapshot-success-discarded',
-    bug: 'a follower that installed a snapshot is taken to be installing it for ever',
-    source: 'openraft#1706, dgraph#9793; row 36',
+    bug: 'the leader waits forever for a snapshot that the follower has already installed',
+    source: 'openraft#1706, dgraph#9793',
     file: 'src/core/raft/progress.js',
     edits: [
       [
@@ -602,7 +599,7 @@ export const raft = [
   },
   {
     id: 'learner-does-not-vote',
-    bug: 'a node that does not know of its own promotion refuses its vote',
+    bug: 'a learner that is unaware of its promotion refuses to vote',
     source: 'etcd campaign_learner_must_vote',
     file: 'src/core/raft/election.js',
     edits: [
@@ -614,15 +611,14 @@ export const raft = [
   },
   {
     id: 'candidate-asks-before-save',
-    bug: 'votes are asked for before the term is durable',
+    bug: 'a candidate requests votes before its term is durable',
     source: 'Raft figure 2',
     file: 'src/core/raft/election.js',
     edits: [['promise(raft, id, message);', 'request(raft, id, message);']],
   },
   {
     id: 'transfer-without-log',
-    bug: 'a successor that lacks entries is told to campaign, and its vote requests are believed',
-    source: 'consensus rule: transfer carries term and last index',
+    bug: 'leadership is transferred to a node that lacks entries, and the others vote for it',
     file: 'src/core/raft/transfer.js',
     edits: [['if (role.progress.get(transfer.to)?.matched !== last.index)\n        return;', '']],
     also: [

@@ -1,9 +1,9 @@
-// Bugs in what is built of sessions, leases and watches: locks, signs of life by hand, words about progress.
+// Bugs in features built on sessions, leases and watches: locks, manual renewals and progress marks.
 export const recipes = [
   {
     id: 'progress-of-the-tree',
-    bug: 'a node tells a watch how far the tree is, with events that are not the last of it',
-    source: 'etcd#15220; etcd’s robustness tests: bookmarkable; row 29',
+    bug: "a watch is sent the tree's latest revision as progress while events are still pending",
+    source: 'etcd#15220; etcd robustness tests (bookmarkable)',
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
@@ -14,8 +14,8 @@ export const recipes = [
   },
   {
     id: 'stream-repeats-last',
-    bug: 'a watch that stood still is told the last event again, which the library hides',
-    source: 'etcd’s robustness tests: unique',
+    bug: 'a stalled watch is sent its last event again, which the client library hides',
+    source: 'etcd robustness tests (unique)',
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
@@ -30,15 +30,14 @@ export const recipes = [
   },
   {
     id: 'renew-only-asks',
-    bug: 'a sign of life by hand is only the question how long the lease lasts',
-    source: 'consensus rule: keep-alives',
+    bug: 'a manual renewal only queries the remaining time of the lease',
     file: 'src/client/leases.js',
     edits: [['leases: [idOf(lease)], renew }', 'leases: [idOf(lease)], renew: false }']],
   },
   {
     id: 'renew-counted-from-answer',
-    bug: 'a sign of life by hand is counted from its answer',
-    source: 'etcd#9395; consensus rule: the client counts from its own send',
+    bug: 'the client times a manual renewal from the response instead of the request',
+    source: 'etcd#9395',
     file: 'src/client/leases.js',
     edits: [
       [
@@ -49,10 +48,9 @@ export const recipes = [
   },
   {
     id: 'renewed-never-ends',
-    bug: 'a lease that was kept alive when its end came up is never looked at again',
-    source: 'consensus rule: a dead holder’s lease lasts at most one length more per leader change',
-    // An end whose outcome is unknown is no such bug: in one term a leader loses nothing that it appended, so
-    // that the end that was proposed comes, however late. Only 64 MiB on their way would have it refused.
+    bug: 'a lease that was renewed before its expiry check is never checked again',
+    // An expiry with an unknown outcome is not such a bug: a leader loses no appended entry within its term, so
+    // a proposed expiry is eventually applied. It is rejected only when 64 MiB are already in flight.
     file: 'src/server/node/leases.js',
     edits: [
       [
@@ -63,22 +61,19 @@ export const recipes = [
   },
   {
     id: 'age-of-what-waited',
-    bug: 'a node that stood still takes for new what came before and waited',
-    source: 'found here; consensus rule: local reads say their age',
+    bug: 'a stalled node treats messages queued during the stall as fresh',
     file: 'src/server/node/loop.js',
     edits: [['nowMs, liveness.readThroughMs', 'nowMs, nowMs']],
   },
   {
     id: 'age-of-a-leader-is-none',
-    bug: 'a leader that is cut off says that its state is new, until it gives up',
-    source: 'found here; consensus rule: local reads say their age',
+    bug: 'a partitioned leader reports its state as fresh until it steps down',
     file: 'src/server/node/node.js',
     edits: [['age.ofLeader(this.id, core, applied, nowMs)', '0']],
   },
   {
     id: 'age-before-caught-up',
-    bug: 'a node that was just started tells the age of its leader’s last sign of life as that of its state',
-    source: 'found here; consensus rule: local reads say their age',
+    bug: 'a newly started node reports the time since the last heartbeat as the age of its state',
     file: 'src/server/node/node.js',
     edits: [
       ['age.ofFollower(term, applied, nowMs)', 'this.#parts.liveness.silentMs(leader, nowMs)'],
@@ -86,22 +81,20 @@ export const recipes = [
   },
   {
     id: 'rounds-wait-for-answers',
-    bug: 'rounds of reads are looked at only when somebody acknowledges a later one, also after voters changed',
-    source: 'found here, by run 52024670',
+    bug: 'read rounds are checked only on a later acknowledgement, even after the voters change',
     file: 'src/core/raft/reads.js',
     edits: [['if (reads.rounds.length > 0)\n        finishRounds(raft, leader);', '']],
   },
   {
     id: 'age-of-silence-alone',
-    bug: 'a node tells how long its leader was silent as the age of its state, though it lacks what the leader has',
-    source: 'found here, by run 50001015; consensus rule: local reads say their age',
+    bug: 'a lagging node reports the time since it last heard from the leader as the age of its state',
     file: 'src/server/node/age.js',
     edits: [['this.#reports.findIndex(({ index }) => index > applied.index)', '-1']],
   },
   {
     id: 'lock-without-guard',
-    bug: 'what the library gives the holder of a lock as a guard always holds',
-    source: 'etcd#22082, #11457; Kleppmann 2016: fencing tokens',
+    bug: 'the guard given to a lock holder always passes',
+    source: 'etcd#22082, #11457; Kleppmann 2016',
     file: 'src/client/queue.js',
     edits: [
       [
@@ -112,7 +105,7 @@ export const recipes = [
   },
   {
     id: 'lock-next-is-first',
-    bug: 'whoever waited for the place before it takes itself for the first when that is given up',
+    bug: 'a waiter assumes that it holds the lock when its predecessor leaves the queue',
     source: 'ZooKeeper recipes, locks: step 4 goes back to step 2',
     file: 'src/client/queue.js',
     edits: [

@@ -1,9 +1,9 @@
-// Bugs in sessions, leases, transactions, sequence names and counters, in the tree, the node and the library.
+// Bugs in sessions, leases, transactions, sequence names and counters, across the tree, node and client.
 export const sessions = [
   {
     id: 'keepalive-without-round',
-    bug: 'a sign of life is answered without asking who still follows',
-    source: 'consensus rule: keep-alives; etcd#15247',
+    bug: 'a leader acknowledges a keep-alive without confirming its leadership',
+    source: 'etcd#15247',
     file: 'src/server/node/leases.js',
     edits: [
       [
@@ -14,8 +14,8 @@ export const sessions = [
   },
   {
     id: 'expire-by-deposed',
-    bug: 'the end of a lease is not void in a later term',
-    source: 'consensus rule: expiry is void if that moved; etcd#15247',
+    bug: 'a lease expiry from a deposed leader takes effect in a later term',
+    source: 'etcd#15247',
     file: 'src/core/tree/apply.js',
     edits: [['if (change.term !== term) {', 'if (change.term < term) {']],
     also: [
@@ -32,22 +32,21 @@ export const sessions = [
   },
   {
     id: 'expiry-keeps-answering',
-    bug: 'a sign of life is answered after the end of its lease was proposed',
-    source: 'consensus rule: keep-alives; etcd#9395',
+    bug: "a keep-alive is acknowledged after the lease's expiry was proposed",
+    source: 'etcd#9395',
     file: 'src/server/node/leases.js',
     edits: [[' || leadership.ending.has(id))', ')']],
   },
   {
     id: 'new-leader-keeps-old-ends',
-    bug: 'a new leader does not grant leases their whole length',
-    source: 'etcd#9395; consensus rule: a new leader grants every lease one full length',
+    bug: 'a new leader does not extend leases by their full length',
+    source: 'etcd#9395',
     file: 'src/server/node/leases.js',
     edits: [['ends.get(id) ?? sinceMs + inheritedMs', 'ends.get(id) ?? sinceMs']],
   },
   {
     id: 'renewal-beyond-deadline',
     bug: 'a keep-alive of a long lease is acknowledged without raising its deadline',
-    source: 'invariant L5',
     file: 'src/server/node/leases.js',
     edits: [
       ['deadline === null || deadline - time < lengthMs + marginMs', 'deadline === null'],
@@ -57,21 +56,20 @@ export const sessions = [
   {
     id: 'new-leader-ignores-deadlines',
     bug: 'a new leader grants long leases their full length again',
-    source: 'invariant L1',
     file: 'src/server/node/leases.js',
     edits: [['Math.min(lengthMs, deadline - sinceTime)', 'lengthMs']],
   },
   {
     id: 'renewal-is-not-kept',
-    bug: 'a sign of life is answered, and the lease ends as if there had been none',
+    bug: 'a keep-alive is acknowledged but does not extend the lease',
     source: 'etcd#9395',
     file: 'src/server/node/leases.js',
     edits: [['leadership.ends.set(id, renewedMs);', '']],
   },
   {
     id: 'session-forgets-on-snapshot',
-    bug: 'a snapshot holds sessions without their answers',
-    source: 'etcd#14890; consensus rule: sessions and state change together',
+    bug: 'a snapshot omits the cached responses of sessions',
+    source: 'etcd#14890',
     file: 'src/core/tree/leases-reader.js',
     edits: [
       [
@@ -82,7 +80,7 @@ export const sessions = [
   },
   {
     id: 'reply-not-remembered',
-    bug: 'a session does not keep the answer of a refused request',
+    bug: 'a session does not cache the response to a rejected request',
     source: 'etcd#18424; Raft 8',
     file: 'src/core/tree/apply.js',
     edits: [
@@ -94,8 +92,8 @@ export const sessions = [
   },
   {
     id: 'acked-request-runs',
-    bug: 'a request runs whose answer was acknowledged',
-    source: 'etcd#14890; consensus rule: refused below what is acknowledged',
+    bug: 'a request is executed although its response was already acknowledged',
+    source: 'etcd#14890',
     file: 'src/core/tree/sessions.js',
     edits: [
       [
@@ -110,8 +108,7 @@ export const sessions = [
   },
   {
     id: 'window-unchecked',
-    bug: 'a request runs whose number is beyond the window of its session',
-    source: 'consensus rule: refused at or above the window',
+    bug: "a request beyond its session's window is executed",
     file: 'src/core/tree/sessions.js',
     edits: [
       ['&& seq < from + window)', ')'],
@@ -123,8 +120,7 @@ export const sessions = [
   },
   {
     id: 'session-lost-runs-new',
-    bug: 'a request of a session that is gone runs as if it were new',
-    source: 'consensus rule: an unknown session is an error, and never runs as new',
+    bug: 'a request from an expired session is executed as a new one',
     file: 'src/core/tree/sessions.js',
     edits: [
       ["return { kind: 'refused', code: 'ERR_SESSION_LOST', detail, revision };", 'return null;'],
@@ -132,8 +128,8 @@ export const sessions = [
   },
   {
     id: 'retry-with-new-number',
-    bug: 'the library sends a write again under a new number when it lost the answer',
-    source: 'etcd#14890, #18424; row 48',
+    bug: 'the client retries a write with a new sequence number after losing the response',
+    source: 'etcd#14890, #18424',
     file: 'src/client/call.js',
     edits: [
       [
@@ -144,15 +140,15 @@ export const sessions = [
   },
   {
     id: 'lost-session-is-not-done',
-    bug: 'the library sends a write again in a new session though an earlier copy may have run',
-    source: 'etcd#18424; consensus rule: never runs as new',
+    bug: 'the client retries a write in a new session although an earlier attempt may have been applied',
+    source: 'etcd#18424',
     file: 'src/client/retry.js',
     edits: [["return mayHaveRun ? 'fail' : 'newSession';", "return 'newSession';"]],
   },
   {
     id: 'txn-half-applied',
-    bug: 'what a transaction did before one of its writes was refused stays',
-    source: 'etcd’s robustness tests: atomic; consensus rule: whole or not at all',
+    bug: 'a transaction is not rolled back when one of its writes is rejected',
+    source: 'etcd robustness tests (atomic)',
     file: 'src/core/tree/transaction.js',
     edits: [
       [
@@ -163,8 +159,7 @@ export const sessions = [
   },
   {
     id: 'txn-compares-after-ops',
-    bug: 'which branch is done is decided after the first write',
-    source: 'consensus rule: compares, then one branch',
+    bug: 'a transaction chooses its branch after the first write',
     file: 'src/core/tree/transaction.js',
     edits: [
       [
@@ -175,8 +170,7 @@ export const sessions = [
   },
   {
     id: 'txn-reads-state-before',
-    bug: 'a read in a transaction does not see what the transaction wrote',
-    source: 'consensus rule: each operation sees those before it',
+    bug: "a read in a transaction does not see that transaction's writes",
     file: 'src/core/tree/transaction.js',
     edits: [
       [
@@ -187,8 +181,8 @@ export const sessions = [
   },
   {
     id: 'txn-created-is-changed',
-    bug: 'a compare of the created revision looks at the last write',
-    source: 'etcd#11457; consensus rule: the created revision is the fencing token',
+    bug: 'a comparison of the created revision uses the changed revision',
+    source: 'etcd#11457',
     file: 'src/core/tree/transaction.js',
     edits: [
       [
@@ -199,8 +193,7 @@ export const sessions = [
   },
   {
     id: 'sequence-by-count',
-    bug: 'a sequence name counts the files of its directory',
-    source: 'consensus rule: names are never the same twice',
+    bug: 'a sequence name is derived from the number of files in its directory',
     file: 'src/core/tree/operations.js',
     edits: [
       [
@@ -211,8 +204,8 @@ export const sessions = [
   },
   {
     id: 'counter-twice-on-retry',
-    bug: 'the library sends a count again in no session when it heard no answer',
-    source: 'etcd#14890; row 48',
+    bug: 'the client retries a counter update without a session after getting no response',
+    source: 'etcd#14890',
     file: 'src/client/call.js',
     edits: [
       [
@@ -223,8 +216,8 @@ export const sessions = [
   },
   {
     id: 'lease-counted-from-answer',
-    bug: 'the library counts a lease from when its sign of life was answered',
-    source: 'etcd#9395; consensus rule: the client counts from its own send',
+    bug: 'the client times a lease from the keep-alive response instead of the request',
+    source: 'etcd#9395',
     file: 'src/client/keep-alives.js',
     edits: [
       [
@@ -235,15 +228,14 @@ export const sessions = [
   },
   {
     id: 'grant-counted-from-last-copy',
-    bug: 'the library counts a new lease from when it last asked for it, though an earlier copy may have granted it',
-    source: 'consensus rule: the client counts from its own send',
+    bug: 'the client times a new lease from its last retry, although an earlier attempt may have granted it',
     file: 'src/client/leases.js',
     edits: [['call.sentAt.firstMs', 'call.sentAt.lastMs']],
   },
   {
     id: 'watch-resumes-after-transaction-part',
-    bug: 'the library goes on after the end of a transaction of which it was told a part',
-    source: 'etcd#15271; consensus rule: watches resume in the middle',
+    bug: 'the client resumes a watch after a transaction whose events it received only in part',
+    source: 'etcd#15271',
     file: 'src/client/watch.js',
     edits: [
       [
@@ -254,8 +246,8 @@ export const sessions = [
   },
   {
     id: 'lease-files-stay',
-    bug: 'the last file of a lease outlives it',
-    source: 'etcd#11456; consensus rule: files of a lease go with it',
+    bug: 'the last file of a lease survives its expiry',
+    source: 'etcd#11456',
     file: 'src/core/tree/draft.js',
     edits: [
       [
@@ -266,15 +258,14 @@ export const sessions = [
   },
   {
     id: 'lease-of-others',
-    bug: 'whoever knows the id of a lease may end it',
-    source: "leases were anybody's before behaviour version 3",
+    bug: 'any client that knows a lease id can revoke the lease',
     file: 'src/core/tree/lease.js',
     edits: [["by === null || by.name === ''", "true || by.name === ''"]],
   },
   {
     id: 'attach-without-lease',
-    bug: 'a file may be given to a lease that is not there',
-    source: 'etcd#11456: the lease is not checked where the lock is taken',
+    bug: 'a file can be attached to a lease that does not exist',
+    source: 'etcd#11456',
     file: 'src/core/tree/operations.js',
     edits: [
       [
@@ -289,8 +280,7 @@ export const sessions = [
   },
   {
     id: 'local-read-goes-back',
-    bug: 'a read of one node is answered with a state before what its client has seen',
-    source: 'consensus rule: local reads, a revision floor',
+    bug: 'a local read returns an older state than its client has already seen',
     file: 'src/client/requests.js',
     edits: [['least: Math.max(least, this.#floor) }', 'least: Math.max(least, 0) }']],
   },

@@ -1,16 +1,16 @@
-// Bugs in what makes promises durable.
+// Durability bugs in the write-ahead log and snapshot files.
 export const wal = [
   {
     id: 'no-sync',
     bug: 'entries are acknowledged without a sync',
-    source: 'Jepsen NATS 2.12.1: lazy fsync; row 43',
+    source: 'Jepsen NATS 2.12.1',
     file: 'src/server/wal/log.js',
     edits: [['[this.#ringEntry]);\n        await this.#file.sync();', '[this.#ringEntry]);']],
   },
   {
     id: 'no-ring',
-    bug: 'nothing tells a torn record from a rotten one',
-    source: 'etcd#11488; Alagappan et al., FAST 2018; row 22',
+    bug: 'recovery cannot distinguish a torn record from a corrupt one',
+    source: 'etcd#11488; Alagappan et al., FAST 2018',
     file: 'src/server/wal/log.js',
     edits: [
       ['if (!this.#alone)\n            await this.#file.write(slot, [this.#ringEntry]);', ''],
@@ -18,8 +18,8 @@ export const wal = [
   },
   {
     id: 'truncate-rotten',
-    bug: 'a rotten tail is cut as if it were torn',
-    source: 'etcd#6515, #11488; row 22',
+    bug: 'a corrupt tail is truncated as if it were torn',
+    source: 'etcd#6515, #11488',
     file: 'src/server/wal/examine.js',
     edits: [
       [
@@ -30,15 +30,14 @@ export const wal = [
   },
   {
     id: 'overruled-end-believed',
-    bug: 'an end that a later leader replaced is taken for further than what replaced it, and is lost',
-    source: 'consensus rule: suspects; Raft 5.3',
+    bug: 'recovery ranks a log end that a later leader overwrote above its replacement, and reports it as lost',
+    source: 'Raft 5.3',
     file: 'src/server/wal/recovery.js',
     edits: [['suspect: { index: nextIndex(last.index), term: last.term }', 'suspect: evidence']],
   },
   {
     id: 'one-slot-of-hard-state',
-    bug: 'term and vote stand in one place only',
-    source: 'consensus rule: both slots; a flipped byte between vote and restart',
+    bug: 'the term and vote are stored in one slot instead of two',
     file: 'src/server/wal/hard-state.js',
     edits: [
       [
@@ -49,7 +48,7 @@ export const wal = [
   },
   {
     id: 'hard-state-without-sync',
-    bug: 'term and vote are promised before they are durable',
+    bug: 'the term and vote are acknowledged without a sync',
     source: 'Raft figure 2',
     file: 'src/server/wal/hard-state.js',
     edits: [
@@ -61,8 +60,7 @@ export const wal = [
   },
   {
     id: 'segment-name-not-synced',
-    bug: 'the name of a new segment is not durable',
-    source: 'consensus rule: fsync of file and folder',
+    bug: 'the directory is not synced after a segment is created',
     file: 'src/server/wal/segments.js',
     edits: [
       [
@@ -73,8 +71,8 @@ export const wal = [
   },
   {
     id: 'snapshot-not-synced',
-    bug: 'a snapshot takes its name before its bytes are durable',
-    source: 'ZOOKEEPER-2325; row 38',
+    bug: 'a snapshot is renamed before its contents are synced',
+    source: 'ZOOKEEPER-2325',
     file: 'src/server/wal/snapshots.js',
     edits: [
       ['await this.#put(trailer);\n        await this.#file.sync();', 'await this.#put(trailer);'],
@@ -82,8 +80,8 @@ export const wal = [
   },
   {
     id: 'compact-too-far',
-    bug: 'log goes before the snapshot that covers it is durable',
-    source: 'etcd#17780, #4220; rows 24 and 32',
+    bug: 'the log is compacted before the covering snapshot is durable',
+    source: 'etcd#17780, #4220',
     file: 'src/server/wal/log.js',
     edits: [
       [
@@ -105,8 +103,8 @@ export const wal = [
   },
   {
     id: 'sync-retried',
-    bug: 'a failed sync is tried again and believed',
-    source: 'fsyncgate; Rebello et al., ATC 2020; row 50',
+    bug: 'a failed sync is retried and its success is trusted',
+    source: 'fsyncgate; Rebello et al., ATC 2020',
     file: 'src/server/wal/log.js',
     edits: [
       [
@@ -117,8 +115,7 @@ export const wal = [
   },
   {
     id: 'boot-not-raised',
-    bug: 'a restart keeps its boot number',
-    source: 'consensus rule: boot numbers',
+    bug: 'a restart does not increment the boot number',
     file: 'src/server/wal/wal.js',
     edits: [
       [
@@ -129,8 +126,8 @@ export const wal = [
   },
   {
     id: 'checksum-ignored',
-    bug: 'a record is believed without its checksum',
-    source: 'etcd#14098; Jepsen NATS: one bit; rows 22 and 43',
+    bug: 'record checksums are not verified',
+    source: 'etcd#14098; Jepsen NATS',
     file: 'src/server/wal/scanner.js',
     edits: [
       [
@@ -141,22 +138,22 @@ export const wal = [
   },
   {
     id: 'identity-first',
-    bug: 'a folder is called a node’s before it is whole',
-    source: 'etcd#12578, #16596; row 23',
+    bug: 'the identity file is written before the data directory is complete',
+    source: 'etcd#12578, #16596',
     file: 'src/server/wal/wal.js',
     edits: [['await this.#clearUnused();', 'await writeIdentity(this.#disk, identity);']],
   },
   {
     id: 'snapshot-ahead-of-term',
-    bug: 'a snapshot of a later term than the one written down is started with',
-    source: 'ZOOKEEPER-2354; row 40',
+    bug: 'a node starts from a snapshot whose term is above the persisted term',
+    source: 'ZOOKEEPER-2354',
     file: 'src/server/wal/wal.js',
     edits: [['const raised = snapshot.term > hardState.state.term;', 'const raised = false;']],
   },
   {
     id: 'snapshot-pieces-unchecked',
-    bug: 'a snapshot is read without its checksums and its digest',
-    source: 'etcd 3.5 postmortem: a check that passes silently; row 21',
+    bug: 'a snapshot is read without verifying its checksums and digest',
+    source: 'etcd 3.5 postmortem',
     file: 'src/server/wal/snapshot-format.js',
     edits: [['if (found === crc32(bytes, pieceSeed(layout.seed, number)))', 'if (found !== null)']],
     also: [
@@ -170,15 +167,15 @@ export const wal = [
   },
   {
     id: 'lost-snapshot-is-no-snapshot',
-    bug: 'a snapshot that is gone or damaged is taken for none',
-    source: 'ZOOKEEPER-2325; row 38',
+    bug: 'a missing or damaged snapshot is treated as if none had been written',
+    source: 'ZOOKEEPER-2325',
     file: 'src/server/wal/recovery.js',
     edits: [["throw lost(damaged ?? damage, 'some data of this node is lost');", 'return [];']],
   },
   {
     id: 'full-cuts-snapshot',
-    bug: 'a snapshot for which there was no room takes the place of the log all the same',
-    source: 'etcd#3591, #5518; row 24',
+    bug: 'a snapshot cut short by a full disk still replaces the log',
+    source: 'etcd#3591, #5518',
     file: 'src/server/wal/snapshots.js',
     edits: [
       [
@@ -189,22 +186,21 @@ export const wal = [
   },
   {
     id: 'tail-not-cleared',
-    bug: 'what lies behind the end of the log is not cleared away',
-    source: 'etcd#6515: garbage behind the end; row 22',
+    bug: 'stale bytes after the end of the log are not cleared',
+    source: 'etcd#6515',
     file: 'src/server/wal/repair.js',
     edits: [['await fillZero(file, mark.offset, dirtyTo);', '']],
   },
   {
     id: 'page-cache-believed',
-    bug: 'a restart vouches for what it reads, though it may never have reached the disk',
-    source: 'Rebello et al., ATC 2020; row 50',
+    bug: 'a restarted node treats data from the page cache as durable',
+    source: 'Rebello et al., ATC 2020',
     file: 'src/server/wal/wal.js',
     edits: [['await writeAgain(disk, image);', '']],
   },
   {
     id: 'written-again-in-place',
-    bug: 'what a restart read is written again in its place, and a power cut tears it',
-    source: 'consensus rule: nothing durable is put at risk',
+    bug: 'recovery rewrites records in place, so a power failure can tear them',
     file: 'src/server/wal/again.js',
     edits: [['await writeWrapped(disk, againPath, format, encode(again));', '']],
   },

@@ -1,9 +1,9 @@
-// Bugs in watches, in the node and in its sessions.
+// Bugs in watches, on the node and in the client.
 export const watch = [
   {
     id: 'install-keeps-watches',
-    bug: 'watches go on after a snapshot as if nothing was jumped over',
-    source: 'etcd#15271, #19487; row 27',
+    bug: 'watches continue after a snapshot is installed, silently skipping events',
+    source: 'etcd#15271, #19487',
     file: 'src/core/watch/hub.js',
     edits: [
       [
@@ -14,8 +14,8 @@ export const watch = [
   },
   {
     id: 'watch-gap',
-    bug: 'an event is lost between the past and the present of a watch',
-    source: 'etcd#18089; row 30',
+    bug: 'a watch loses an event when it switches from history to live events',
+    source: 'etcd#18089',
     file: 'src/core/watch/hub.js',
     edits: [
       [
@@ -26,15 +26,15 @@ export const watch = [
   },
   {
     id: 'watch-future',
-    bug: 'a watch from a future revision is told of earlier events',
-    source: 'etcd#20221; row 31',
+    bug: 'a watch from a future revision receives earlier events',
+    source: 'etcd#20221',
     file: 'src/core/watch/watch-group.js',
     edits: [['if (event.revision >= from)', 'if (true)']],
   },
   {
     id: 'compacted-is-silent',
-    bug: 'forgotten history is skipped without a word',
-    source: 'etcd#18089, #19179; row 30',
+    bug: 'a watch skips compacted history without an error',
+    source: 'etcd#18089, #19179',
     file: 'src/core/watch/hub.js',
     edits: [
       [
@@ -45,8 +45,7 @@ export const watch = [
   },
   {
     id: 'siblings-lost',
-    bug: 'of several events of one change only the last is told',
-    source: 'consensus rule: one operation, one revision; WAIT asks for the next',
+    bug: 'only the last of several events of one change is delivered',
     file: 'src/core/watch/hub.js',
     edits: [
       [
@@ -57,15 +56,15 @@ export const watch = [
   },
   {
     id: 'exists-watch-missed',
-    bug: 'a file that was made and deleted while nobody was connected is not told of',
-    source: 'ZooKeeper documentation, watches; row 42',
+    bug: 'a watch misses a file that was created and deleted while the client was disconnected',
+    source: 'ZooKeeper documentation, watches',
     file: 'src/core/watch/hub.js',
     edits: [['file?.changed ?? this.#history.goneAt(glob.exact);', 'file?.changed ?? 0;']],
   },
   {
     id: 'slow-watch-loses',
-    bug: 'a watcher without credit loses the event that came then',
-    source: 'etcd#17529; row 28',
+    bug: 'an event is dropped while a watch is out of credits',
+    source: 'etcd#17529',
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [
@@ -76,8 +75,7 @@ export const watch = [
   },
   {
     id: 'wait-twice',
-    bug: 'history that was read is told again when a watch becomes live',
-    source: 'consensus rule: watches',
+    bug: 'a watch repeats historical events when it becomes live',
     file: 'src/server/api/rpc/native/watch-stream.js',
     edits: [
       [

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// The doozer protocol of 2011, as docs/reference/protocol.md has it: four bytes of big-endian length, then a message of
-// protobuf fields. Request: 1 tag, 2 verb, 4 path, 5 value, 9 rev. Response: 1 tag, 100 error code, 101 detail.
+// The legacy protocol (docs/reference/protocol.md): a four-byte big-endian length, then a protobuf message.
+// Request fields: 1 tag, 2 verb, 4 path, 5 value, 9 rev. Response fields: 1 tag, 100 error code, 101 detail.
 const (
 	verbGet    = 1
 	verbSet    = 2
@@ -20,7 +20,7 @@ const (
 	bufferSize = 64 << 10
 )
 
-// One goroutine reads and writes: what was answered together is asked again together, in one write.
+// doozerConn reads and writes on one goroutine. The requests that follow a batch of responses go out in one write.
 type doozerConn struct {
 	c    net.Conn
 	r    *bufio.Reader
@@ -28,7 +28,7 @@ type doozerConn struct {
 	body []byte
 }
 
-// An outstanding request. Its tag is slot + depth * turn, so that a late answer to an older one is told apart.
+// slot is an outstanding request. Its tag is the slot index plus a multiple of depth, so late responses can be recognised.
 type slot struct {
 	tag  int32
 	sent time.Time
@@ -64,7 +64,7 @@ func (d *doozerConn) run(l *load, place int) {
 		send(i)
 	}
 	for outstanding > 0 {
-		// All that has arrived is taken before anything leaves.
+		// Handle all buffered responses before flushing.
 		if d.w.Buffered() > 0 && !d.hasFrame() {
 			if err := d.w.Flush(); err != nil {
 				l.failed(err)
@@ -75,7 +75,7 @@ func (d *doozerConn) run(l *load, place int) {
 		tag, err := d.read()
 		var timeout net.Error
 		if errors.As(err, &timeout) && timeout.Timeout() {
-			// Nothing came for so long: whatever was asked is given up, and asked anew.
+			// On a timeout, fail all outstanding requests and send new ones.
 			for i := range slots {
 				if slots[i].busy {
 					outstanding--
@@ -104,7 +104,7 @@ func (d *doozerConn) run(l *load, place int) {
 	}
 }
 
-// hasFrame tells whether the next answer has arrived whole.
+// hasFrame reports whether a complete response is buffered.
 func (d *doozerConn) hasFrame() bool {
 	if d.r.Buffered() < 4 {
 		return false
@@ -128,7 +128,7 @@ func (d *doozerConn) write(tag int32, next request, value []byte) {
 		b = append(b, 5<<3|2)
 		b = binary.AppendUvarint(b, uint64(len(value)))
 		b = append(b, value...)
-		// -1: whatever is there.
+		// Revision -1: an unconditional write.
 		b = append(b, 9<<3, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01)
 	}
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
@@ -136,7 +136,7 @@ func (d *doozerConn) write(tag int32, next request, value []byte) {
 	d.body = b
 }
 
-// A refusal is an answer with an error code: the connection goes on.
+// refusal is a response with an error code. The connection remains usable.
 type refusal struct {
 	code   uint64
 	detail string
@@ -144,16 +144,16 @@ type refusal struct {
 
 func (r *refusal) Error() string { return fmt.Sprintf("error %d %s", r.code, r.detail) }
 
-// read waits for one answer and tells its tag.
+// read waits for one response and returns its tag.
 func (d *doozerConn) read() (int32, error) {
-	// Peeked, so that a deadline between two pieces of a frame loses none of it.
+	// Peek, so that a timeout in the middle of a frame loses no bytes.
 	head, err := d.r.Peek(4)
 	if err != nil {
 		return 0, err
 	}
 	length := int(binary.BigEndian.Uint32(head))
 	if length > frameMax {
-		return 0, fmt.Errorf("a frame of %d bytes, %d are allowed", length, frameMax)
+		return 0, fmt.Errorf("frame of %d bytes exceeds the limit of %d", length, frameMax)
 	}
 	if 4+length <= bufferSize {
 		frame, err := d.r.Peek(4 + length)
@@ -165,12 +165,12 @@ func (d *doozerConn) read() (int32, error) {
 	}
 	frame := make([]byte, 4+length)
 	if _, err := io.ReadFull(d.r, frame); err != nil {
-		return 0, errors.New("a long frame did not arrive whole")
+		return 0, errors.New("incomplete large frame")
 	}
 	return parseResponse(frame[4:])
 }
 
-var errFrame = errors.New("a response that is no protobuf")
+var errFrame = errors.New("response is not valid protobuf")
 
 func parseResponse(b []byte) (int32, error) {
 	var tag int32

@@ -12,8 +12,8 @@ import (
 
 func init() { dialers["etcd"] = dialEtcd }
 
-// A client of etcd's own library, with one connection to one member. Its calls wait, so each of `depth` loops has a
-// goroutine of its own.
+// etcdConn is an official etcd client connected to one member. Its calls block, so each of the `depth` loops runs
+// in its own goroutine.
 type etcdConn struct {
 	c *clientv3.Client
 }

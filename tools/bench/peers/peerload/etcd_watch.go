@@ -20,11 +20,11 @@ const (
 
 var (
 	delivered int64
-	// A value for each put that all have seen. Events come about in order, so their number tells.
+	// Receives a value per put that every watch has seen. Events arrive roughly in order, so their count is enough.
 	seenByAll = make(chan struct{}, ahead)
 )
 
-// openWatches returns when the member has them all.
+// openWatches returns once the member has created all watches.
 func (e etcdConn) openWatches(l *load) error {
 	all := int64(l.clients * l.depth)
 	for i := 0; i < l.depth; i++ {

@@ -12,40 +12,40 @@ import (
 	"time"
 )
 
-// What is noted of answers at most; beyond it they are counted, and their times left out. 16 bytes each.
+// The maximum number of latency samples, at 16 bytes each. Later responses are not recorded.
 const notedMax = 20_000_000
 
-// How often an error may be answered with another request, at most, on one connection.
+// The delay before a connection sends the next request after an error.
 const errorPause = time.Millisecond
 
-// A load: what is asked for, and what was seen so far.
+// load holds the parameters and the results of a run.
 type load struct {
 	target   string        // "doozer" or "etcd"
 	addrs    []string      // HOST:PORT each; connection i goes to address i modulo their number
 	op       string        // put, get (linearizable), sget (local), mixed (90 gets, 10 puts), fill (each key once), watch (etcd)
 	clients  int           // connections
 	depth    int           // outstanding requests on each
-	secs     float64       // measured; 0: until standard input ends
-	warm     float64       // seconds before that
+	secs     float64       // seconds to measure; 0 measures until stdin closes
+	warm     float64       // seconds of warm-up
 	size     int           // bytes of a value
-	keys     int           // how many keys there are: /bench/k0000000 and on
-	patience time.Duration // for one answer
-	bins     bool          // tell each tenth of a second
-	grouped  bool          // the keys are /bench/group-0000/item-0000 and on, 1,000 to a group
+	keys     int           // number of keys, starting at /bench/k0000000
+	patience time.Duration // response timeout
+	bins     bool          // report latencies per 100 ms
+	grouped  bool          // keys start at /bench/group-0000/item-0000, with 1,000 per group
 
 	value     []byte
 	stopped   int32
 	measuring int32
 	errors    int64
-	lastOK    int64 // when the last request succeeded, in ns of the clock
-	longest   int64 // the longest time in ns in which none did
+	lastOK    int64 // when the last request succeeded, in Unix ns
+	longest   int64 // the longest gap between successes, in ns
 	began     int64
 	mu        sync.Mutex
 	firstErr  string
 	notes     []*notes
 }
 
-// What one loop saw: when each answer came, in ns since 1970, and after how many.
+// notes holds one loop's samples: the arrival time of each response in Unix ns, and its latency in ns.
 type notes struct {
 	at, took []int64
 }
@@ -94,10 +94,10 @@ func parseLoad(words []string) (*load, error) {
 		case "grouped":
 			l.grouped = value == "1"
 		default:
-			err = fmt.Errorf("nobody knows the word")
+			err = fmt.Errorf("unknown name")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("bad word %q: %v", word, err)
+			return nil, fmt.Errorf("invalid argument %q: %v", word, err)
 		}
 	}
 	if len(l.addrs) == 0 {
@@ -111,24 +111,24 @@ func parseLoad(words []string) (*load, error) {
 	return l, nil
 }
 
-// What to send next.
+// request is the next operation to send.
 type request struct {
 	put bool
 	key string
 }
 
-// A generator gives one loop its requests.
+// generator produces the requests of one loop.
 type generator struct {
 	l         *load
 	r         *rand.Rand
-	key, step int // with fill: the next key and the distance to the one after
+	key, step int // for fill: the next key and the stride
 }
 
 func (l *load) generator(place, loops int) *generator {
 	return &generator{l: l, r: rand.New(rand.NewSource(int64(place) + 1)), key: place, step: loops}
 }
 
-// next tells false when there is nothing more to send.
+// next returns false when no requests remain.
 func (g *generator) next() (request, bool) {
 	if atomic.LoadInt32(&g.l.stopped) == 1 {
 		return request{}, false
@@ -164,7 +164,7 @@ func (l *load) newNotes() *notes {
 	return n
 }
 
-// ok notes a request that succeeded.
+// ok records a successful request.
 func (l *load) ok(n *notes, sent time.Time) {
 	if atomic.LoadInt32(&l.measuring) == 0 {
 		return
@@ -179,7 +179,7 @@ func (l *load) ok(n *notes, sent time.Time) {
 	}
 }
 
-// failed notes one that did not, and waits a moment: an error is no reason to ask faster.
+// failed records an error and pauses, so that failures do not raise the request rate.
 func (l *load) failed(err error) {
 	if atomic.AddInt64(&l.errors, 1) == 1 {
 		l.mu.Lock()
@@ -197,7 +197,7 @@ func (l *load) beginMeasuring() {
 	atomic.StoreInt32(&l.measuring, 1)
 }
 
-// endMeasuring also counts a silence that lasts until now.
+// endMeasuring stops the run. The time since the last success also counts as a gap.
 func (l *load) endMeasuring() {
 	atomic.StoreInt32(&l.measuring, 0)
 	if gap := time.Now().UnixNano() - atomic.LoadInt64(&l.lastOK); gap > l.longest {
@@ -230,7 +230,7 @@ func (l *load) report(out *json.Encoder, seconds, cpuSeconds float64) {
 	})
 }
 
-// reportBins tells for each tenth of a second when it ended, in ms since 1970, and what each answer in it took.
+// reportBins prints the end time (Unix ms) and the latencies of each 100 ms interval.
 func (l *load) reportBins(out *json.Encoder) {
 	const width = int64(100 * time.Millisecond)
 	var bins [][]float64

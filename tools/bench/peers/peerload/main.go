@@ -1,13 +1,12 @@
-// peerload drives one closed loop of requests against a doozer node (its protocol of 2011) or, built with the tag
-// "etcd", against etcd: each of `clients` connections keeps `depth` requests outstanding, and sends the next one when
-// an answer arrives.
+// peerload is a closed-loop load generator for the legacy doozer protocol or, when built with the tag "etcd", for
+// etcd. Each of `clients` connections keeps `depth` requests outstanding, and sends the next one when a response
+// arrives.
 //
 //	peerload target=doozer addrs=127.0.0.1:8046,127.0.0.1:8047 op=put clients=64 secs=5
 //
-// Words are name=value; load.go has them all with their defaults. The measurement is told on standard output, in
-// lines of JSON: {"measuring":true} when it begins, {"measured":true} when it ends, with bins=1 a line for each tenth of a
-// second, and the result.
-// A load ends early when its standard input does; secs=0 measures until then.
+// Arguments are name=value; load.go lists them with their defaults. Output is JSON lines on stdout:
+// {"measuring":true} at the start, {"measured":true} at the end, a line per 100 ms if bins=1, and then the result.
+// The run ends early when stdin closes, and secs=0 measures until then.
 //
 // ZkLoad.java is its counterpart for ZooKeeper, frame-load.mjs the one for machines without Go.
 package main
@@ -23,13 +22,13 @@ import (
 	"time"
 )
 
-// A connection to a node. run keeps depth requests outstanding until next has no more, or the load stops, and
-// notes each answer.
+// conn is a connection to a node. run keeps depth requests outstanding and records each response, until no requests
+// remain or the load stops.
 type conn interface {
 	run(l *load, place int)
 }
 
-// What the tag "etcd" adds.
+// The build tag "etcd" adds a dialer.
 var dialers = map[string]func(l *load, addr string) (conn, error){"doozer": dialDoozer}
 
 func main() {
@@ -78,7 +77,7 @@ func main() {
 	l.endMeasuring()
 	seconds, cpuUsed := time.Since(began).Seconds(), cpuSeconds()-cpu
 	out.Encode(map[string]interface{}{"measured": true})
-	// Whoever waits for an answer that does not come is left behind.
+	// Abandon connections that are still waiting for a response.
 	select {
 	case <-done:
 	case <-time.After(l.patience + time.Second):
@@ -86,7 +85,7 @@ func main() {
 	l.report(out, seconds, cpuUsed)
 }
 
-// waitFor waits seconds, or until the input ended; with 0 only for that.
+// waitFor waits for the given time or until stdin closes. With 0, it waits only for stdin.
 func waitFor(seconds float64, inputEnded chan struct{}) {
 	if seconds == 0 {
 		<-inputEnded
@@ -98,7 +97,7 @@ func waitFor(seconds float64, inputEnded chan struct{}) {
 	}
 }
 
-// cpuSeconds is the processor time this process has used.
+// cpuSeconds returns the CPU time used by this process.
 func cpuSeconds() float64 {
 	var used syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &used) != nil {

@@ -38,7 +38,7 @@ class Cores {
 
   elect() {
     for (let ticks = 0; this.#leader === null; ticks++) {
-      if (ticks > 1000) throw new Error('three cores elected nobody');
+      if (ticks > 1000) throw new Error('no leader was elected');
       this.#cores.get(ids[0]).step({ kind: 'tick' });
       this.#settle();
       const { role } = this.#cores.get(ids[0]).view();
@@ -52,7 +52,8 @@ class Cores {
     const ref = ++this.#ref;
     this.#leader.step({ kind: 'propose', ref, commands, time: 0, onlyInTerm: null });
     this.#settle();
-    if (this.#committed < target) throw new Error(`${this.#committed} of ${target} are committed`);
+    if (this.#committed < target)
+      throw new Error(`only ${this.#committed} of ${target} entries are committed`);
     if (this.#committed - this.#compacted > keptEntries) this.#compact();
     return this.#committed;
   }
