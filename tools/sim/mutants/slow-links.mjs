@@ -1,18 +1,15 @@
 // Timeouts that ignore a message in transit.
-const source = 'a voter behind a slow link';
 
 export const slowLinks = [
   {
     id: 'link-ignores-progress',
     bug: 'only complete messages keep a link open',
-    source,
     file: 'src/server/peer/peer-link.js',
     edits: [['progressed(direction) {\n        this.#heard = true;', 'progressed(direction) {']],
   },
   {
     id: 'raft-ignores-progress',
     bug: 'only complete messages restart the election and quorum timeouts',
-    source,
     file: 'src/core/raft/step.js',
     edits: [['return onLinkProgress(raft, input);', 'return;']],
   },
