@@ -23,7 +23,7 @@ export const recipes = [
         'this.#give([event]);\n        this.#next = event.revision;',
       ],
       [
-        "assert(event.revision >= this.#next, 'W2: a watch sees nothing twice and nothing older');\n        this.#next = event.revision;\n        if (this.#credits === 0 || !this.#parts.to.room()) {",
+        "assert(event.revision >= this.#next, 'W2: a watch never receives a duplicate or older event');\n        this.#next = event.revision;\n        if (this.#credits === 0 || !this.#parts.to.room()) {",
         'if (this.#credits === 0 || !this.#parts.to.room()) {',
       ],
     ],

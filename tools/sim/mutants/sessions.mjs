@@ -101,7 +101,7 @@ export const sessions = [
         'if (seq < from + window)',
       ],
       [
-        "assert(seq >= ackedBelow && replies.length <= window, 'S1: answers are in the window');",
+        "assert(seq >= ackedBelow && replies.length <= window, 'S1: saved replies must be within the window');",
         '',
       ],
     ],
@@ -113,7 +113,7 @@ export const sessions = [
     edits: [
       ['&& seq < from + window)', ')'],
       [
-        "assert(seq >= ackedBelow && replies.length <= window, 'S1: answers are in the window');",
+        "assert(seq >= ackedBelow && replies.length <= window, 'S1: saved replies must be within the window');",
         '',
       ],
     ],

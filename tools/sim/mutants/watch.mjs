@@ -83,7 +83,7 @@ export const watch = [
         'this.#live.start(this.#parts.node, this.#parts.glob, Math.max(1, this.#next - 1));',
       ],
       [
-        "assert(event.revision >= this.#next, 'W2: a watch sees nothing twice and nothing older');",
+        "assert(event.revision >= this.#next, 'W2: a watch never receives a duplicate or older event');",
         '',
       ],
     ],
