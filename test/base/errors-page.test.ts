@@ -14,7 +14,7 @@ test('docs/reference/errors.md lists the correct effect and retry for each code'
 test('docs/reference/errors.md gives the cause, the remedy and the legacy error for each code', () => {
   for (const section of page.split(/^### /m).slice(1)) {
     const [code = ''] = section.split('\n');
-    for (const part of ['When', 'What to do', "Doozer's clients see"]) {
+    for (const part of ['When', 'What to do', 'Legacy clients see']) {
       expect(section, code).toContain(`- **${part}**: `);
     }
   }

@@ -105,7 +105,7 @@ test('docs/reference/errors.md documents the legacy error of each code', () => {
   );
   for (const section of page.split(/^### /m).slice(1)) {
     const code = section.split('\n', 1)[0] as ErrorCode;
-    const told = section.split("**Doozer's clients see**: ")[1] ?? '';
+    const told = section.split('**Legacy clients see**: ')[1] ?? '';
     const talk = new Conversation();
     talk.node.failsWith = new ClusterError(code, 'words');
     const [name = '', ...words] = talk.ask('NOP').split(' ');
